@@ -345,7 +345,12 @@ func (s *Store) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
 	}
-	return s.catalog.Sizes(ctx, id)
+	sizes, err := s.catalog.Sizes(ctx, id)
+	for i := range int32(len(sizes)) { // #nosec G115 -- a number of partitions
+		base, _ := metastore.LoadBase(s.meta, backend.Partition{Topic: id, Index: i}) // a corrupt one counts nothing
+		sizes[i] += base.Bytes
+	}
+	return sizes, err
 }
 
 // LogDir implements backend.Disk. The size of the server's volume is known only with the

@@ -85,13 +85,14 @@ func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
 				continue
 			}
 			partitions = append(partitions, cleaner.Partition{
-				ID: p.ID, Topic: t.Info.Name, Log: p.ForCleaner(),
+				ID: p.ID, Topic: t.Info.Name, Log: p.ForCleaner(), Rewriter: p.ForRewrites(),
 				Settings: func() cleaner.Settings {
 					now := p.Topic()
 					if now == nil {
-						return cleaner.Settings{}
+						return cleaner.Settings{RetentionMs: -1, RetentionBytes: -1}
 					}
-					return cleaner.Settings{Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now)}
+					limits := now.Limits()
+					return cleaner.Settings{Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now), RetentionMs: limits.Ms, RetentionBytes: limits.Bytes}
 				},
 			})
 		}
@@ -116,7 +117,7 @@ func (s *Store) retain(ctx context.Context, e *retention.Enforcer) {
 		}
 		topic.Messages, topic.Bytes = t.Totals()
 		for _, p := range t.Partitions {
-			if p.Maintainable() {
+			if p.Maintainable() && !p.Rewritten() {
 				topic.Partitions[p.ID.Index] = p.ForRetention()
 			}
 		}

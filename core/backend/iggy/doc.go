@@ -14,6 +14,7 @@
 //	internal/catalog     topic names, ids and configs
 //	internal/partition   append, read, transactions, and recovery of unanswered sends
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
+//	internal/rewrite     when compaction copies records to free disk space, and why that is safe
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
 //	internal/metastore   offsets, groups, ids and entries, in the journal
 //	internal/pairs       the content of the journal, or of a member's cache of it, in memory

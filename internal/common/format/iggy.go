@@ -41,3 +41,10 @@ var (
 
 // Cleanup is the format of a partition's pin and compaction status. Releases up to 0.5.0 ignore it.
 var Cleanup = Format{"cleanup status", 1, textPrefix}
+
+// Base is the format of the journal's value that names a partition's base, and BaseMessage that of the
+// base's messages. Both are written only with journal record version 5.
+var (
+	Base        = Format{"base", 1, textPrefix}
+	BaseMessage = Format{"message of a base", 1, nil}
+)

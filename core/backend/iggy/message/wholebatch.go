@@ -81,8 +81,8 @@ func UnwrapBatch(m *Message) (b record.Batch, expected Mark, ok bool) {
 		Position: Position(binary.LittleEndian.Uint64(place)), Offset: b.BaseOffset, // #nosec G115 -- an i64
 		MaxTime: int64(binary.LittleEndian.Uint64(place[8:])), // #nosec G115 -- an i64
 	}
-	if err != nil || len(rest) > 0 || min(int64(expected.Position), expected.MaxTime, b.BaseOffset, int64(b.LastOffsetDelta)) < 0 ||
-		b.BaseOffset >= math.MaxInt64-int64(b.LastOffsetDelta) {
+	if err != nil || len(rest) > 0 || min(int64(expected.Position), expected.MaxTime, b.BaseOffset) < 0 ||
+		!IsFiller(&b) && (b.LastOffsetDelta < 0 || b.BaseOffset >= math.MaxInt64-int64(b.LastOffsetDelta)) {
 		return record.Batch{}, Mark{}, false
 	}
 	return b, expected, true

@@ -4,13 +4,15 @@
 //
 // The log itself stays whole. Producer state and leader epochs are derived from it and
 // are not affected. Where the server allows it, the cleaner also deletes leading
-// segments that hold no visible record.
+// segments that hold no visible record. If the topic is rewritten, it copies the visible records
+// instead, and deletes all earlier segments (rewriting.go, and package rewrite).
 //
-// A State is derived data. Dropping it shows superseded values again, but also the
+// The hidden offsets are derived data. Dropping them shows superseded values again, but also the
 // records and tombstones that superseded them, so every key keeps its latest value.
 package cleaner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -42,8 +45,6 @@ type Extent struct {
 	End int64
 	// Stored is the first offset that the server has.
 	Stored int64
-	// Cut is the offset before which a base replaces the stored messages, or 0.
-	Cut int64
 	// MeanSize is the size of a recent record in bytes, and at least 1. It may be that of a transaction
 	// marker, so it only shapes reads. Log.Size decides what is due.
 	MeanSize int64
@@ -57,7 +58,7 @@ type Log interface {
 	// called for idle partitions too.
 	Extent(ctx context.Context) (Extent, error)
 	// Scan visits the stored messages between two offsets in order, hidden ones
-	// included, until visit returns false. A record's key is valid during the call.
+	// included unless they are in a base, until visit returns false. A record's key is valid during the call.
 	Scan(ctx context.Context, from, to int64, visit func(Record) bool) error
 	// Size returns the bytes of the stored messages between two offsets, hidden ones included. It may
 	// stop counting at enough. If it has to read messages, it does so within the throttle's rate.
@@ -93,6 +94,8 @@ type Partition struct {
 	ID    backend.Partition
 	Topic string
 	Log   Log
+	// Rewriter is used only if the topic is rewritten, or the state has a base.
+	Rewriter Rewriter
 	// Settings returns the current settings. A round can take long, and clients may
 	// change them meanwhile.
 	Settings func() Settings
@@ -105,6 +108,8 @@ type Settings struct {
 	// cleaner must not delete segments: the server cannot do it safely, or deletes
 	// segments of this topic by itself.
 	SegmentSize int64
+	// RetentionMs and RetentionBytes apply where Partition.Rewriter is used. A negative one is unlimited.
+	RetentionMs, RetentionBytes int64
 }
 
 // Options configure a Cleaner.
@@ -147,6 +152,9 @@ type notes struct {
 	reclaim  reclaim
 	backlog  bool // the last pass had no memory for all dirty keys
 	troubled int  // rounds in a row with a Problem
+	// keptBytes is the size of the records that the last pass has kept, or 0 if it is unknown.
+	keptBytes int64
+	rewriting *rewriting
 }
 
 // New returns a cleaner.
@@ -168,7 +176,7 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 		if err := p.Log.TendPin(ctx); err != nil {
 			c.logFailure(ctx, p, err)
 		}
-		if s := p.Settings(); !s.Config.Compact && s.SegmentSize == 0 && before.End() == 0 {
+		if s := p.Settings(); !s.Config.Compact && s.SegmentSize == 0 && before.End() == 0 && before.Base() == (rewrite.Base{}) {
 			p.Log.Report(ctx, "", nil)
 			continue
 		}
@@ -177,19 +185,27 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 			n = &notes{log: p.Log}
 		}
 		c.notes[p.ID] = n
-		limit := min(max(free+stateSize(before), stateSize(before), minStateBytes), maxStateBytes)
-		c.report(ctx, p, n, c.clean(ctx, p, n, limit))
+		c.report(ctx, p, n, c.clean(ctx, p, n, free+stateSize(before)))
 		free -= stateSize(p.Log.State()) - stateSize(before)
 	}
 }
 
 func stateSize(s *State) int64 { return int64(len(s.Bytes())) }
 
-// clean deletes segments before it compacts, so that a record has been hidden for a
-// whole round before it is deleted.
-func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, stateLimit int64) error {
+// stateLimit returns how large the successor of a state may be, if the other partitions leave so much.
+func stateLimit(s *State, available int64) int64 {
+	return min(max(available, stateSize(s), minStateBytes), maxStateBytes)
+}
+
+// clean does a partition's round. Unless that is rewritten, it deletes segments before it compacts, so
+// that a record has been hidden for a whole round before it is deleted.
+func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, available int64) error {
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	if p.Rewriter != nil && (p.Settings().Config.Rewrite || p.Log.State().Base() != (rewrite.Base{})) {
+		n.rewriting = cmp.Or(n.rewriting, new(rewriting))
+		return (&rewriteRound{Cleaner: c, rewriting: n.rewriting, p: p, n: n, available: available}).run(ctx)
 	}
 	deleteErr := c.deleteSegments(ctx, p, &n.reclaim)
 	state := p.Log.State() // before the extent, so that a truncation in between is noticed
@@ -197,7 +213,7 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, stateLimit i
 	switch {
 	case err != nil:
 	case p.Settings().Config.Compact:
-		err = c.compact(ctx, p, n, state, extent, stateLimit)
+		_, err = c.compact(ctx, p, n, state, extent, passLimits{keys: c.opts.MaxKeys, stateBytes: stateLimit(state, available)})
 	case state.End() > 0 && state.End() <= extent.Start:
 		err = p.Log.SaveState(ctx, state, nil) // the topic was compacted once
 	}

@@ -70,11 +70,9 @@ func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done he
 	end := extent.End
 	isDue, err := dueUpTo(end)
 	if isDue && cfg.MinCompactionLagMs > 0 {
-		young, err := p.Log.AppendedSince(ctx, now-cfg.MinCompactionLagMs+1)
-		if err != nil {
+		if end, err = cleanable(ctx, p, extent, now); err != nil {
 			return from, err
 		}
-		end = min(end, young)
 		if isDue, err = dueUpTo(end); err != nil {
 			return from, err
 		}
@@ -83,6 +81,16 @@ func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done he
 		return from, err
 	}
 	return end, nil
+}
+
+// cleanable returns the offset up to which a pass may compact the log.
+func cleanable(ctx context.Context, p Partition, extent Extent, now int64) (int64, error) {
+	lag := p.Settings().Config.MinCompactionLagMs
+	if lag <= 0 {
+		return extent.End, nil
+	}
+	young, err := p.Log.AppendedSince(ctx, now-lag+1)
+	return min(extent.End, young), err
 }
 
 // measure makes bytes the size of the dirty records before an offset, or at least enough.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -24,40 +25,62 @@ func MaxHidden(meanSize int64) int64 { return skipBytes / max(meanSize, 1) }
 
 var errStateTooLarge = errors.New("the list of hidden offsets exceeds its memory limit")
 
-// compact runs a pass if one is due.
-func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State, extent Extent, stateLimit int64) error {
+// passLimits say how a pass is run.
+type passLimits struct {
+	keys       int
+	stateBytes int64
+	// forced runs it even if it is not due.
+	forced bool
+	// rewritten is true if a rewrite will shorten the list of hidden offsets. A list that is too long
+	// then pauses nothing, and tombstones that do not fit expire in a later pass.
+	rewritten bool
+}
+
+// compact runs a pass if one is due. It returns the state that it has saved, or else old.
+func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State, extent Extent, limits passLimits) (_ *State, err error) {
 	now := c.opts.Now()
+	if limits.rewritten {
+		n.retryAt = time.Time{}
+	}
 	if now.Before(n.retryAt) {
-		return nil
+		return old, nil
 	}
 	done := old.progress()
 	from := max(done.clean, extent.Start)
-	end, err := n.dirty.end(ctx, p, extent, done, now.UnixMilli(), compaction.NewThrottle(c.opts.Rate))
+	var end int64
+	if limits.forced {
+		end, err = cleanable(ctx, p, extent, now.UnixMilli())
+	} else {
+		end, err = n.dirty.end(ctx, p, extent, done, now.UnixMilli(), compaction.NewThrottle(c.opts.Rate))
+	}
 	if err != nil {
-		return err
+		return old, err
 	}
 	expired, pending := done.horizons.expire(now.UnixMilli())
-	if end == from && len(pending) == len(done.horizons) {
+	if end = max(end, from); end == from && len(pending) == len(done.horizons) && !limits.forced {
 		n.backlog = false
-		return nil
+		return old, nil
 	}
 	run := pass{
-		log: p.Log, old: old, extent: extent, from: from, expired: expired, stateLimit: stateLimit,
-		keys: compaction.NewPass(from, end, c.opts.MaxKeys), throttle: compaction.NewThrottle(c.opts.Rate),
+		log: p.Log, old: old, extent: extent, from: from, expired: expired, limits: limits,
+		keys: compaction.NewPass(from, end, limits.keys), throttle: compaction.NewThrottle(c.opts.Rate),
 		hidden: newBuilder(old, extent.Start),
 	}
 	if err := run.index(ctx); err != nil {
-		return err
+		return old, err
 	}
 	if err := run.sweep(ctx); err != nil {
-		if errors.Is(err, errStateTooLarge) {
+		if errors.Is(err, errStateTooLarge) && !limits.rewritten {
 			n.retryAt = now.Add(longBackoff)
 		}
-		return err
+		return old, err
 	}
 	cfg := p.Settings().Config
 	if !cfg.Compact {
-		return ErrStale
+		return old, ErrStale
+	}
+	if run.postponed {
+		pending = done.horizons
 	}
 	if run.newTombstones {
 		// The values that they delete have been visible until now, not just until the pass began.
@@ -65,32 +88,33 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	}
 	next, err := run.hidden.finish(header{clean: run.keys.End(), kept: run.kept, horizons: pending})
 	if err != nil {
-		return err
+		return old, err
 	}
 	if err := p.Log.SaveState(ctx, old, next); err != nil {
-		return err
+		return old, err
 	}
-	n.backlog = run.keys.End() < end
+	n.backlog, n.keptBytes = run.keys.End() < end, run.keptBytes
 	n.dirty = dirtyPart{from: run.keys.End(), keptSize: run.keptBytes / max(run.kept, 1)}
 	c.opts.Log.Debug("compacted", zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index),
 		zap.Int64("to", run.keys.End()), zap.Int64("of", end), zap.Int64("kept", run.kept), zap.Int64("state_bytes", stateSize(next)))
-	return nil
+	return next, nil
 }
 
 // pass is one compaction of a partition.
 type pass struct {
-	log        Log
-	old        *State
-	extent     Extent
-	from       int64 // first dirty offset
-	expired    int64 // tombstones before this offset have expired
-	stateLimit int64
-	keys       *compaction.Pass
-	throttle   *compaction.Throttle
+	log      Log
+	old      *State
+	extent   Extent
+	from     int64 // first dirty offset
+	expired  int64 // tombstones before this offset have expired
+	limits   passLimits
+	keys     *compaction.Pass
+	throttle *compaction.Throttle
 
 	hidden          *builder
 	kept, keptBytes int64
 	newTombstones   bool
+	postponed       bool // an expired tombstone was kept
 }
 
 // index reads the keys of the dirty records, as far as they fit in memory.
@@ -112,13 +136,13 @@ func (p *pass) sweep(ctx context.Context) error {
 			if !old.Hides(r.Offset) {
 				p.judge(r)
 			}
-			return p.hidden.size() <= p.stateLimit
+			return p.hidden.size() <= p.limits.stateBytes
 		})
 		if err != nil {
 			return err
 		}
-		if p.hidden.size() > p.stateLimit {
-			return fmt.Errorf("%w of %d bytes", errStateTooLarge, p.stateLimit)
+		if p.hidden.size() > p.limits.stateBytes {
+			return fmt.Errorf("%w of %d bytes", errStateTooLarge, p.limits.stateBytes)
 		}
 		at = next
 	}
@@ -127,7 +151,11 @@ func (p *pass) sweep(ctx context.Context) error {
 
 func (p *pass) judge(r Record) {
 	verdict := p.keys.Judge(r.Record)
-	if verdict == compaction.Remove || verdict == compaction.Tombstone && r.Offset < p.expired {
+	expired := verdict == compaction.Tombstone && r.Offset < p.expired
+	if expired && p.limits.rewritten && p.hidden.size() > max(p.limits.stateBytes/2, minStateBytes) {
+		expired, p.postponed = false, true
+	}
+	if verdict == compaction.Remove || expired {
 		p.hidden.hide(r.Offset, r.Offset+1)
 		return
 	}

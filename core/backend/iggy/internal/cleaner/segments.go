@@ -61,14 +61,14 @@ func (c *Cleaner) deleteLeading(ctx context.Context, p Partition, r *reclaim) (u
 		return 0, nil
 	}
 	extent, err := p.Log.Extent(ctx)
-	if err != nil || extent.Start < extent.Cut {
+	if err != nil {
 		return 0, err
 	}
 	// After a truncation the state is new, and the scan no longer proves anything.
 	if extent.Stored != r.stored || state != r.state && state.NextVisible(extent.Start) < r.next {
 		*r = reclaim{stored: extent.Stored, next: extent.Stored}
 	}
-	r.state, r.next = state, max(r.next, extent.Cut)
+	r.state = state
 	if c.opts.Now().Before(r.blockedUntil) {
 		return 0, nil
 	}

@@ -1,11 +1,13 @@
 package cleaner
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
 	"sort"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -18,8 +20,12 @@ import (
 //	start, clean, kept
 //	the number of horizons, then an offset and a time for each
 //	for each hidden range: its distance from the previous range, and its length
+//
+// If the partition has a base, the state hides nothing that the base has left out. The two are
+// therefore replaced together, although the base is stored as another value.
 type State struct {
 	header
+	base    rewrite.Base
 	encoded []byte
 	index   []checkpoint
 	end     int64 // after the last hidden offset
@@ -108,12 +114,62 @@ func (s *State) Bytes() []byte {
 	return s.encoded
 }
 
-// End returns an offset from which nothing is hidden.
+// End returns an offset from which nothing is hidden or rewritten.
 func (s *State) End() int64 {
 	if s == nil {
 		return 0
 	}
+	return max(s.end, s.base.Cut)
+}
+
+// Base returns the base that the state applies to, or the zero value.
+func (s *State) Base() rewrite.Base {
+	if s == nil {
+		return rewrite.Base{}
+	}
+	return s.base
+}
+
+// On returns the state with another base.
+func (s *State) On(base rewrite.Base) *State {
+	if base == s.Base() {
+		return s
+	}
+	next := *cmp.Or(s, new(State))
+	next.base = base
+	return &next
+}
+
+// Start returns the log start offset as of the last pass.
+func (s *State) Start() int64 { return max(s.progress().start, s.Base().Start) }
+
+// Clean returns the offset at which the last pass ended.
+func (s *State) Clean() int64 { return s.progress().clean }
+
+// Kept returns the number of visible records from Start up to Clean.
+func (s *State) Kept() int64 { return s.progress().kept }
+
+// HiddenEnd returns the offset after the last hidden one, or 0.
+func (s *State) HiddenEnd() int64 {
+	if s == nil {
+		return 0
+	}
 	return s.end
+}
+
+// Hiding returns the state with one more hidden range, and without a count of the kept records.
+func (s *State) Hiding(first, next int64) (*State, error) {
+	b := newBuilder(s, s.Start())
+	b.hide(first, next)
+	return b.finish(header{horizons: s.progress().horizons})
+}
+
+// rewritten returns the state for a base that was copied with this one.
+func (s *State) rewritten(base rewrite.Base) (*State, error) {
+	b := newBuilder(s, base.Cut)
+	b.copyBefore(math.MaxInt64)
+	b.start, b.base = base.Start, base
+	return b.finish(s.progress())
 }
 
 // Covers returns a log end offset that the log has reached. The state is wrong for a
@@ -209,10 +265,11 @@ func (s *State) Span(from, until, maxHidden int64) (first, next int64) {
 //
 // Deleting segments that hold only hidden records does not move the log start, just
 // as compaction in Kafka does not. Otherwise a consumer positioned in them would get
-// OFFSET_OUT_OF_RANGE, and its reset could skip live records.
+// OFFSET_OUT_OF_RANGE, and its reset could skip live records. Nor does any deletion while
+// there is a base.
 func (s *State) LogStart(deleted, stored int64) int64 {
-	start := max(deleted, s.progress().start)
-	if start >= stored || s.NextVisible(start) >= stored {
+	start := max(deleted, s.Start())
+	if start >= stored || s.Base().Exists() || s.NextVisible(start) >= stored {
 		return start
 	}
 	return stored
@@ -229,13 +286,14 @@ func (s *State) Hidden(deleted, stored int64) int64 {
 type builder struct {
 	start       int64  // ranges before it are dropped
 	old         Cursor // the ranges of the older state that are not copied yet
+	base        rewrite.Base
 	encoded     []byte
 	previous    int64 // end of the last encoded range
 	first, next int64 // the range that may still grow
 }
 
 func newBuilder(old *State, start int64) *builder {
-	return &builder{start: start, old: old.Cursor(start)}
+	return &builder{start: start, old: old.Cursor(start), base: old.Base()}
 }
 
 // hide adds a range. Ranges must be added in ascending order.
@@ -278,7 +336,8 @@ func (b *builder) finish(h header) (*State, error) {
 	for _, z := range h.horizons {
 		head = appendInts(head, z.before, z.at)
 	}
-	return Decode(append(append(make([]byte, 0, len(head)+len(b.encoded)), head...), b.encoded...))
+	s, err := Decode(append(append(make([]byte, 0, len(head)+len(b.encoded)), head...), b.encoded...))
+	return s.On(b.base), err
 }
 
 func appendInts(b []byte, values ...int64) []byte {

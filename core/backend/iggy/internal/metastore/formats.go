@@ -34,7 +34,7 @@ var formats = map[string]format.Format{
 // suffixFormats has those whose keys continue a partition's key of KeyIncarnation.
 var suffixFormats = map[string]format.Format{
 	suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker, suffixBatchEnd: format.BatchEnd, suffixLost: format.LostMarkers,
-	suffixHoles: format.Holes, suffixProducer: format.SavedProducer, suffixCleanup: format.Cleanup,
+	suffixHoles: format.Holes, suffixProducer: format.SavedProducer, suffixBase: format.Base, suffixCleanup: format.Cleanup,
 }
 
 // CheckFormat returns an error that names the value if a newer version has written it.

@@ -14,6 +14,13 @@ import (
 // of native clients, and the last ones of an earlier gateway.
 func (l cleanerLog) Size(ctx context.Context, from, to, enough int64, throttle *compaction.Throttle) (size int64, _ error) {
 	p := l.p
+	view, cut, err := l.baseFrom(ctx, from)
+	if view != nil {
+		size, err = view.Size(ctx, from, to)
+	}
+	if from = max(from, cut); err != nil || from >= to {
+		return size, err
+	}
 	span, err := format.Span(ctx, p.format, from, to)
 	for at := max(span.Start, p.bounds.Stored().Start); err == nil && at < span.End && size < enough; {
 		known, gap := p.bounds.Sizes.Profile.Bytes(at, span.End)

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
@@ -46,6 +48,9 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 			return cleaner.Extent{}, err
 		}
 	}
+	if err := p.baseChecker.check(ctx); err != nil {
+		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served: %v", backend.ErrUnavailable, err)
+	}
 	// The end may lack the latest messages of native clients. They have no keys.
 	b, s := p.txns.StableAt()
 	if s.Loss != nil || s.Frozen {
@@ -55,8 +60,24 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	return cleaner.Extent{Start: b.Start, End: b.LastStable, Stored: s.Head.Offset, MeanSize: size, PerMessage: p.bounds.Sizes.MeanSize() / size}, nil
 }
 
+// baseFrom returns the base if it has an offset, and the offset from which the log is read.
+func (l cleanerLog) baseFrom(ctx context.Context, offset int64) (view *base.View, cut int64, err error) {
+	state := l.State()
+	if cut = state.Base().Cut; offset < cut {
+		view, err = l.p.bases.View(ctx, state)
+	}
+	return view, cut, err
+}
+
 func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner.Record) bool) error {
-	p := l.p
+	p, more := l.p, true
+	view, cut, err := l.baseFrom(ctx, from)
+	if view != nil {
+		more, err = view.Scan(ctx, from, to, visit)
+	}
+	if from = max(from, cut); err != nil || !more || view != nil && from >= to {
+		return err
+	}
 	span, err := format.Span(ctx, p.format, from, to)
 	if err != nil {
 		return err
@@ -80,6 +101,13 @@ func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner
 }
 
 func (l cleanerLog) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
+	view, cut, err := l.baseFrom(ctx, from)
+	if view != nil {
+		from, ms, err = view.AppendedSince(ctx, from, math.MinInt64)
+	}
+	if err != nil || from < cut {
+		return ms, err == nil && from < to, err
+	}
 	span, err := format.Span(ctx, l.p.format, from, to)
 	if err != nil {
 		return 0, false, err
@@ -88,11 +116,19 @@ func (l cleanerLog) FirstAppended(ctx context.Context, from, to int64) (ms int64
 }
 
 func (l cleanerLog) AppendedSince(ctx context.Context, ms int64) (int64, error) {
-	at, err := l.p.appendedSince(ctx, ms)
-	if err != nil {
-		return 0, err
+	offset := l.p.CachedBounds().Start
+	view, cut, err := l.baseFrom(ctx, offset)
+	if view != nil {
+		offset, _, err = view.AppendedSince(ctx, offset, ms)
 	}
-	return l.p.format.OffsetAt(ctx, at)
+	if err != nil || offset < cut {
+		return offset, err
+	}
+	at, err := l.p.appendedSince(ctx, ms)
+	if err == nil {
+		offset, err = l.p.format.OffsetAt(ctx, at)
+	}
+	return max(offset, cut), err
 }
 
 func (l cleanerLog) State() *cleaner.State { return l.p.hidden.Compacted.Load() }
@@ -105,7 +141,8 @@ func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) err
 		if p.Deleted() || p.hidden.Compacted.Load() != old {
 			return nil
 		}
-		return []journal.Change{{Key: p.Key(metastore.KeyCompacted), Value: next.Bytes()}}
+		// The journal may have another base than old, if the outcome of a commit was unknown.
+		return append(p.Unsaved(metastore.SetBase(p.ID, next.Base())), journal.Change{Key: p.Key(metastore.KeyCompacted), Value: next.Bytes()})
 	})
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ func (l *Logs) Refused() (n int64) {
 	for p := range l.all() {
 		s := p.bounds.Snapshot()
 		stopped := len(p.hidden.Holes.Pending()) > 0 && (!s.Known() || s.Tail.Position < s.End || p.txns.Lags())
-		if stopped || s.Loss != nil || p.bounds.Lineage().Lost {
+		if stopped || s.Loss != nil || p.bounds.Lineage().Lost || p.baseChecker.refusal.Load() != nil {
 			n++
 		}
 	}
@@ -47,6 +47,11 @@ func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.L
 	if refused, ok := errors.AsType[recovery.LossError](err); ok {
 		return refused.Loss, nil
 	}
+	if err == nil {
+		if loss, err := p.baseChecker.damage(ctx); err != nil || !loss.Empty() {
+			return loss, err
+		}
+	}
 	return l.withFirstHole(ctx, id, err, func(*Partition, bounds.Hole) error { return nil })
 }
 
@@ -60,6 +65,9 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 	}
 	if err == nil {
 		err = p.format.Refresh(consenting) // only the offsets may show the loss
+	}
+	if err == nil && accepted.Empty() {
+		_, err = p.baseChecker.damage(consenting)
 	}
 	if !accepted.Empty() { // the consent is used up
 		if err != nil && !stored.AtHole(err) {

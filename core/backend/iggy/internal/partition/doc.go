@@ -9,6 +9,7 @@
 //	bounds    what is known about the log without a poll
 //	stored    polls and scans, also around unreadable messages
 //	format    how records lie in messages
+//	base      the copies of compacted records
 //	txn       transactions
 //	recovery  sends, and what the log holds after a fault
 //	writer    queues, duplicate detection and the normal append

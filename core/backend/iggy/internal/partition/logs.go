@@ -244,6 +244,9 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if err := p.fencer.fence(ctx, false); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}
+	if err := p.baseChecker.check(ctx); err != nil {
+		return nil, cmp.Or(p.NotServed(), err)
+	}
 	if err := p.completeTransition(ctx); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -38,6 +39,9 @@ type Partition struct {
 	cache    *batchcache.Partition
 	stats    *topicStats
 	segments *reclaim.Segments
+	bases    *base.Store
+
+	baseChecker baseChecker
 
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
 	checking part.Mutex // held while holes are checked or accepted
@@ -85,6 +89,11 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
 	})
 	p.loss.Offsets = p.format
+	p.bases = &base.Store{Partition: who, Server: env.Server}
+	if caps.StaleReads {
+		p.bases.Barrier = remedy.barrier
+	}
+	p.baseChecker.p, p.baseChecker.busy = p, part.NewMutex()
 	p.segments = &reclaim.Segments{
 		Partition: who, Server: env.Server, Caps: *caps, Bounds: b.Marks, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
 		Generation: env.Generation, Now: env.Now,
@@ -98,10 +107,10 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.Reader = reader.New(reader.Deps{
 		Partition: who, Format: p.format, Shared: env.readers,
 		Bounds: b.Reads, Hidden: b.Hidden, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers, Stats: stats.Stats,
-		Stored: p.log, Scanner: p.scanner, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
+		Stored: p.log, Scanner: p.scanner, Bases: p.bases, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
 	})
 	p.Writer = writer.New(writer.Deps{
-		Shared: env.writers, Format: p.format, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
+		Shared: env.writers, Format: p.format, Bases: p.bases, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
 		History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
 		Deps: recovery.Deps{
 			Partition: who, Server: env.Server, Bounds: b.Sends, Holds: b.Holds, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,

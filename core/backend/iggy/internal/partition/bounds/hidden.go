@@ -10,8 +10,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // Hidden is every reason why a reader does not get an offset. Iggy deletes only whole
@@ -32,7 +34,7 @@ type Hidden struct {
 
 	// These records were deleted. Only Kafka clients do not see them.
 	Trimmed   atomic.Int64                  // the log start offset of DeleteRecords or retention, or 0
-	Compacted atomic.Pointer[cleaner.State] // what compaction has removed
+	Compacted atomic.Pointer[cleaner.State] // what compaction has removed, and the base
 }
 
 // loadHidden reads the journal. A corrupt value hides nothing.
@@ -63,11 +65,13 @@ func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
 	}
 	h.Fences.Store(&list)
 
-	if b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyCompacted)); ok {
-		state, err := cleaner.Decode(b)
-		report(err, "ignoring the stored compaction state of a partition") // the cleaner starts over
-		h.Compacted.Store(state)
+	var state *cleaner.State
+	base, err := metastore.LoadBase(who.Meta, who.ID)
+	if b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyCompacted)); ok && err == nil {
+		state, err = cleaner.Decode(b)
 	}
+	report(err, "ignoring the stored compaction state of a partition") // the cleaner starts over
+	h.Compacted.Store(state.On(base))
 	return h
 }
 
@@ -121,6 +125,11 @@ func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []j
 	h.Holes.truncate(at.Position)
 	changes = append(changes, h.UnsavedHoles()...)
 	// Compacted offsets below the end are shown again too: the records that superseded them may be lost.
-	h.Compacted.Store(new(cleaner.State))
+	// A base has those records itself, so it stays.
+	base := h.Compacted.Load().Base().Limited(end)
+	h.Compacted.Store(new(cleaner.State).On(base))
+	if t := h.who.Topic(); base != (rewrite.Base{}) || t != nil && topicconfig.Rewrites(t.Info.Overrides) { // the commit of another may be in flight
+		changes = append(changes, metastore.SetBase(h.who.ID, base))
+	}
 	return append(changes, journal.Change{Key: h.who.Key(metastore.KeyCompacted)})
 }

@@ -10,12 +10,14 @@ import (
 // Losses records that a log has lost records, and what becomes of that.
 type Losses struct{ View }
 
-// RequireOffset records, before the first poll, that the log has had an end offset.
+// RequireOffset records that the log has had an end offset. The next poll compares it.
 func (b Losses) RequireOffset(end int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.required = max(b.required, end)
-	b.checkpoint.Observe(b.numbering.minEnd(end, b.state.Tail))
+	floor := b.numbering.minEnd(end, b.state.Tail)
+	b.state.floor = max(b.state.floor, floor)
+	b.checkpoint.Observe(floor)
 }
 
 // KnownEnd returns the highest end that this process or the journal knows, or 0.

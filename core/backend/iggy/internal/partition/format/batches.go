@@ -84,7 +84,9 @@ func (*Batches) Conditional() bool { return true }
 func (f *Batches) Appended(truncations int, first, next message.Mark, bytes int64) {
 	f.Bounds.ObserveTail(truncations, next, 0)
 	f.marks.addWritten(truncations, first)
-	f.sample(bytes, next.Offset-first.Offset)
+	if next.Offset > first.Offset { // otherwise it is filler
+		f.sample(bytes, next.Offset-first.Offset)
+	}
 }
 
 func (*Batches) SkipHidden(_ batchcache.View, at message.Position) message.Position { return at }
@@ -209,7 +211,10 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 		if err != nil || next == from.Position {
 			return driver.Polled{}, at, err
 		}
-		response.Messages = slices.DeleteFunc(response.Messages, func(m message.Message) bool { return !message.IsBatch(&m) })
+		response.Messages = slices.DeleteFunc(response.Messages, func(m message.Message) bool {
+			b, _, ok := message.CountedBatch(&m)
+			return !ok || message.IsFiller(&b)
+		})
 		if len(response.Messages) > 0 {
 			return f.keepBefore(s.Truncations, response, until)
 		}
@@ -247,46 +252,18 @@ func (f *Batches) keepBefore(truncations int, response driver.Polled, until int6
 }
 
 func (f *Batches) Build(ctx context.Context, messages []message.Message, want Want) (batches []batchcache.Batch, err error) {
-	var filter hiddenFilter
+	filter := Filter{State: want.View.Compacted, Until: math.MaxInt64}
 	for i := range messages {
 		b, _, _ := message.CountedBatch(&messages[i])
-		visible, err := filter.apply(ctx, b, want.View)
-		if err != nil {
-			return nil, undecodable(&b, err)
+		if b, err = filter.Apply(ctx, b); err != nil {
+			return nil, err
 		}
-		if visible != nil {
-			bytes, buffer := f.buffers.Clone(visible)
+		if b.Bytes != nil {
+			bytes, buffer := f.buffers.Clone(b.Bytes)
 			b, _, _ = record.Parse(bytes)
 			b.SetLeaderEpoch(want.History.At(b.LastOffset()))
 			batches = append(batches, batchcache.Batch{Batch: b, Buffer: buffer})
 		}
 	}
 	return batches, nil
-}
-
-// hiddenFilter removes the records that compaction hides from batches. The zero value is ready for use.
-type hiddenFilter struct {
-	retainer record.Retainer
-	memory   []byte
-}
-
-// apply returns the batch itself if it has no hidden record, and nil if it has no others. A rebuilt
-// batch is valid until the next call.
-func (h *hiddenFilter) apply(ctx context.Context, b record.Batch, v batchcache.View) ([]byte, error) {
-	if v.Compacted.NextVisible(b.BaseOffset) > b.LastOffset() {
-		return nil, nil
-	}
-	if v.Compacted.Count(b.BaseOffset) == v.Compacted.Count(b.LastOffset()+1) {
-		return b.Bytes, nil
-	}
-	hidden := v.Compacted.Cursor(b.BaseOffset)
-	kept, err := h.retainer.Select(ctx, b, math.MaxInt32, func(r *record.Record) bool { return !hidden.Hides(b.BaseOffset + int64(r.OffsetDelta)) })
-	if err != nil || kept == 0 {
-		return nil, err
-	}
-	// librdkafka's position moves only to the offset after a record. If the batch ends there, the
-	// consumer asks for the hidden offsets that follow, and gets a gap marker.
-	h.retainer.Shorten = true
-	h.memory, err = h.retainer.Append(ctx, h.memory[:0], b, -1)
-	return h.memory, err
 }

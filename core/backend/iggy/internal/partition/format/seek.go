@@ -254,7 +254,8 @@ func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.
 			last.Offset, last.MaxTime = known.Offset, known.MaxTime
 		}
 	}
-	last.Position = end
+	// The base has the offsets below its cut, even if the log has lost them.
+	last.Position, last.Offset = end, max(last.Offset, f.Hidden.Compacted.Load().Base().Cut)
 	return last, err
 }
 

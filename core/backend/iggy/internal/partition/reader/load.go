@@ -134,7 +134,7 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 // offsets from first up to wanted. A read that continues no other is usually a single one.
 func (r *read) readAhead(first, wanted int64) {
 	p := r.p
-	if first >= r.end || p.all.Budget() < MinPrefetchBudget || !p.Cache.Has(r.view, r.req.Offset-1) {
+	if first >= r.end || first < r.view.Compacted.Base().Cut || p.all.Budget() < MinPrefetchBudget || !p.Cache.Has(r.view, r.req.Offset-1) {
 		return
 	}
 	first, until := r.firstMissing(first, wanted)

@@ -41,6 +41,11 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	if err := p.Partition.NotServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
 	}
+	if again, err := p.overtaken(r.view); err != nil {
+		return nil, backend.Bounds{}, err
+	} else if again {
+		return p.Read(ctx, req)
+	}
 	if err == nil {
 		r.prepareNext()
 	}
@@ -113,7 +118,32 @@ func (r *read) prepareNext() {
 // needsOne reports whether the next batch is returned whatever its size.
 func (r *read) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
 
-func (r *read) run(ctx context.Context) error {
+// run reads from the base or from the log. The cache has only batches of the log.
+func (r *read) run(ctx context.Context) (err error) {
+	cut := r.view.Compacted.Base().Cut
+	if r.at < cut {
+		view, err := r.p.Bases.View(ctx, r.view.Compacted)
+		if err != nil {
+			return err
+		}
+		if r.out, r.at, err = view.Read(ctx, r.req); err != nil || len(r.out) > 0 {
+			return err
+		}
+	}
+	if r.at >= cut {
+		err = r.readLog(ctx)
+	}
+	if err == nil && len(r.out) == 0 && r.at > r.req.Offset {
+		// There was only a gap, and the consumer has to get past it.
+		gap := message.AppendGap(r.out, r.req.Offset, r.at-1)
+		if r.req.AtLeastOne || len(gap) <= r.room() {
+			r.out = gap
+		}
+	}
+	return err
+}
+
+func (r *read) readLog(ctx context.Context) error {
 	// A cached batch may end with this gap, and has no record for the consumer then.
 	readable, _ := r.p.Format.SkipGaps(r.at)
 	r.at = min(readable, r.end)
@@ -131,13 +161,6 @@ func (r *read) run(ctx context.Context) error {
 		}
 		if !more {
 			break
-		}
-	}
-	if len(r.out) == 0 && r.at > r.req.Offset {
-		// There was only a gap, and the consumer has to get past it.
-		gap := message.AppendGap(r.out, r.req.Offset, r.at-1)
-		if r.req.AtLeastOne || len(gap) <= r.room() {
-			r.out = gap
 		}
 	}
 	return nil

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -47,6 +49,7 @@ type Deps struct {
 	Stats     *bounds.Stats
 	Stored    *stored.Log
 	Scanner   *stored.Scanner
+	Bases     *base.Store
 	Txns      *txn.Index
 	Cache     *batchcache.Partition
 	Tasks     *tasks.Group
@@ -67,6 +70,20 @@ func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex()} }
 
 func (p *Reader) view() batchcache.View {
 	return batchcache.View{Compacted: p.Hidden.Compacted.Load(), LogAppendTime: p.Partition.LogAppendTime()}
+}
+
+// overtaken reports whether a rewrite has replaced the base since a view was taken. The reader has to
+// start again then, because what it has found missing is in the new base. It returns an error if
+// segments are missing for another reason, which the partition's next request finds out.
+func (p *Reader) overtaken(v batchcache.View) (bool, error) {
+	s := p.Bounds.Snapshot()
+	switch b := p.Hidden.Compacted.Load().Base(); {
+	case b != v.Compacted.Base():
+		return true, nil
+	case b.Exists() && !b.Reaches(p.Bounds.VisibleAt(s).Start, s.Head.Offset):
+		return false, fmt.Errorf("%w: Iggy has deleted segments during the read", backend.ErrUnavailable)
+	}
+	return false, nil
 }
 
 // ForgetRecords drops what is cached about the log's content, and wakes its watchers.

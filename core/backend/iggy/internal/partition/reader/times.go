@@ -3,10 +3,12 @@ package reader
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
@@ -16,7 +18,7 @@ import (
 const (
 	// firstLookupCount is the count of a lookup's first poll, which is usually enough.
 	firstLookupCount = 64
-	// lookupTries limits how often a lookup starts over because retention overtook it.
+	// lookupTries limits how often a lookup starts over because retention or a rewrite overtook it.
 	lookupTries = 3
 )
 
@@ -26,6 +28,11 @@ var NotFound = backend.Found{Offset: -1, Timestamp: -1}
 // FindTime implements backend.Logs.
 func (p *Reader) FindTime(ctx context.Context, ms int64) (backend.Found, error) {
 	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) {
+		if l.base != nil {
+			if found, ok, err := l.base.FindTime(ctx, l.baseStart, ms); ok || err != nil {
+				return found, err
+			}
+		}
 		found, err := l.atLeast(ctx, ms)
 		if err == nil && found == NotFound {
 			err = l.unknownEnd
@@ -40,7 +47,11 @@ func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
 		if l.unknownEnd != nil {
 			return NotFound, l.unknownEnd
 		}
-		return l.largest(ctx)
+		found, err := l.largest(ctx)
+		if l.base == nil || err != nil {
+			return found, err
+		}
+		return l.base.FindMaxTime(ctx, l.baseStart, found)
 	})
 }
 
@@ -54,21 +65,46 @@ func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Fou
 		} else if err != nil {
 			return NotFound, err
 		}
-		l.Start = min(l.view.Compacted.NextVisible(l.Start), l.End) // Iggy may not store what is before
-		if l.span, err = format.Span(ctx, p.Format, l.Start, l.End); err != nil {
-			return NotFound, err
+		if err = l.prepare(ctx); err == nil {
+			found, err = find(l)
 		}
-		if found, err = find(l); !errors.Is(err, backend.ErrOffsetOutOfRange) {
-			return found, err
+		switch again, missing := p.overtaken(l.view); {
+		case missing != nil:
+			return NotFound, missing
+		case again:
+			err = errRewritten
+		case err == nil:
+			return found, nil
+		case !errors.Is(err, backend.ErrOffsetOutOfRange):
+			return NotFound, err
 		}
 	}
 	return NotFound, err
+}
+
+var errRewritten = fmt.Errorf("%w: the partition was rewritten during the lookup", backend.ErrUnavailable)
+
+// prepare divides the offsets between the base and the log.
+func (l *timeLookup) prepare(ctx context.Context) (err error) {
+	state := l.view.Compacted
+	if cut := state.Base().Cut; l.Start < cut {
+		l.baseStart, l.Start = l.Start, cut
+		if l.base, err = l.p.Bases.View(ctx, state); err != nil {
+			return err
+		}
+	}
+	l.Start = min(state.NextVisible(l.Start), l.End) // Iggy may not store what is before
+	l.span, err = format.Span(ctx, l.p.Format, l.Start, l.End)
+	return err
 }
 
 // timeLookup searches for timestamps within the bounds of a log.
 type timeLookup struct {
 	p *Reader
 	backend.Bounds
+	// base has the offsets from baseStart up to those bounds, or is nil.
+	base      *base.View
+	baseStart int64
 	// unknownEnd is the error of a hole that follows the bounds, or nil.
 	unknownEnd error
 	span       bounds.Extent // the positions of those offsets

@@ -250,6 +250,9 @@ type LossError struct {
 	Loss backend.Loss
 }
 
+// NewLossError returns the error of a loss. cause has to match backend.ErrStorage.
+func NewLossError(loss backend.Loss, cause error) LossError { return LossError{cause, loss} }
+
 func (e LossError) Unwrap() error { return e.error }
 
 func (r *Loss) refusal(loss backend.Loss, refilled bool) error {
@@ -292,6 +295,16 @@ func consentFor(ctx context.Context, id backend.Partition) *consent {
 		return c
 	}
 	return nil
+}
+
+// HasConsent reports whether ctx carries unused consent for a partition.
+func HasConsent(ctx context.Context, id backend.Partition) bool { return consentFor(ctx, id) != nil }
+
+// UseConsent uses it for a loss, and returns who gave it. HasConsent must be true.
+func UseConsent(ctx context.Context, id backend.Partition, loss backend.Loss) (principal string) {
+	c := consentFor(ctx, id)
+	c.usedFor = loss
+	return c.principal
 }
 
 // fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,

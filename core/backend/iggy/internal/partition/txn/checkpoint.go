@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -58,7 +59,7 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 	}
 	t.usedAt, t.saved.exists, t.compactedEnd = t.Now(), true, t.hidden.Compacted.Load().End()
 	// The index has forgotten the aborted records that a corrupt compaction state used to hide.
-	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.hidden.Compacted.Load() == nil {
+	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.hidden.Compacted.Load().Bytes() == nil {
 		t.who.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
 		t.startOver()
 		return t
@@ -126,6 +127,37 @@ func (t *Index) SaveAborted(ctx context.Context) error {
 	return t.saveLocked(ctx)
 }
 
+// SaveUpTo makes sure that no later gateway needs the log before an offset for its index.
+func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	t.mu.Lock()
+	exists, lags := t.saved.exists, t.active && t.covered < offset
+	t.mu.Unlock()
+	switch {
+	case !exists:
+		return nil
+	case lags:
+		return fmt.Errorf("%w: the transactions of the log are not known yet", backend.ErrUnavailable)
+	}
+	return t.saveLocked(ctx)
+}
+
+// Restart makes this gateway and later ones apply the whole log again.
+func (t *Index) Restart(ctx context.Context) error {
+	if err := t.following.Lock(ctx); err != nil {
+		return err
+	}
+	defer t.following.Unlock()
+	_ = t.BetweenCheckpoints(func() error {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.startOver()
+		return nil
+	})
+	return t.SaveUpTo(ctx, 0)
+}
+
 func (t *Index) saveLocked(ctx context.Context) error {
 	if t.who.Deleted() {
 		return backend.ErrUnknownTopic
@@ -169,7 +201,7 @@ func (t *Index) saveLocked(ctx context.Context) error {
 
 // shrinkIndex forgets the aborted transactions that clients no longer see; mu is held.
 func (t *Index) shrinkIndex() {
-	t.index.Trim(t.bounds.Visible().Start)
+	t.index.Trim(max(t.bounds.Visible().Start, t.hidden.Compacted.Load().Base().Cut))
 	if state := t.hidden.Compacted.Load(); state != t.compacted {
 		t.compacted, t.compactedEnd = state, max(t.compactedEnd, state.End())
 		hidden := state.Cursor(0)

@@ -79,6 +79,14 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 	})
 }
 
+// Fill appends a message of at least size bytes that takes no offset. The partition must have the
+// batch format.
+func (w *Writer) Fill(ctx context.Context, size int) error {
+	return appendAll(ctx, 1, func(b *pending) error {
+		return w.enqueue(ctx, b, &backend.Append{Batch: message.NewFiller(size)})
+	})[0].Err
+}
+
 // appendAll calls enqueue for each of n batches, and waits for their results.
 func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backend.Appended {
 	if n == 0 {
@@ -116,7 +124,8 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 	}
 	b.queue, b.batch, b.created, b.guard, b.follows = q, a.Batch, a.Batch.MaxTimestamp, a.Guard, a.Follows
 	cfg := &t.Info.Config
-	if cfg.Recompress && b.imported == nil {
+	verbatim := b.imported != nil || message.IsFiller(&b.batch)
+	if cfg.Recompress && !verbatim {
 		if err := w.recompress(ctx, b, cfg); err != nil {
 			return err
 		}
@@ -127,7 +136,7 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 		kept = kept[:record.HeaderSize]
 	}
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
-	if cfg.LogAppendTime && b.imported == nil {
+	if cfg.LogAppendTime && !verbatim {
 		b.batch.SetLogAppendTime(w.Now().UnixMilli())
 	}
 	whole, limit := b.batch, cfg.MaxDecompressedBytes

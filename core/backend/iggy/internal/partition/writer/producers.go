@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
@@ -37,6 +38,7 @@ type appendState struct {
 	txns          *txn.Index
 	scanner       *stored.Scanner
 	format        format.Format
+	bases         *base.Store
 	issued        ProducerIDs
 	checkLast     func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
 	admitImported func(*request, *pending) error
@@ -142,7 +144,7 @@ func (s *appendState) plan(batches []*pending) *request {
 // request. For a duplicate it returns the offset of the original. drafted is true if the
 // result depends on the request's earlier batches.
 func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
-	if r.next.Offset >= math.MaxInt64-int64(b.batch.LastOffsetDelta) {
+	if r.next.Offset >= math.MaxInt64-int64(max(b.batch.LastOffsetDelta, 0)) {
 		return 0, false, len(r.batches) > 0, errNoOffsets
 	}
 	if b.imported != nil {

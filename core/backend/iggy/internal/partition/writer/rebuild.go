@@ -212,7 +212,9 @@ func (t *tailReader) over(factor int64) bool {
 func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to message.Position) (batches []foundBatch, err error) {
 	var hole bounds.Hole
 	err = s.ScanAround(ctx, from, to, func(m *message.Message) bool {
-		t.bytes += message.Size(m)
+		if first, next, ok := t.format.Offsets(m); !ok || first < next { // filler must not hide the producers before it
+			t.bytes += message.Size(m)
+		}
 		t.count++
 		if at := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew()); at.Before(t.oldest) {
 			t.expired = true

@@ -1,13 +1,16 @@
 package writer
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -96,10 +99,27 @@ func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
 	return 0
 }
 
-// addSaved adds the saved batches that the log no longer has, after the tail has been read.
+// addSaved adds the batches that the log no longer has, from the journal and from the base, after the
+// tail has been read.
 func (s *appendState) addSaved(ctx context.Context) error {
 	who := s.scanner.Partition
 	saved := metastore.LoadProducers(who.Meta, who.ID)
+	for _, p := range saved {
+		p.Stale = true
+	}
+	state := s.scanner.Hidden.Compacted.Load()
+	if state.Base().Exists() {
+		view, err := s.bases.View(ctx, state)
+		if err != nil {
+			return fmt.Errorf("%w: %v", backend.ErrUnavailable, err) // a rewrite may just have replaced it
+		}
+		unread := s.tail.over(1) || len(s.scanner.Hidden.Holes.All()) > 0 // the log may have later batches
+		based := view.Producers()
+		for _, p := range based {
+			p.Stale = p.Stale || unread
+		}
+		saved = append(based, saved...)
+	}
 	if len(saved) == 0 {
 		return nil
 	}
@@ -108,10 +128,18 @@ func (s *appendState) addSaved(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stored = max(stored, state.Base().Cut)
+	latest := func(p *producerstate.Producer) (offset int64) {
+		for _, sent := range p.Sent() {
+			offset = sent.Offset
+		}
+		return offset
+	}
+	slices.SortStableFunc(saved, func(a, b *producerstate.Producer) int { return cmp.Compare(latest(b), latest(a)) })
 	for _, p := range saved {
 		for _, sent := range slices.Backward(p.Sent()) {
 			if known := s.table.Get(p.ID); sent.Offset < stored && (known == nil || sent.Offset < known.Sent()[0].Offset) {
-				s.addEarlier(foundBatch{stale: true, storedAt: p.Seen, batch: record.Batch{
+				s.addEarlier(foundBatch{stale: p.Stale, storedAt: p.Seen, batch: record.Batch{
 					ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseOffset: sent.Offset,
 					BaseSequence: sent.First, LastOffsetDelta: (sent.Last - sent.First) & math.MaxInt32,
 				}})

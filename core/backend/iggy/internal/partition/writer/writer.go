@@ -13,12 +13,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -60,6 +62,7 @@ type Deps struct {
 	Sizes       *bounds.Sizes
 	Watchers    *watch.List
 	Format      format.Format
+	Bases       *base.Store
 	Caps        driver.Capabilities
 	Txns        *txn.Index
 	Envelopes   *Envelopes
@@ -97,7 +100,7 @@ type Writer struct {
 func New(d Deps) *Writer {
 	w := &Writer{Deps: d, state: &appendState{
 		Shared: d.Shared, bounds: d.Bounds.View, history: d.History, skew: d.Skew, txns: d.Txns, scanner: d.Scanner, format: d.Format,
-		issued: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
+		bases: d.Bases, issued: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
 	}}
 	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
 	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)
@@ -354,6 +357,22 @@ func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState
 		}
 		return w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()), nil
 	})
+}
+
+// AllProducers returns copies of the producers that DescribeProducers describes.
+func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, error) {
+	var all []*producerstate.Producer
+	_, err := w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
+		err := w.state.recoverProducers(ctx, func() bool { return true })
+		for _, described := range w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()) {
+			all = append(all, new(*w.state.table.Get(described.ID)))
+		}
+		return nil, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
 }
 
 // ask has the writer's goroutine call answer when the outcome of every earlier send is known.

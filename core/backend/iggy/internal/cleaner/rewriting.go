@@ -1,0 +1,323 @@
+package cleaner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+)
+
+// Rewriter does the I/O of the steps that package rewrite describes, for one partition.
+type Rewriter interface {
+	// Measure describes the sealed segments, and Roll first seals the active one.
+	Measure(ctx context.Context) (Measured, error)
+	Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (Measured, error)
+	// Copy writes a complete base for a state. It returns ErrMiscounted unless that has the records
+	// which the last pass has kept.
+	Copy(ctx context.Context, state *State, throttle *compaction.Throttle) (rewrite.Base, error)
+	// Delete deletes measured segments that the base of a state replaces, and Collect other bases.
+	Delete(ctx context.Context, state *State, m Measured) error
+	Collect(ctx context.Context, state *State) error
+	// Oldest returns when the first message in the log's segments was appended, in ms since the epoch.
+	// It is 0 if there is none.
+	Oldest(ctx context.Context) (ms int64, err error)
+	// Trim moves the log start offset, unless state is no longer current.
+	Trim(ctx context.Context, state *State, before int64) error
+}
+
+// Measured is the sealed segments of a log.
+type Measured struct {
+	rewrite.Segments
+	Sample Sample
+	// Truncations is the number of accepted ones that preceded it.
+	Truncations int
+}
+
+// ErrMiscounted means that a copy has other records than the last pass has seen.
+var ErrMiscounted = errors.New("the copy is discarded, because it does not have the records that compaction has kept")
+
+const (
+	// stepsPerRound keeps one partition from delaying the others for long.
+	stepsPerRound = 32
+	// copyBackoff follows a copy or a deletion that Iggy has rejected, as it does if its disk is full.
+	copyBackoff = time.Minute
+)
+
+// rewriting is what the cleaner remembers of a partition that is rewritten, or has a base.
+type rewriting struct {
+	state               *State // as the cleaner has left it
+	segments            *Measured
+	measured, collected bool
+	miscounted          bool
+	maxKeys             int // of a pass, if the usual number has made the list too long
+	copying, deleting   failure
+
+	// These spare an idle partition all requests.
+	oldest    cached[int64, int64]
+	sizes     cached[sizesKey, sizes]
+	retention retained
+}
+
+// cached is the result of a call for one key.
+type cached[K comparable, V any] struct {
+	key   K
+	value V
+	valid bool
+}
+
+func (c *cached[K, V]) get(key K, load func() (V, error)) (_ V, err error) {
+	if !c.valid || c.key != key {
+		c.value, err = load()
+		c.key, c.valid = key, err == nil
+	}
+	return c.value, err
+}
+
+// failure is the error of a step that must not be repeated for a while.
+type failure struct {
+	err     error
+	retryAt time.Time
+}
+
+// pending returns the error, until the step may be repeated.
+func (f *failure) pending(now time.Time) error {
+	if now.Before(f.retryAt) {
+		return f.err
+	}
+	return nil
+}
+
+func (f *failure) note(err error, now time.Time) {
+	if *f = (failure{}); err != nil && !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) && !errors.Is(err, ErrStale) {
+		*f = failure{err, now.Add(copyBackoff)}
+	}
+}
+
+type sizesKey struct {
+	state *State
+	start int64
+}
+
+type sizes struct{ live, garbage int64 }
+
+// rewriteRound is one round of such a partition. It also applies its retention (retention.go).
+type rewriteRound struct {
+	*Cleaner
+	*rewriting
+	p Partition
+	n *notes
+	// available is what the other partitions leave of Options.MaxStateBytes.
+	available int64
+	extent    Extent // of the log with rewriting.state
+}
+
+// run does all steps that are due.
+func (r *rewriteRound) run(ctx context.Context) error {
+	if err := r.refresh(ctx); err != nil {
+		return err
+	}
+	failed := r.expire(ctx)
+	if r.p.Settings().Config.Compact && !r.crowded() {
+		failed = errors.Join(failed, r.pass(ctx, false))
+	}
+	failed = errors.Join(failed, r.evict(ctx))
+	for range stepsPerRound {
+		facts, err := r.facts(ctx)
+		if err != nil {
+			return errors.Join(failed, err)
+		}
+		step := rewrite.Next(facts)
+		if step == rewrite.Wait {
+			return errors.Join(failed, r.deleting.pending(r.opts.Now()), r.rest(ctx, facts))
+		}
+		if err := r.do(ctx, step); err != nil {
+			return errors.Join(failed, err)
+		}
+	}
+	return failed
+}
+
+// refresh reads the state and the extent. It forgets all notes if something else has replaced the state.
+func (r *rewriteRound) refresh(ctx context.Context) (err error) {
+	if state := r.p.Log.State(); state != r.state {
+		*r.rewriting, r.n.dirty, r.n.keptBytes = rewriting{state: state}, dirtyPart{}, 0
+	}
+	if r.extent, err = r.p.Log.Extent(ctx); err == nil && r.p.Log.State() != r.state { // a base was adopted
+		return r.refresh(ctx)
+	}
+	return err
+}
+
+// crowded reports whether the list of hidden offsets takes half of what it may, or adds to lists that
+// take half of what all may.
+func (r *rewriteRound) crowded() bool {
+	size := stateSize(r.state)
+	return r.enabled() && size > minStateBytes && (size >= maxStateBytes/2 || r.available-size < r.opts.MaxStateBytes/2)
+}
+
+func (r *rewriteRound) enabled() bool {
+	s := r.p.Settings()
+	return s.Config.Rewrite && s.SegmentSize > 0
+}
+
+func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
+	if err := r.refresh(ctx); err != nil {
+		return f, err
+	}
+	settings, e, now := r.p.Settings(), r.extent, r.opts.Now()
+	f = rewrite.Facts{
+		Enabled: r.enabled(), CanRoll: settings.Config.BatchFormat, SegmentSize: settings.SegmentSize,
+		Base: r.state.Base(), Start: e.Start, Stored: e.Stored, Clean: max(r.state.Clean(), e.Start), Hidden: r.state.HiddenEnd(),
+		Counted: r.state.Start() == e.Start && !r.miscounted, Crowded: r.crowded(),
+		Blocked: r.deleting.pending(now) != nil, Measured: r.measured, Collected: r.collected,
+	}
+	if !f.Enabled {
+		return f, nil
+	}
+	if r.segments != nil {
+		if f.Segments = &r.segments.Segments; f.Clean < f.Segments.End {
+			if f.Cleanable, err = cleanable(ctx, r.p, e, now.UnixMilli()); err != nil {
+				return f, err
+			}
+		}
+	}
+	if lag := settings.Config.MaxCompactionLagMs; lag < math.MaxInt64 && max(f.Hidden, f.Base.Erased) > 0 {
+		oldest, err := r.oldest.get(e.Stored, func() (int64, error) { return r.p.Rewriter.Oldest(ctx) })
+		if err != nil {
+			return f, err
+		}
+		f.Late = now.UnixMilli()-oldest > lag
+	}
+	s, err := r.sizes.get(sizesKey{r.state, e.Start}, func() (sizes, error) { return r.estimate(ctx, max(f.Clean, f.Base.Cut)) })
+	f.Live, f.Garbage = s.live, s.garbage
+	return f, err
+}
+
+// estimate returns the sizes of the records before an offset.
+func (r *rewriteRound) estimate(ctx context.Context, end int64) (sizes, error) {
+	e, first, hidden := r.extent, r.extent.Stored, r.state.Count(r.extent.Start)
+	if base := r.state.Base(); base.Exists() {
+		first = base.Start
+	}
+	if hidden == 0 && e.Start <= first {
+		return sizes{}, nil
+	}
+	all, err := r.p.Log.Size(ctx, first, end, math.MaxInt64, r.throttle())
+	retained := all
+	if err == nil && e.Start > first {
+		retained, err = r.p.Log.Size(ctx, e.Start, end, math.MaxInt64, r.throttle())
+	}
+	// If an earlier leader has made the last pass, only the numbers of records are known.
+	kept := float64(r.state.Kept())
+	live := min(retained, cmp.Or(r.n.keptBytes, int64(float64(retained)*kept/max(kept+float64(hidden), 1))))
+	return sizes{live, all - live}, err
+}
+
+func (r *rewriteRound) throttle() *compaction.Throttle { return compaction.NewThrottle(r.opts.Rate) }
+
+func (r *rewriteRound) do(ctx context.Context, step rewrite.Step) (err error) {
+	switch step {
+	case rewrite.Roll:
+		if err = r.copying.pending(r.opts.Now()); err == nil {
+			err = r.keep(r.p.Rewriter.Roll(ctx, r.p.Settings().SegmentSize, r.throttle()))
+			r.copying.note(err, r.opts.Now())
+		}
+	case rewrite.Measure:
+		err = r.keep(r.p.Rewriter.Measure(ctx))
+	case rewrite.Pass:
+		err = r.pass(ctx, true)
+	case rewrite.Copy:
+		if err = r.copying.pending(r.opts.Now()); err == nil {
+			err = r.copy(ctx)
+			r.copying.note(err, r.opts.Now())
+		}
+	case rewrite.Delete:
+		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
+		if r.deleting.note(err, r.opts.Now()); err == nil || errors.Is(err, ErrStale) {
+			r.segments, r.oldest.valid = nil, false
+		} else if r.deleting.err != nil {
+			return nil // the other steps go on
+		}
+	case rewrite.Collect:
+		err = r.p.Rewriter.Collect(ctx, r.state)
+		r.collected = err == nil
+	case rewrite.Drop:
+		r.collected = false
+		err = r.save(ctx, r.state.On(r.state.Base().Dropped()))
+	}
+	return err
+}
+
+func (r *rewriteRound) keep(m Measured, err error) error {
+	if err == nil {
+		r.segments, r.measured = &m, true
+	}
+	return err
+}
+
+// rest ends a round in which nothing more is due.
+func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
+	// Unless a step waits for it, a measurement would only make the next deletion smaller.
+	if s := f.Segments; s != nil && s.End < r.extent.End && (s.Sealed == 0 || !s.Rolled && s.End > f.Base.Cut && f.Garbage < max(f.Live, f.SegmentSize) && !f.Late) {
+		r.segments = nil
+	}
+	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // it has been collected
+		return r.save(ctx, r.state.On(rewrite.Base{}))
+	}
+	return nil
+}
+
+func (r *rewriteRound) save(ctx context.Context, next *State) error {
+	err := r.p.Log.SaveState(ctx, r.state, next)
+	if err == nil {
+		r.state = next
+	}
+	return err
+}
+
+// pass runs one, if it is due or forced. Its list may exceed the share of the partition for the moment,
+// because a copy follows. If it is too long even so, the pass is repeated with fewer keys.
+func (r *rewriteRound) pass(ctx context.Context, forced bool) error {
+	limits := passLimits{forced: forced, rewritten: r.enabled(), stateBytes: stateLimit(r.state, r.available)}
+	if limits.rewritten {
+		limits.stateBytes = stateLimit(r.state, r.available+r.opts.MaxStateBytes/2)
+	}
+	for {
+		limits.keys = cmp.Or(r.maxKeys, r.opts.MaxKeys)
+		next, err := r.compact(ctx, r.p, r.n, r.state, r.extent, limits)
+		if errors.Is(err, errStateTooLarge) && limits.rewritten && limits.keys > 1 {
+			r.maxKeys = limits.keys / 2
+			continue
+		}
+		if next != r.state {
+			r.state, r.miscounted, r.maxKeys = next, false, min(2*r.maxKeys, r.opts.MaxKeys)
+		}
+		return err
+	}
+}
+
+// copy writes a base and commits it.
+func (r *rewriteRound) copy(ctx context.Context) error {
+	r.collected = false
+	base, err := r.p.Rewriter.Copy(ctx, r.state, r.throttle())
+	if r.miscounted = errors.Is(err, ErrMiscounted); err != nil {
+		return err
+	}
+	next, err := r.state.rewritten(base)
+	if err == nil {
+		err = r.save(ctx, next)
+	}
+	if err == nil {
+		r.n.keptBytes = base.Bytes
+		r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
+			zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))
+	}
+	return err
+}

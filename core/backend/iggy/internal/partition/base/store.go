@@ -1,0 +1,235 @@
+// Package base writes and reads the bases of a partition: the copies of its compacted records that
+// package rewrite describes. encoding.go has their bytes.
+//
+// Unlike a log, a base has no gaps that a reader may pass. Whatever is missing from it is an error.
+package base
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+var (
+	// ErrUnusable means that a base is missing, or that its trailer is.
+	ErrUnusable = fmt.Errorf("%w: the compacted records cannot be read", backend.ErrStorage)
+	// ErrIncomplete is the ErrUnusable of a base whose copy has not ended.
+	ErrIncomplete = fmt.Errorf("%w, because their copy is incomplete", ErrUnusable)
+)
+
+// Store has the bases of one partition. It is safe for concurrent use.
+type Store struct {
+	Partition *part.Identity
+	Server    driver.Storage
+	// Barrier is nil unless polls can be stale.
+	Barrier driver.Barrier
+
+	opened atomic.Pointer[opened] // the last one that a view was asked of
+}
+
+// opened is a complete base.
+type opened struct {
+	*trailer
+	store *Store
+	at    driver.Topic
+	// damaged is the last page that could not be read, or nil.
+	damaged atomic.Pointer[page]
+}
+
+// topic returns where a base is in Iggy.
+func (s *Store) topic(name rewrite.Name) (driver.Topic, error) {
+	t := s.Partition.Topic()
+	if t == nil {
+		return driver.Topic{}, backend.ErrUnknownTopic
+	}
+	return driver.Topic{Stream: t.BaseStream(), Name: name.String()}, nil
+}
+
+// List returns the bases that Iggy has, the latest generation first.
+func (s *Store) List(ctx context.Context) (names []rewrite.Name, _ error) {
+	at, err := s.topic(rewrite.Name{})
+	if err != nil {
+		return nil, err
+	}
+	topics, err := s.Server.Topics(ctx, at.Stream)
+	if err != nil && !driver.IsMissing(err) {
+		return nil, rejected(at, err)
+	}
+	for _, t := range topics {
+		if name, ok := rewrite.ParseName(t.Name); ok && name.Partition == s.Partition.ID.Index {
+			names = append(names, name)
+		}
+	}
+	slices.SortFunc(names, func(a, b rewrite.Name) int { return cmp.Compare(b.Generation, a.Generation) })
+	return names, nil
+}
+
+// Delete deletes a base, if it exists.
+func (s *Store) Delete(ctx context.Context, name rewrite.Name) error {
+	at, err := s.topic(name)
+	if err == nil {
+		err = s.Server.DeleteTopic(ctx, at)
+	}
+	if driver.IsMissing(err) {
+		return nil
+	}
+	return rejected(at, err)
+}
+
+// Describe reads from Iggy what a base says about itself.
+func (s *Store) Describe(ctx context.Context, name rewrite.Name) (rewrite.Base, error) {
+	o, err := s.open(ctx, name)
+	if err != nil {
+		return rewrite.Base{}, err
+	}
+	return o.Base, nil
+}
+
+// IsOpen reports whether View needs no request for a base.
+func (s *Store) IsOpen(name rewrite.Name) bool {
+	o := s.opened.Load()
+	return o != nil && o.Base.Name == name
+}
+
+// View returns the base of a compaction state, which must have one.
+func (s *Store) View(ctx context.Context, state *cleaner.State) (_ *View, err error) {
+	o := s.opened.Load()
+	if name := state.Base().Name; o == nil || o.Base.Name != name {
+		if o, err = s.open(ctx, name); err != nil {
+			return nil, err
+		}
+		s.opened.Store(o)
+	}
+	return &View{opened: o, state: state, cut: state.Base().Cut}, nil
+}
+
+// Forget makes the next View read its trailer again.
+func (s *Store) Forget() { s.opened.Store(nil) }
+
+// open reads the trailer of a base.
+func (s *Store) open(ctx context.Context, name rewrite.Name) (*opened, error) {
+	at, err := s.topic(name)
+	if err != nil {
+		return nil, err
+	}
+	polled, err := s.poll(ctx, at, iggcon.LastPollingStrategy(), 1, true)
+	defer polled.Release()
+	var t *trailer
+	if err == nil {
+		t, err = lastTrailer(name, polled.Messages)
+	}
+	switch {
+	case err == nil:
+		return &opened{trailer: t, store: s, at: at}, nil
+	case stored.Failed(err), errors.Is(err, errCorrupt):
+		err = fmt.Errorf("%w: %v", ErrUnusable, err)
+	}
+	return nil, fmt.Errorf("topic %s in stream %s: %w", at.Name, at.Stream, err)
+}
+
+func lastTrailer(name rewrite.Name, messages []message.Message) (*trailer, error) {
+	if len(messages) == 0 {
+		return nil, ErrIncomplete
+	}
+	position := int(message.PositionOf(&messages[0]))
+	switch kind, body, err := unseal(name, position, messages[0].Payload); {
+	case err != nil:
+		return nil, err
+	case kind != kindTrailer:
+		return nil, ErrIncomplete
+	default:
+		return decodeTrailer(name, position, body)
+	}
+}
+
+// poll reads messages of a base. If fresh is true, the response is not stale.
+func (s *Store) poll(ctx context.Context, at driver.Topic, from iggcon.PollingStrategy, count int, fresh bool) (polled driver.Polled, err error) {
+	backend.Waiting(ctx)
+	if fresh && s.Barrier != nil {
+		err = s.Barrier.Sync(ctx, at, 0)
+	}
+	if err == nil {
+		polled, err = s.Server.Poll(ctx, at, 0, from, uint32(count)) // #nosec G115 -- a number of pages
+	}
+	switch {
+	case driver.IsMissing(err), part.GoneError(err) != nil:
+		s.Forget()
+		return polled, fmt.Errorf("%w, because Iggy does not have them", ErrUnusable)
+	case stored.Failed(err):
+		return polled, err
+	}
+	return polled, rejected(at, err)
+}
+
+// rejected translates an error of the server, which must not pass for one about the Kafka topic.
+func rejected(at driver.Topic, err error) error {
+	if driver.Code(err) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: Iggy rejects a request for the compacted records in stream %s: %v", backend.ErrStorage, at.Stream, err)
+}
+
+// readPages visits the entries of count pages from one on, until visit returns false.
+func (o *opened) readPages(ctx context.Context, first, count int, visit func(Entry) bool) (more bool, err error) {
+	var (
+		polled  driver.Polled
+		entries []Entry
+	)
+	for _, fresh := range []bool{false, true} {
+		polled, err = o.store.poll(ctx, o.at, iggcon.OffsetPollingStrategy(uint64(first)), count, fresh) // #nosec G115 -- an index
+		defer polled.Release()
+		if err == nil {
+			entries, err = o.decode(polled.Messages, first, count)
+		}
+		if !stored.Failed(err) && !errors.Is(err, errCorrupt) {
+			break
+		}
+	}
+	switch {
+	case err == nil:
+		return !slices.ContainsFunc(entries, func(e Entry) bool { return !visit(e) }), nil
+	case !stored.Failed(err) && !errors.Is(err, errCorrupt):
+		return false, err
+	case count == 1:
+		o.damaged.Store(&o.Pages[first])
+		return false, driver.FailedRead(o.at, 0)
+	}
+	for i := range count { // the pages before the damaged one are served
+		if more, err = o.readPages(ctx, first+i, 1, visit); !more {
+			break
+		}
+	}
+	return more, err
+}
+
+// decode returns the entries of the polled pages.
+func (o *opened) decode(messages []message.Message, first, count int) (all []Entry, _ error) {
+	if len(messages) != count {
+		return nil, errCorrupt
+	}
+	for i := range messages {
+		kind, body, err := unseal(o.Base.Name, first+i, messages[i].Payload)
+		if err != nil || kind != kindPage {
+			return nil, errCorrupt
+		}
+		entries, err := decodePage(body, o.Pages[first+i])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, entries...)
+	}
+	return all, nil
+}

@@ -1,0 +1,216 @@
+package base
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
+	"github.com/iggykafka/gateway/core/backend/producerstate"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// maxReadBytes limits how much one Read polls in search of records that are not hidden.
+const maxReadBytes = 8 << 20
+
+// View is a base as one compaction state shows it.
+type View struct {
+	*opened
+	state *cleaner.State
+	cut   int64
+}
+
+// pageAt returns the index of the first page that ends after an offset.
+func (v *View) pageAt(offset int64) int {
+	return sort.Search(len(v.Pages), func(i int) bool { return v.Pages[i].Next > offset })
+}
+
+// stored visits the batches that have offsets between two, with their hidden records, until visit
+// returns false. It leaves out pages that are hidden entirely, and those that wanted rejects, unless
+// it is nil. An entry is valid during the call.
+func (v *View) stored(ctx context.Context, from, until int64, wanted func(page) bool, visit func(Entry) bool) error {
+	until = min(until, v.cut)
+	inRange := func(i int) bool { return from < until && i < len(v.Pages) && v.Pages[i].First < until }
+	needed := func(p page) bool {
+		return v.state.NextVisible(max(p.First, from)) < p.Next && (wanted == nil || wanted(p))
+	}
+	for i := v.pageAt(from); inRange(i); {
+		count, bytes := 0, int64(0)
+		for ; inRange(i+count) && bytes < requestBytes && needed(v.Pages[i+count]); count++ {
+			bytes += v.Pages[i+count].Bytes
+		}
+		if count > 0 {
+			more, err := v.readPages(ctx, i, count, func(e Entry) bool { return e.LastOffset() < from || e.BaseOffset < until && visit(e) })
+			if !more {
+				return err
+			}
+		}
+		i += max(count, 1)
+	}
+	return nil
+}
+
+// visible is stored, but the batches have only the records that consumers get. With exact, that is
+// also true of the records before from.
+func (v *View) visible(ctx context.Context, from, until int64, exact bool, wanted func(page) bool, visit func(Entry) bool) error {
+	var failure error
+	filter := format.Filter{State: v.state, Until: v.cut}
+	if exact {
+		filter.From = from
+	}
+	err := v.stored(ctx, from, until, wanted, func(e Entry) bool {
+		if e.Batch, failure = filter.Apply(ctx, e.Batch); e.Bytes == nil || e.LastOffset() < from {
+			return failure == nil
+		}
+		return visit(e)
+	})
+	return cmp.Or(err, failure)
+}
+
+// Each visits the batches from an offset on, with the records that consumers get, until visit
+// returns false. An entry is valid during the call.
+func (v *View) Each(ctx context.Context, from int64, visit func(Entry) bool) error {
+	return v.visible(ctx, from, v.cut, true, nil, visit)
+}
+
+// Read is that of backend.Logs, but adds no batch for a gap. It has covered the offsets before next.
+func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int64, err error) {
+	out, next = req.Buf[:0], req.Offset
+	for polled, full := int64(0), false; next < v.cut && len(out) <= max(req.MaxBytes, 0)/2 && polled < maxReadBytes; {
+		until, i := v.cut, v.pageAt(v.state.NextVisible(next))
+		for enough := polled + int64(min(max(req.MaxBytes-len(out), 1), maxReadBytes)); i < len(v.Pages) && polled < enough; i++ {
+			polled += v.Pages[i].Bytes
+		}
+		if i < len(v.Pages) {
+			until = min(until, v.Pages[i].First)
+		}
+		err = v.visible(ctx, next, until, false, nil, func(e Entry) bool {
+			if full = len(out)+len(e.Bytes) > req.MaxBytes && (len(out) > 0 || !req.AtLeastOne); !full {
+				out, next = append(out, e.Bytes...), e.LastOffset()+1
+			}
+			return !full
+		})
+		if err != nil || full {
+			break
+		}
+		next = until
+	}
+	return out, next, err
+}
+
+// FindTime returns the first record from an offset on whose timestamp is at least ms.
+func (v *View) FindTime(ctx context.Context, from, ms int64) (found backend.Found, ok bool, _ error) {
+	var failure error
+	err := v.visible(ctx, from, v.cut, true, func(p page) bool { return p.MaxTime >= ms }, func(e Entry) bool {
+		var delta int32
+		delta, found.Timestamp, ok, failure = record.FindTime(e.Batch, ms)
+		found.Offset = e.BaseOffset + int64(delta)
+		return !ok && failure == nil
+	})
+	return found, ok, cmp.Or(err, failure)
+}
+
+// FindMaxTime returns the first record with the largest timestamp from an offset on. later is that of
+// the offsets after the cut, and has a negative offset if there is none.
+func (v *View) FindMaxTime(ctx context.Context, from int64, later backend.Found) (backend.Found, error) {
+	var failure error
+	best := later
+	for _, p := range slices.Backward(v.Pages[v.pageAt(from):]) { // the last page usually rules out the others
+		if best.Offset >= 0 && p.MaxTime < best.Timestamp {
+			continue
+		}
+		err := v.visible(ctx, max(from, p.First), p.Next, true, nil, func(e Entry) bool {
+			delta, ms, ok, err := record.MaxTimeFrom(e.Batch, 0)
+			if offset := e.BaseOffset + int64(delta); ok && (best.Offset < 0 || ms > best.Timestamp || ms == best.Timestamp && offset < best.Offset) {
+				best = backend.Found{Offset: offset, Timestamp: ms}
+			}
+			failure = err
+			return err == nil
+		})
+		if err = cmp.Or(err, failure); err != nil {
+			return later, err
+		}
+	}
+	return best, nil
+}
+
+// AppendedSince returns the first batch from an offset on that was appended at a time or later. The
+// offset is the cut if there is none.
+func (v *View) AppendedSince(ctx context.Context, from, ms int64) (offset, appended int64, err error) {
+	offset = v.cut
+	err = v.stored(ctx, from, v.cut, func(p page) bool { return p.Appended >= ms }, func(e Entry) bool {
+		if e.Appended >= ms {
+			offset, appended = max(e.BaseOffset, from), e.Appended
+		}
+		return e.Appended < ms
+	})
+	return offset, appended, err
+}
+
+var errStopped = errors.New("the visitor has stopped")
+
+// Scan is that of cleaner.Log, but may leave out hidden records. more is false if visit has returned false.
+func (v *View) Scan(ctx context.Context, from, to int64, visit func(cleaner.Record) bool) (more bool, err error) {
+	var failure error
+	err = v.stored(ctx, from, to, nil, func(e Entry) bool {
+		visited := cleaner.Record{Appended: e.Appended * 1000, Size: int64(len(e.Bytes)) / int64(max(e.Count, 1))}
+		failure = e.Read(ctx, math.MaxInt32, func(r *record.Record) error {
+			visited.Offset, visited.Key, visited.Tombstone = e.BaseOffset+int64(r.OffsetDelta), r.Key, r.Value == nil
+			if from <= visited.Offset && visited.Offset < min(to, v.cut) && !visit(visited) {
+				return errStopped
+			}
+			return nil
+		})
+		return failure == nil
+	})
+	if errors.Is(failure, errStopped) {
+		return false, nil
+	}
+	err = cmp.Or(err, failure)
+	return err == nil, err
+}
+
+// Size returns about the bytes of the batches between two offsets, hidden ones included.
+func (v *View) Size(ctx context.Context, from, to int64) (size int64, err error) {
+	for _, p := range v.Pages[v.pageAt(from):] {
+		switch {
+		case p.First >= min(to, v.cut):
+			return size, err
+		case p.First >= from:
+			size += p.Bytes
+		default:
+			err = v.stored(ctx, from, p.Next, nil, func(e Entry) bool {
+				size += int64(len(e.Bytes))
+				return true
+			})
+		}
+	}
+	return size, err
+}
+
+// Producers returns the last batches that producers have stored below the cut.
+func (v *View) Producers() (producers []*producerstate.Producer) {
+	for _, p := range v.trailer.Producers {
+		producers = append(producers, p.restore())
+	}
+	return producers
+}
+
+// Damage returns the offsets from one on of a page that a reader has failed to read, if it still fails.
+func (v *View) Damage(ctx context.Context, from int64) (backend.Loss, error) {
+	p := v.damaged.Load()
+	if p == nil {
+		return backend.Loss{}, nil
+	}
+	loss := backend.Loss{From: max(p.First, from), To: min(p.Next, v.cut), Unreadable: true}
+	if err := v.stored(ctx, loss.From, loss.To, nil, func(Entry) bool { return false }); !errors.Is(err, driver.ErrFailedRead) {
+		return backend.Loss{}, err
+	}
+	return loss, nil
+}

@@ -1,0 +1,141 @@
+package base
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/backend/producerstate"
+)
+
+const (
+	// pageBytes is the size of a page, unless it has one larger batch. A fetch polls whole pages.
+	pageBytes = 128 << 10
+	// requestBytes is about the size of a send, and of a poll that is not for a fetch.
+	requestBytes = 1 << 20
+	// segmentBytes is small, because after a restart Iggy 0.9 reads the active segment from its start for each poll.
+	segmentBytes = 8 << 20
+)
+
+// Writer writes a new base. After an error it must not be used, because a send is never repeated.
+type Writer struct {
+	store    *Store
+	at       driver.Topic
+	throttle *compaction.Throttle
+	trailer  trailer
+
+	body        []byte // of the last page, until that is full
+	unsent      []message.Message
+	unsentBytes int64
+	sealed      int // messages so far
+}
+
+// Create begins a base. The writer counts its Bytes and Records.
+func (s *Store) Create(ctx context.Context, b rewrite.Base, throttle *compaction.Throttle) (*Writer, error) {
+	at, err := s.topic(b.Name)
+	if err != nil {
+		return nil, err
+	}
+	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilitySynced, SegmentSize: segmentBytes})
+	return &Writer{store: s, at: at, throttle: throttle, trailer: trailer{Base: b}}, rejected(at, err)
+}
+
+// Add appends a batch, and clears its producer in place. Offsets must ascend.
+func (w *Writer) Add(ctx context.Context, e Entry) error {
+	t := &w.trailer
+	if len(w.body)+len(e.Bytes) > pageBytes {
+		w.endPage()
+	}
+	if len(w.body) == 0 {
+		t.Pages = append(t.Pages, page{First: e.BaseOffset, MaxTime: e.MaxTimestamp})
+	}
+	if e.ProducerID >= 0 || e.Transactional() {
+		e.ClearProducer()
+	}
+	p, size := &t.Pages[len(t.Pages)-1], int64(len(e.Bytes))
+	p.Next, p.MaxTime, p.Appended, p.Bytes = e.LastOffset()+1, max(p.MaxTime, e.MaxTimestamp), max(p.Appended, e.Appended), p.Bytes+size
+	t.Base.Bytes, t.Base.Records = t.Base.Bytes+size, t.Base.Records+int64(e.Count)
+	if w.body = appendEntry(w.body, e); w.unsentBytes < requestBytes {
+		return nil
+	}
+	return w.send(ctx)
+}
+
+func (w *Writer) endPage() {
+	if len(w.body) > 0 {
+		w.queue(kindPage, w.body)
+		w.body = w.body[:0]
+	}
+}
+
+func (w *Writer) queue(kind byte, body []byte) {
+	m := message.Message{Payload: seal(w.trailer.Base.Name, w.sealed, kind, body)}
+	m.Header.Id, m.Header.PayloadLength = message.RandomID(), uint32(len(m.Payload)) // #nosec G115 -- about the size of a batch
+	w.unsent, w.unsentBytes, w.sealed = append(w.unsent, m), w.unsentBytes+int64(len(m.Payload)), w.sealed+1
+}
+
+func (w *Writer) send(ctx context.Context) error {
+	if len(w.unsent) == 0 {
+		return nil
+	}
+	if _, err := w.store.Server.Send(ctx, w.at, 0, driver.Encode(w.store.Server.Capabilities().Layout, w.unsent)); err != nil {
+		return rejected(w.at, err)
+	}
+	spent := w.unsentBytes
+	w.unsent, w.unsentBytes = nil, 0
+	return w.throttle.Spend(ctx, spent)
+}
+
+// Finish reads the pages back, and only then adds the trailer. So every base that has one is whole.
+func (w *Writer) Finish(ctx context.Context, producers []*producerstate.Producer) (rewrite.Base, error) {
+	w.endPage()
+	if err := w.send(ctx); err != nil {
+		return rewrite.Base{}, err
+	}
+	if err := w.verify(ctx); err != nil {
+		return rewrite.Base{}, err
+	}
+	for _, p := range producers {
+		w.trailer.addProducer(p)
+	}
+	body, _ := json.Marshal(w.trailer) // all fields encode
+	w.queue(kindTrailer, body)
+	if err := w.send(ctx); err != nil {
+		return rewrite.Base{}, err
+	}
+	return w.store.Describe(ctx, w.trailer.Base.Name)
+}
+
+// verify checks that Iggy has synced the pages, and returns all their records.
+func (w *Writer) verify(ctx context.Context) error {
+	details, err := w.store.Server.Topic(ctx, w.at)
+	if err != nil {
+		return rejected(w.at, err)
+	}
+	if details.Durability != driver.DurabilitySynced {
+		return fmt.Errorf("the Iggy server does not sync topic %s in stream %s", w.at.Name, w.at.Stream)
+	}
+	var (
+		records   int64
+		throttled error
+		written   = View{opened: &opened{trailer: &w.trailer, store: w.store, at: w.at}, cut: w.trailer.Base.Cut}
+	)
+	err = written.stored(ctx, 0, written.cut, nil, func(e Entry) bool {
+		if e.ValidCRC() {
+			records += int64(e.Count)
+		}
+		throttled = w.throttle.Spend(ctx, int64(len(e.Bytes)))
+		return throttled == nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case throttled == nil && records != w.trailer.Base.Records:
+		return fmt.Errorf("topic %s in stream %s has %d intact records instead of %d", w.at.Name, w.at.Stream, records, w.trailer.Base.Records)
+	}
+	return throttled
+}

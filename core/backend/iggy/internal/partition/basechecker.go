@@ -1,0 +1,224 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+)
+
+// baseChecker makes sure that a partition is served only while its base exists and reaches the log. If
+// the journal has lost the commit of a base, it adopts that base. See package rewrite.
+type baseChecker struct {
+	p    *Partition
+	busy part.Mutex // held during a repair
+	// searched is a first offset of the log that no base is needed for.
+	searched atomic.Int64
+	refusal  atomic.Pointer[baseRefusal]
+}
+
+// baseRefusal is why a partition is not served, as last seen.
+type baseRefusal struct {
+	recovery.LossError
+	at time.Time
+}
+
+// check returns nil if the partition can be served. It usually sends no request.
+func (c *baseChecker) check(ctx context.Context) error {
+	if !c.p.Rewritten() {
+		return nil
+	}
+	if s := c.p.bounds.Snapshot(); c.refusal.Load() == nil && knowsHead(s) {
+		state := c.p.hidden.Compacted.Load() // after the bounds, because a commit precedes its deletion
+		if b := state.Base(); c.reaches(state, s.Head.Offset) && (!b.Exists() || c.p.bases.IsOpen(b.Name)) {
+			return nil
+		}
+	}
+	if err := c.busy.Lock(ctx); err != nil {
+		return err
+	}
+	defer c.busy.Unlock()
+	before := c.refusal.Load()
+	if before != nil && time.Since(before.at) < bounds.LossTTL && !recovery.HasConsent(ctx, c.p.ID) {
+		return before.LossError
+	}
+	err := c.repair(ctx)
+	for errors.Is(err, cleaner.ErrStale) {
+		err = c.repair(ctx)
+	}
+	if refused, ok := errors.AsType[baseRefusal](err); ok {
+		if c.refusal.Store(&refused); before == nil {
+			c.p.Log.Error("a partition is not served", zap.Error(err))
+		}
+		return refused.LossError
+	}
+	if err == nil {
+		c.refusal.Store(nil)
+	}
+	return part.NotSent(err)
+}
+
+func knowsHead(s bounds.State) bool { return !s.StartAt.IsZero() && s.Head.Position == s.Start }
+
+// reaches reports whether a state accounts for all offsets before the first one in the log's segments.
+func (c *baseChecker) reaches(state *cleaner.State, head int64) bool {
+	trimmed := c.p.hidden.Trimmed.Load()
+	start := state.LogStart(trimmed, head)
+	if b := state.Base(); b.Exists() {
+		return b.Reaches(start, head)
+	}
+	return start <= max(trimmed, state.Start()) || head == c.searched.Load()
+}
+
+// repair polls what check needs. It returns cleaner.ErrStale if it has to be repeated, as it does
+// after it has changed the base.
+func (c *baseChecker) repair(ctx context.Context) error {
+	p := c.p
+	if !knowsHead(p.bounds.Snapshot()) || c.refusal.Load() != nil {
+		if err := c.probe(ctx); err != nil {
+			return err
+		}
+	}
+	head, state := p.bounds.Snapshot().Head.Offset, p.hidden.Compacted.Load()
+	current, start := state.Base(), state.LogStart(p.hidden.Trimmed.Load(), head)
+	var unusable error
+	if current.Exists() {
+		if _, unusable = p.bases.View(ctx, state); unusable != nil && !errors.Is(unusable, base.ErrUnusable) {
+			return unusable
+		}
+	}
+	if unusable == nil && c.reaches(state, head) {
+		return nil
+	}
+	names, err := p.bases.List(ctx)
+	if err != nil {
+		return err
+	}
+	last := current.Name
+	for _, name := range names {
+		if name.Generation <= current.Name.Generation || name.Cut < head {
+			continue
+		}
+		later, err := p.bases.Describe(ctx, name)
+		if err == nil {
+			return c.adopt(ctx, state, later)
+		}
+		if !errors.Is(err, base.ErrUnusable) {
+			return err
+		}
+		if !current.Exists() && unusable == nil { // it may have been complete
+			unusable, last, start = err, name, max(p.hidden.Trimmed.Load(), state.Start())
+		}
+	}
+	switch t := p.Topic(); {
+	case p.hidden.Compacted.Load() != state:
+		return cleaner.ErrStale
+	case t == nil:
+		return backend.ErrUnknownTopic
+	case !current.Exists() && unusable == nil: // the log start has moved for another reason
+		c.searched.Store(head)
+		return nil
+	case current.Exists() && (unusable != nil && start >= current.Cut || head > current.Cut && !catalog.Unlimited(t.Retention)):
+		// Retention has passed the base, in the gateway or in Iggy.
+		return cmp.Or(cleanerLog{p}.SaveState(ctx, state, state.On(current.Dropped())), cleaner.ErrStale)
+	case unusable != nil:
+		return c.lose(ctx, state, rewrite.Base{Name: last}, start, max(current.Cut, head), unusable)
+	}
+	p.segments.ReportOverrun(ctx)
+	bridged := current
+	bridged.Cut = head
+	return c.lose(ctx, state, bridged, max(start, current.Cut), head, fmt.Errorf("%w: Iggy has deleted segments that were not copied", backend.ErrStorage))
+}
+
+// probe polls the bounds. That finds a loss, and accepts it if that is allowed.
+func (c *baseChecker) probe(ctx context.Context) error {
+	_, err := c.p.log.Probe(ctx)
+	if err == nil {
+		err = c.p.format.Refresh(ctx)
+	}
+	if stored.AtHole(err) && knowsHead(c.p.bounds.Snapshot()) { // it hides only the end
+		return nil
+	}
+	return err
+}
+
+// adopt commits a base whose first commit is lost.
+func (c *baseChecker) adopt(ctx context.Context, state *cleaner.State, b rewrite.Base) error {
+	// The log may have lost its end too. No append may come before that is known.
+	c.p.bounds.Losses.RequireOffset(b.Cut)
+	err := c.replace(ctx, state, b)
+	if err == nil {
+		c.p.Log.Warn("the internal stream did not have the latest compacted records of a partition, as after a power failure; they are served from their copy",
+			zap.Stringer("copy", b.Name))
+	}
+	c.p.bounds.Sends.ForgetStart()
+	return cmp.Or(err, cleaner.ErrStale)
+}
+
+// replace commits a base that no pass has led to. The transactions are read from the log again, because
+// the index depends on what was hidden.
+func (c *baseChecker) replace(ctx context.Context, state *cleaner.State, b rewrite.Base) error {
+	if err := c.p.txns.Restart(ctx); err != nil {
+		return err
+	}
+	err := cleanerLog{c.p}.SaveState(ctx, state, new(cleaner.State).On(b))
+	c.p.ForgetRecords()
+	return err
+}
+
+// lose refuses the partition. If an operator accepts the loss, it continues with another base instead.
+func (c *baseChecker) lose(ctx context.Context, state *cleaner.State, next rewrite.Base, from, to int64, cause error) error {
+	p, loss := c.p, backend.Loss{From: from, To: to, Unreadable: true}
+	if !recovery.HasConsent(ctx, p.ID) {
+		return baseRefusal{at: time.Now(), LossError: recovery.NewLossError(loss, fmt.Errorf(
+			"partition %d of topic %s lacks the offsets from %d to %d: %w; restore them from a backup, or give them up with `kafka-gateway topics accept-loss`",
+			p.ID.Index, p.At.Name, from, to-1, cause))}
+	}
+	if err := c.replace(ctx, state, next); err != nil {
+		return err
+	}
+	p.Log.Warn("consumers skip compacted records that are lost, because an operator has accepted that",
+		zap.Int64("first", from), zap.Int64("last", to-1), zap.String("principal", recovery.UseConsent(ctx, p.ID, loss)))
+	return cleaner.ErrStale
+}
+
+// damage returns the offsets of a part of the base that Iggy cannot read. If an operator accepts their
+// loss, it hides them.
+func (c *baseChecker) damage(ctx context.Context) (backend.Loss, error) {
+	p, state := c.p, c.p.hidden.Compacted.Load()
+	if !state.Base().Exists() {
+		return backend.Loss{}, nil
+	}
+	view, err := p.bases.View(ctx, state)
+	if err != nil {
+		return backend.Loss{}, err
+	}
+	loss, err := view.Damage(ctx, p.CachedBounds().Start)
+	if err != nil || loss.Empty() || !recovery.HasConsent(ctx, p.ID) {
+		return loss, err
+	}
+	next, err := state.Hiding(loss.From, loss.To)
+	if err == nil {
+		err = cleanerLog{p}.SaveState(ctx, state, next)
+	}
+	if err != nil {
+		return backend.Loss{}, part.NotSent(err)
+	}
+	p.Log.Warn("consumers skip compacted records that are lost, because an operator has accepted that",
+		zap.Int64("first", loss.From), zap.Int64("last", loss.To-1), zap.String("principal", recovery.UseConsent(ctx, p.ID, loss)))
+	return loss, nil
+}

@@ -1,0 +1,137 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"sort"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// copier copies the batches that consumers get into a new base. It builds them as a fetch does, but
+// leaves the cache to the consumers.
+type copier struct {
+	p        *Partition
+	state    *cleaner.State
+	to       *base.Writer
+	throttle *compaction.Throttle
+
+	outcome func(b record.Batch, transactional bool) compaction.Outcome
+	next    int64 // follows the last batch
+	counted int64 // the records that the last pass has judged
+}
+
+// run copies the old base, and then the log up to the cut.
+func (c *copier) run(ctx context.Context, cut int64) error {
+	old := c.state.Base()
+	c.outcome = outcomes(c.p.txns.Stable())
+	if c.state.Start() < old.Cut {
+		view, err := c.p.bases.View(ctx, c.state)
+		if err != nil {
+			return err
+		}
+		var failure error
+		err = view.Each(ctx, c.state.Start(), func(e base.Entry) bool {
+			failure = cmp.Or(c.add(ctx, e), c.throttle.Spend(ctx, int64(len(e.Bytes))))
+			return failure == nil
+		})
+		if err = cmp.Or(err, failure); err != nil {
+			return err
+		}
+	}
+	if err := c.copyLog(ctx, max(c.state.Start(), old.Cut), cut); err != nil {
+		return err
+	}
+	if c.counted != c.state.Kept() {
+		return fmt.Errorf("%w: %d instead of %d", cleaner.ErrMiscounted, c.counted, c.state.Kept())
+	}
+	return nil
+}
+
+func (c *copier) copyLog(ctx context.Context, at, cut int64) error {
+	f := c.p.format
+	c.p.bounds.Sizes.Seed(ctx)
+	for at < cut {
+		// To skip hidden offsets can take a search, which costs more than one further response.
+		count := max(1, min(int64(bounds.ScanBytes/f.OffsetSize()), bounds.ScanMessages*int64(c.p.OffsetsPerMessage())))
+		if visible := c.state.NextVisible(at); visible-at > count || at < c.p.bounds.Snapshot().Head.Offset {
+			if at = visible; at >= cut {
+				break
+			}
+		}
+		response, next, err := f.Fetch(ctx, at, cut, int(count))
+		if err == nil && next <= at {
+			err = fmt.Errorf("%w: the records from offset %d on cannot be read yet", backend.ErrUnavailable, at)
+		}
+		if err == nil {
+			err = cmp.Or(c.throttle.Spend(ctx, bounds.ResponseSize(response.Messages)), c.copyMessages(ctx, response))
+		}
+		if err != nil {
+			return err
+		}
+		at = next
+	}
+	return nil
+}
+
+func (c *copier) copyMessages(ctx context.Context, response driver.Polled) error {
+	defer response.Release()
+	if len(response.Messages) == 0 {
+		return nil
+	}
+	type appended struct{ offset, ms int64 }
+	times := make([]appended, len(response.Messages))
+	for i := range response.Messages {
+		first, _, _ := c.p.format.Offsets(&response.Messages[i])
+		times[i] = appended{first, c.p.env.cfg.Clock.LocalMs(response.Messages[i].Header.Timestamp)}
+	}
+	batches, err := c.p.format.Build(ctx, response.Messages, format.Want{
+		From: times[0].offset, Room: math.MaxInt32, History: c.p.bounds.History.Get(),
+		View: batchcache.View{Compacted: c.state, LogAppendTime: c.p.LogAppendTime()},
+	})
+	retained := format.Filter{From: c.state.Start(), Until: math.MaxInt64}
+	for _, built := range batches {
+		e := base.Entry{Appended: times[sort.Search(len(times), func(i int) bool { return times[i].offset > built.LastOffset() })-1].ms}
+		if err == nil {
+			e.Batch, err = retained.Apply(ctx, built.Batch)
+		}
+		if err == nil && e.Count > 0 {
+			err = c.add(ctx, e)
+		}
+		built.Buffer.Release()
+	}
+	return err
+}
+
+// add adds a batch to the base. That clears its producer, so it must not be a marker, or depend on one.
+func (c *copier) add(ctx context.Context, e base.Entry) error {
+	if e.BaseOffset < c.next || !e.ValidCRC() || c.outcome(e.Batch, e.Transactional()) != compaction.Committed {
+		return fmt.Errorf("%w: the batch at offset %d is out of order, corrupt or not committed", cleaner.ErrMiscounted, e.BaseOffset)
+	}
+	switch clean := c.state.Clean(); {
+	case e.LastOffset() < clean:
+		c.counted += int64(e.Count)
+	case e.BaseOffset < clean:
+		err := e.Read(ctx, math.MaxInt32, func(r *record.Record) error {
+			if e.BaseOffset+int64(r.OffsetDelta) < clean {
+				c.counted++
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	c.next = e.LastOffset() + 1
+	return c.to.Add(ctx, e)
+}

@@ -1,0 +1,53 @@
+// Package rewrite decides how compaction frees disk space on Iggy. It does no I/O: package cleaner
+// gathers the [Facts] of a partition, and carries out the [Step] that [Next] returns.
+//
+// Iggy cannot change a log. It can only delete a log's oldest segments, or a whole topic. A pass of
+// the cleaner therefore only hides records. A rewrite then copies what consumers see below an offset,
+// the cut, into a [Base]: an immutable Iggy topic with one partition, whose sends are synced. Readers
+// use the base below the cut and the log from there on, so the log's earlier segments can go. Later
+// passes hide records of the base as they do those of the log, and the next base replaces it.
+//
+// # Invariants
+//
+//  1. A rewrite changes no record, offset, timestamp, leader epoch or bound that clients see.
+//  2. The base reaches the log's first offset ([Base.Reaches]). Otherwise the partition is refused, and
+//     nothing is deleted.
+//  3. Nothing is deleted before its replacement is synced, read back and committed.
+//  4. The cut is the end of a pass, or of the batch in which it ended. So no transaction is open below
+//     it, and the base holds every record that has superseded a removed one.
+//
+// # Steps
+//
+//  1. [Roll], only when max.compaction.lag.ms has passed. Iggy never deletes the active segment, so
+//     the writer fills it with messages that take no offset.
+//  2. [Measure] the log. Iggy does not tell where segments end, but those that are sealed now end
+//     before the log does.
+//  3. [Pass] until the log is compacted up to that end.
+//  4. [Copy] the visible records, read them back, and compare their number with that of the pass. One
+//     change of the journal then names the base, and drops the hidden offsets below its cut.
+//  5. [Delete] the measured segments.
+//  6. [Collect] the bases that the new one replaces.
+//
+// # Faults
+//
+// Only the commit of step 4 is stored. A new leader collects what a crash has left before it, and
+// measures again after it.
+//
+// A leader that has been replaced cannot commit, and its filler is fenced. No name of a base is used
+// twice, and it deletes only names that it has listed while it led. Its late deletion of segments
+// stops at the consumer offset that package reclaim stores.
+//
+// A power failure can cut the commit out of the journal, although steps 5 and 6 have happened. The
+// named base is then missing, or invariant 2 fails. The leader adopts a later base that restores it,
+// which is possible because a base describes itself. For that reason a complete base is kept until
+// another one replaces it ([Base.Replaces]), even if the journal does not name it.
+//
+// A power failure can also cut the log below the cut. If that loss is accepted, a log in the batch
+// format continues at the cut. In the record format Iggy assigns the offsets, so the cut moves down.
+//
+// # Why not copy to the end of the same log?
+//
+// That needs no second topic. But the sends to a topic cannot be synced unless all of them are, so
+// Iggy would unlink the originals while the copy is only in memory. The copies would also lie in the
+// way of producers, of searches, and of the recovery of producer state.
+package rewrite
