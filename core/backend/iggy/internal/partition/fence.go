@@ -86,18 +86,7 @@ func (f *fencer) commit(ctx context.Context) error {
 // planFence chooses the next fence, and stops the log end offset there. Until the fence is
 // stored, nobody can tell whether a later message is void.
 func (f *fencer) planFence(ctx context.Context) error {
-	if f.acquired && !f.ready.Load() { // for a single gateway, the start has done it
-		if err := f.suspension.Restore(ctx); err != nil {
-			return part.NotSent(err)
-		}
-	}
-	// The first fence must not lie below what a predecessor has acknowledged.
-	if !f.ready.Load() {
-		if err := f.barrier.Sync(ctx, f.who.At, f.who.Index); err != nil {
-			return f.log.PollError(err)
-		}
-	}
-	if _, err := f.log.Probe(ctx); err != nil {
+	if err := f.findEnd(ctx); err != nil {
 		return err
 	}
 	list, epoch := f.hidden.FenceList(), f.term.First()
@@ -107,6 +96,26 @@ func (f *fencer) planFence(ctx context.Context) error {
 	at := f.holds.SetFencing(true)
 	f.pending = list.Add(fence.Fence{Epoch: epoch, Position: at.End}, at.Start)
 	return nil
+}
+
+// findEnd asks the server where the log ends. Only a term's first fence needs the start too, whose
+// poll downloads a message of any size.
+func (f *fencer) findEnd(ctx context.Context) error {
+	if f.ready.Load() {
+		_, err := f.log.RefreshEnd(ctx)
+		return err
+	}
+	if f.acquired { // for a single gateway, the start has done it
+		if err := f.suspension.Restore(ctx); err != nil {
+			return part.NotSent(err)
+		}
+	}
+	// The first fence must not lie below what a predecessor has acknowledged.
+	if err := f.barrier.Sync(ctx, f.who.At, f.who.Index); err != nil {
+		return f.log.PollError(err)
+	}
+	_, err := f.log.Probe(ctx)
+	return err
 }
 
 // FenceAll fences every partition, so that late writes are void in idle ones too. It returns

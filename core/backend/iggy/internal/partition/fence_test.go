@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -127,6 +128,21 @@ func TestStoredSendSurvivesItsFence(t *testing.T) {
 	}
 	f.again()
 	require.Equal(t, []string{"a", "b", "c"}, f.visible())
+}
+
+// The first record may have needed most of its request's time to cross.
+func TestFenceDoesNotDownloadTheFirstRecord(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		f.writes.each = func([]iggcon.IggyMessage) error {
+			f.records.polls()
+			return nil
+		}
+		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
+		require.EqualValues(t, 1, f.part(0).hidden.FenceList().Latest().Position)
+		for _, asked := range f.records.polls() {
+			require.Equal(t, iggcon.OffsetPollingStrategy(math.MaxUint64), asked.from, "only the end is polled")
+		}
+	}, withFences)
 }
 
 // If the fence were lost in a crash, a message that readers have skipped would count.
