@@ -610,6 +610,12 @@ metrics:
   # storage backend (default 10s).
   lag_interval: 10s
 
+  # The maximum number of topics whose traffic is reported (default 1000; 0:
+  # none). A topic has four series. Over the limit, the topics with the fewest
+  # bytes in the last minute are omitted and counted. The console shows all
+  # topics.
+  traffic_topics_max: 1000
+
 tracing:
   # The URL of an OpenTelemetry collector that accepts OTLP over HTTP, such as
   # http://127.0.0.1:4318 (default "": tracing is disabled). If the URL has no

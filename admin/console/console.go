@@ -38,6 +38,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/feature/traffic"
 )
 
 // Root is the path prefix of all pages.
@@ -89,6 +90,8 @@ type Sources struct {
 	Shares coordinator.SharePartitions
 	// Transactions is optional.
 	Transactions Transactions
+	// Traffic is optional.
+	Traffic *traffic.Meter
 	// Sensitive is optional.
 	Sensitive Sensitive
 	// Log is optional.

@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"html/template"
+	"math"
 	"net/url"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ func functions(now func() time.Time, links openable) template.FuncMap {
 	return template.FuncMap{
 		"count":      func(n any) string { return humanize.Comma(integer(n)) },
 		"plural":     plural,
+		"noun":       noun,
+		"byteRate":   func(r float64) string { return size(int64(math.Ceil(r))) + "/s" },
 		"bytes":      size,
 		"total":      total,
 		"rate":       perSecondText,
@@ -56,10 +59,15 @@ func integer(n any) int64 {
 
 // plural formats a number and its noun: "1 group", "2 groups".
 func plural(n any, one, many string) string {
+	return humanize.Comma(integer(n)) + " " + noun(n, one, many)
+}
+
+// noun returns the form of a word that goes with a number.
+func noun(n any, one, many string) string {
 	if integer(n) == 1 {
-		return "1 " + one
+		return one
 	}
-	return humanize.Comma(integer(n)) + " " + many
+	return many
 }
 
 // size formats a byte count; a negative one means unknown.

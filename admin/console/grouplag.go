@@ -31,11 +31,15 @@ type topicIndex struct {
 
 func (c *Console) topicIndex(ctx context.Context) (topicIndex, error) {
 	topics, err := c.Store.AllTopics(ctx)
+	return indexOf(topics), err
+}
+
+func indexOf(topics []backend.Topic) topicIndex {
 	index := topicIndex{make(map[string]backend.Topic, len(topics)), make(map[uuid.UUID]backend.Topic, len(topics))}
 	for _, t := range topics {
 		index.byName[t.Name], index.byID[t.ID] = t, t
 	}
-	return index, err
+	return index
 }
 
 // positions returns a group's position in each partition, unordered. As in the command

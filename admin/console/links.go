@@ -48,6 +48,8 @@ func (c *Console) consoleOf(ctx context.Context, id int32, host string) string {
 	if c.peers == nil {
 		return ""
 	}
+	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
+	defer cancel()
 	text, _ := router.Send(ctx, *c.peers, id, adminURL, struct{}{})
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {

@@ -29,6 +29,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/traffic"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
@@ -56,7 +57,7 @@ var Module = fx.Module("console", fx.Provide(
 		lc.Append(fx.StartStopHook(func() { sampler.Go(m.Run) }, sampler.Stop))
 		pages, err := New(Sources{
 			Store: offsetsview.Stored(b), Groups: g, Shares: opt.Shares, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
-			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Log: opt.Log,
+			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Traffic: opt.Traffic, Log: opt.Log,
 		})
 		if err != nil {
 			return admin.Out{}, err
@@ -67,7 +68,7 @@ var Module = fx.Module("console", fx.Provide(
 		}
 		if r := roles.Of(b); r != nil && opt.Peers != nil && s.Listener != nil {
 			adminURL.Handle(opt.Peers, func(context.Context, struct{}) (string, error) { return s.Listener.URL(), nil })
-			pages.peers = &router.Router{Roles: r, Peers: opt.Peers, Timeout: linkTimeout}
+			pages.peers = &router.Router{Roles: r, Peers: opt.Peers, Timeout: peerTimeout}
 		}
 		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages, Audience: admin.Users}}, nil
 	},
@@ -77,6 +78,7 @@ type optional struct {
 	fx.In
 	Transactions transaction.Coordinator     `optional:"true"`
 	Shares       coordinator.SharePartitions `optional:"true"`
+	Traffic      *traffic.Meter              `optional:"true"`
 	Peers        *peer.Node                  `optional:"true"`
 	Replica      replicastatus.Reporter      `optional:"true"`
 	Log          *zap.Logger                 `optional:"true"`

@@ -33,7 +33,7 @@ func spark(values []float64) template.HTML {
 		fmt.Fprintf(&line, "%.1f,%.1f", float64(i)*step, 1+(sparkHeight-2)*(1-max(v, 0)/top))
 	}
 	return template.HTML(fmt.Sprintf( // #nosec G203 -- numbers alone
-		`<svg class="spark" viewBox="0 0 %d %d" width="%d" height="%d" aria-hidden="true" focusable="false">`+
+		`<svg class="spark" viewBox="0 0 %d %d" width="%d" height="%d" preserveAspectRatio="none" aria-hidden="true" focusable="false">`+
 			`<polygon points="0,%d %s %d,%d"/><polyline points="%s"/></svg>`,
 		sparkWidth, sparkHeight, sparkWidth, sparkHeight, sparkHeight, line.String(), sparkWidth, sparkHeight, line.String()))
 }

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/feature/traffic"
 )
 
 type topicsPage struct {
@@ -24,12 +26,14 @@ type topicsPage struct {
 	Topics []*topicRow
 	Sort   sorting
 	Pager  pager
+	trafficNote
 }
 
 type topicRow struct {
 	*backend.Topic
 	Bytes int64   // −1 if the topic was just deleted, or the user may not see sizes
 	Share float64 // of the largest topic on the page
+	traffic.Rates
 	// hideConfig is set if the user may not see the topic's configs, not even by their order.
 	hideConfig bool
 }
@@ -46,10 +50,14 @@ func (t *topicRow) show(format func(topicconfig.Config) string) string {
 }
 
 var topicColumns = columns[*topicRow]{
-	"name":       by(func(t *topicRow) string { return t.Name }),
-	"partitions": by(func(t *topicRow) int32 { return t.Partitions }),
-	"size":       by(func(t *topicRow) int64 { return t.Bytes }),
-	"cleanup":    by((*topicRow).Cleanup),
+	"name":        by(func(t *topicRow) string { return t.Name }),
+	"partitions":  by(func(t *topicRow) int32 { return t.Partitions }),
+	"size":        by(func(t *topicRow) int64 { return t.Bytes }),
+	"records_in":  by(func(t *topicRow) float64 { return t.RecordsIn }),
+	"bytes_in":    by(func(t *topicRow) float64 { return t.BytesIn }),
+	"records_out": by(func(t *topicRow) float64 { return t.RecordsOut }),
+	"bytes_out":   by(func(t *topicRow) float64 { return t.BytesOut }),
+	"cleanup":     by((*topicRow).Cleanup),
 	"retention": func(a, b *topicRow) int {
 		return cmp.Or(cmp.Compare(a.limit(a.Config.RetentionMs), b.limit(b.Config.RetentionMs)),
 			cmp.Compare(a.limit(a.Config.RetentionBytes), b.limit(b.Config.RetentionBytes)))
@@ -74,6 +82,12 @@ func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
 	for i := range all {
 		if contains(all[i].Name, p.Name) {
 			found = append(found, &topicRow{Topic: &all[i], hideConfig: !viewer.May(ctx, describeConfigs, viewer.Topic(all[i].Name))})
+		}
+	}
+	if report := c.askTraffic(ctx, uuid.Nil)(); report != nil {
+		p.trafficNote = c.trafficNote(report)
+		for _, t := range found {
+			t.Rates = report.Rates(t.ID)
 		}
 	}
 	p.Sort = topicColumns.requested(r, sortable{page: "page", initial: "name"})
@@ -155,13 +169,11 @@ type topicPage struct {
 	Pager                 pager
 	Configs               []configRow
 	ConfigSort            sorting
-	// Groups have committed on the partitions shown. Only Asked of AllGroups groups
-	// were checked.
-	Groups           []string
-	MoreGroups       int // found, and not listed
-	Asked, AllGroups int
-	// Several is set if gateways share the partitions, and GroupsUnknown if their controller has not responded.
-	Several, GroupsUnknown bool
+	Charts                []trafficChart
+	trafficNote
+	topicGroups
+	// Several is set if gateways share the partitions.
+	Several bool
 }
 
 type partitionRow struct {
@@ -196,6 +208,7 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	awaitTraffic := c.askTraffic(ctx, t.ID)
 	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Several: c.gateways != nil}
 	if viewer.May(ctx, describeConfigs, viewer.Topic(t.Name)) {
 		p.Configs = c.configs(t)
@@ -226,8 +239,9 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	}
 	p.Sort = partitionColumns.requested(r, sortable{page: "page", section: "partitions", initial: "partition"})
 	p.Pager = paged(r, "partitions", "page", len(rows), longPageSize)
+	e := newEnds(c.Store, false)
 	p.Rows, err = sortedPage(rows, partitionColumns, p.Sort, p.Pager, p.Sort.Column == "start" || p.Sort.Column == "end", func(rows []partitionRow) error {
-		return c.loadBounds(ctx, t, rows)
+		return loadBounds(ctx, e, t, rows)
 	})
 	if err != nil {
 		return nil, err
@@ -238,50 +252,26 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 		p.Records += row.End - row.Start
 	}
 	setShares(len(p.Rows), func(i int) (int64, *float64) { return p.Rows[i].Bytes, &p.Rows[i].Share })
-	p.GroupsUnknown, err = c.fromPeers(ctx, func(ctx context.Context) error { return c.committed(ctx, &p, shown) })
+	p.topicGroups, err = c.groupsOf(ctx, e, t, shown)
+	p.GroupSort = groupColumns.sortAll(r, sortable{section: "committed", initial: "-lag"}, p.Groups)
+	if report := awaitTraffic(); report != nil {
+		p.Charts, p.trafficNote = trafficCharts(report, t.ID), c.trafficNote(report)
+	}
 	return p, err
 }
 
-func (c *Console) loadBounds(ctx context.Context, t backend.Topic, rows []partitionRow) error {
+func loadBounds(ctx context.Context, e *ends, t backend.Topic, rows []partitionRow) error {
 	partitions := make([]backend.Partition, len(rows))
 	for i, row := range rows {
 		partitions[i] = backend.Partition{Topic: t.ID, Index: row.Index}
 	}
-	e := newEnds(c.Store, true)
-	e.limit = len(rows)
+	e.limit = max(e.limit, len(rows))
 	err := e.learn(ctx, partitions)
 	for i, p := range partitions {
 		if bounds := e.known[p]; bounds != nil {
 			rows[i].Start, rows[i].End = bounds.Start, bounds.End
 		} else {
 			rows[i].Unreachable, rows[i].Gone = e.unreachable[p], !e.unreachable[p]
-		}
-	}
-	return err
-}
-
-// committed finds the groups that have committed on the partitions, within
-// maxLookups.
-func (c *Console) committed(ctx context.Context, p *topicPage, shown []backend.Partition) error {
-	groups, err := c.Store.OffsetGroups(ctx)
-	if err != nil {
-		return err
-	}
-	groups = viewer.Filter(ctx, groups, viewer.Group)
-	p.AllGroups = len(groups)
-	p.Asked = min(len(groups), maxLookups/max(len(shown), 1))
-	has := make([]bool, p.Asked)
-	err = each(ctx, p.Asked, func(ctx context.Context, i int) error {
-		found, err := c.Store.FetchOffsets(ctx, groups[i], shown)
-		has[i] = len(found) > 0
-		return err
-	})
-	for i, ok := range has {
-		switch {
-		case ok && len(p.Groups) < shownGroups:
-			p.Groups = append(p.Groups, groups[i])
-		case ok:
-			p.MoreGroups++
 		}
 	}
 	return err

@@ -11,7 +11,13 @@ type Config struct {
 	// LagInterval is how long consumer lag is cached, so that frequent scrapes add no
 	// load to the storage backend (default 10s).
 	LagInterval time.Duration `koanf:"lag_interval"`
+	// TrafficTopicsMax is the maximum number of topics whose traffic is reported (default
+	// 1000; 0: none). A topic has four series. Over the limit, the topics with the fewest
+	// bytes in the last minute are omitted and counted. The console shows all topics.
+	TrafficTopicsMax int `koanf:"traffic_topics_max,zero"`
 }
 
 // DefaultConfig returns the defaults.
-func DefaultConfig() Config { return Config{LagSeriesMax: 10_000, LagInterval: 10 * time.Second} }
+func DefaultConfig() Config {
+	return Config{LagSeriesMax: 10_000, LagInterval: 10 * time.Second, TrafficTopicsMax: 1000}
+}

@@ -14,12 +14,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/traffic"
 )
 
-// Module provides /metrics, and registers the group and store metrics. It needs a
+// Module provides /metrics, and registers the group, store and traffic metrics. It needs a
 // Config, a *prometheus.Registry, a coordinator.Coordinator and a backend.Backend.
 // With a transaction.Coordinator, it also reports transactions.
-var Module = fx.Module("metrics", fx.Provide(provide))
+var Module = fx.Module("metrics", traffic.Module, fx.Provide(provide))
 
 type optional struct {
 	fx.In
@@ -31,7 +32,7 @@ type optional struct {
 
 // provide runs after the backend is constructed, so its hook starts after the
 // backend's and stops before it.
-func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, opt optional) (admin.Out, error) {
+func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, meter *traffic.Meter, opt optional) (admin.Out, error) {
 	s := newStored(offsetsview.Stored(b), c)
 	s.shares, s.live = shares{groups, opt.Shares}, livegroups.Of(groups)
 	lc.Append(fx.Hook{
@@ -39,7 +40,7 @@ func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinat
 		OnStop:  s.gate.Shut,
 	})
 	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, opt.Fallback, s), Always: true, Audience: admin.Everyone}}
-	err := errors.Join(r.Register(s), r.Register(newGroups(livegroups.Of(groups))))
+	err := errors.Join(r.Register(s), r.Register(newGroups(livegroups.Of(groups))), r.Register(newTopicTraffic(meter, c.TrafficTopicsMax, &s.gate)))
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
 	}

@@ -46,6 +46,7 @@ type Dispatcher struct {
 	changes    security.ChangeAudit // the audit log, if it also records administrative changes
 	quotas     security.Quotas
 	values     Values
+	traffic    Traffic   // may be nil
 	forwarder  Forwarder // passes requests to other gateways; nil for a single gateway
 }
 
@@ -227,13 +228,19 @@ func (d *Dispatcher) serveRequest(
 		return nil, from.fail(head, reasonOf(err), err)
 	case resp == nil:
 		d.chargeQuotas(r, from, head, nil, nil, 0) // no response, as for Produce with acks=0; no time is charged
-		return nil, nil
+	default:
+		resp.SetVersion(head.Version)
+		if answer, err = d.encode(r, from, head, resp, pool); err != nil {
+			return nil, err
+		}
+		if d.quotas != nil {
+			resp = d.chargeQuotas(r, from, head, resp, answer, time.Since(started)-began-from.stats.waited)
+		}
 	}
-	resp.SetVersion(head.Version)
-	if answer, err = d.encode(r, from, head, resp, pool); err == nil && d.quotas != nil {
-		d.chargeQuotas(r, from, head, resp, answer, time.Since(started)-began-from.stats.waited)
+	if d.traffic != nil {
+		countTraffic(d.traffic, &from.memory, req, resp)
 	}
-	return answer, err
+	return answer, nil
 }
 
 // respond decodes a request, and forwards or handles it.

@@ -62,6 +62,8 @@ type dispatcherIn struct {
 	Quotas security.Quotas `optional:"true"`
 	// Values adds values to the context of every request.
 	Values Values `optional:"true"`
+	// Traffic counts the records of each topic.
+	Traffic Traffic `optional:"true"`
 	// Forwarder passes some requests to another gateway of the cluster. Without it, this gateway
 	// handles every request.
 	Forwarder Forwarder `optional:"true"`
@@ -84,6 +86,6 @@ var Module = fx.Module("dispatch", fx.Provide(
 	},
 	func(in dispatcherIn) (*Dispatcher, error) {
 		return New(in.Table, in.Limits, in.Metrics, WithTracer(in.Tracer), WithAuthorizer(in.Authorizer, in.Audit),
-			WithQuotas(in.Quotas), WithForwarder(in.Forwarder), func(d *Dispatcher) { d.values = in.Values })
+			WithQuotas(in.Quotas), WithTraffic(in.Traffic), WithForwarder(in.Forwarder), func(d *Dispatcher) { d.values = in.Values })
 	},
 ))

@@ -90,13 +90,13 @@ func (a *account) raiseThrottle(kind security.QuotaKind, d time.Duration) {
 // chargeQuotas charges a request to the client's quotas, and sets the throttle time
 // in the response. processing is the request's processing time. answer is the encoded form of resp,
 // and is nil for a Produce with acks=0. As in Kafka, that producer is still throttled, but is not
-// charged for time.
+// charged for time. It returns the response that the client gets.
 func (d *Dispatcher) chargeQuotas(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Response, processing time.Duration,
-) {
+) kmsg.Response {
 	a := &from.account
 	if a.quotas == nil {
-		return
+		return resp
 	}
 	bytes := 0.0
 	switch {
@@ -111,12 +111,12 @@ func (d *Dispatcher) chargeQuotas(
 		a.use(security.RequestTime, processing.Seconds())
 	}
 	if a.throttle == 0 {
-		return
+		return resp
 	}
 	d.metrics.throttled.WithLabelValues(a.throttledBy.String()).Inc()
 	d.metrics.throttledFor.WithLabelValues(a.throttledBy.String()).Add(a.throttle.Seconds())
 	if answer == nil {
-		return
+		return resp
 	}
 	// Some APIs send a throttled client a different response. Fetch sends an empty one, so the
 	// bytes that it was charged are refunded.
@@ -133,4 +133,5 @@ func (d *Dispatcher) chargeQuotas(
 	// Encode again. The throttle time has a fixed size, so it cannot make the
 	// response too large.
 	answer.write(r, &d.placeholder, head, resp)
+	return resp
 }

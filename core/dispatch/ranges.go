@@ -3,6 +3,7 @@ package dispatch
 import (
 	"encoding/binary"
 
+	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
@@ -17,6 +18,7 @@ import (
 type attachedRange struct {
 	*filerange.Range
 	placeholder []byte
+	records     int64
 }
 
 const placeholderSize = 8
@@ -28,9 +30,9 @@ func (m *memory) AcceptsRanges() bool { return m.acceptsRanges }
 
 // Attach implements filerange.Sink. It keeps r for the response, and returns the placeholder that
 // the handler puts into a byte field instead of the data.
-func (m *memory) Attach(r *filerange.Range) []byte {
+func (m *memory) Attach(r *filerange.Range, records int64) []byte {
 	placeholder := binary.BigEndian.AppendUint64(nil, uint64(len(m.ranges)))
-	m.ranges = append(m.ranges, attachedRange{r, placeholder})
+	m.ranges = append(m.ranges, attachedRange{r, placeholder, records})
 	return placeholder
 }
 
@@ -53,6 +55,14 @@ func (m *memory) sizeOf(part []byte) int {
 		return r.Size()
 	}
 	return len(part)
+}
+
+// recordsOf returns the number of records in a byte field that holds batches or a placeholder.
+func (m *memory) recordsOf(part []byte) int64 {
+	if m.rangeOf(part) != nil {
+		return m.ranges[binary.BigEndian.Uint64(part)].records
+	}
+	return record.Count(part)
 }
 
 func (m *memory) closeRanges() {

@@ -60,3 +60,24 @@ func Parse(b []byte) (batch Batch, rest []byte, err error) {
 		Count:           int32(binary.BigEndian.Uint32(h[atCount:])),
 	}, rest, nil
 }
+
+// Count returns the number of records in the whole batches at the start of b, without transaction
+// markers. It reads few fields of each header, and is several times faster than [Parse].
+func Count(b []byte) (records int64) {
+	for len(b) >= HeaderSize && b[atMagic] == 2 {
+		size := lengthOverhead + int64(int32(binary.BigEndian.Uint32(b[atLength:])))
+		if size < HeaderSize || size > int64(len(b)) {
+			break
+		}
+		records, b = records+DataRecords(b), b[size:]
+	}
+	return records
+}
+
+// DataRecords returns the record count in a whole batch header, or 0 if that is of a control batch.
+func DataRecords(header []byte) int64 {
+	if int16(binary.BigEndian.Uint16(header[atAttributes:]))&controlBit != 0 {
+		return 0
+	}
+	return max(int64(int32(binary.BigEndian.Uint32(header[atCount:]))), 0)
+}

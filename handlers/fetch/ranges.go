@@ -30,5 +30,5 @@ func (fs *fetchState) tryFileRange(ctx context.Context, r *partitionRead) {
 		batches.Close()
 		return
 	}
-	r.records, r.bounds, r.rangeSize = sink.Attach(batches.Range), batches.Bounds, batches.Size()
+	r.records, r.bounds, r.rangeSize = sink.Attach(batches.Range, batches.Records), batches.Bounds, batches.Size()
 }

@@ -52,7 +52,8 @@ func (r *Range) Size() int { return r.size }
 type Sink interface {
 	// AcceptsRanges reports whether Attach may be called.
 	AcceptsRanges() bool
-	// Attach takes ownership of a range, and returns the placeholder for its bytes. The response
-	// may leave the placeholder out, or have it in one of its handler.Spec.Parts.
-	Attach(*Range) (placeholder []byte)
+	// Attach takes ownership of a range with a number of records, and returns the placeholder for
+	// its bytes. The response may leave the placeholder out, or have it in one of its
+	// handler.Spec.Parts.
+	Attach(r *Range, records int64) (placeholder []byte)
 }

@@ -96,7 +96,7 @@ func (at readPosition) checkHeaders(file vfs.File, offset, maxBytes int64) (b ra
 		if size += h.size; size < batches*minRangeBatch || records == 0 {
 			return b, 0
 		}
-		b.Records, b.LastOffset = b.Records+records, h.last
+		b.Records, b.LastOffset = b.Records+record.DataRecords(buf), h.last
 	}
 	return b, size
 }

@@ -37,7 +37,7 @@ func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bou
 	batches, bounds, err := b.Backend.Read(ctx, r)
 	_ = c.end(err)
 	if len(batches) > 0 {
-		b.traffic.recordsOut.Add(float64(records(batches)))
+		b.traffic.recordsOut.Add(float64(record.Count(batches)))
 		b.traffic.bytesOut.Add(float64(len(batches)))
 	}
 	return batches, bounds, err
@@ -83,18 +83,6 @@ func (b *Backend) DescribeProducers(ctx context.Context, p backend.Partition) ([
 	ctx, c := b.begin(ctx, b.ops.describeProducers)
 	states, err := b.Backend.DescribeProducers(ctx, p)
 	return states, c.end(err)
-}
-
-// records counts the records of whole batches, by their headers.
-func records(batches []byte) (n int64) {
-	for len(batches) > 0 {
-		batch, rest, err := record.Parse(batches)
-		if err != nil {
-			return n
-		}
-		n, batches = n+int64(batch.Count), rest
-	}
-	return n
 }
 
 // RangeReader is for the gateway's Fetch handler. A range is measured as a Read.

@@ -101,7 +101,7 @@ func New(b backend.Backend, reg prometheus.Registerer, tracer *tracing.Tracer) (
 	m := &Backend{Backend: b, tracer: tracer, ops: newOperations(durations, errs), traffic: traffic{
 		recordsIn:  set.Counter("appended_records_total", "Records appended to partitions."),
 		bytesIn:    set.Counter("appended_bytes_total", "Bytes of record batches appended to partitions, as compressed by their producers."),
-		recordsOut: set.Counter("read_records_total", "Records in the batches read from partitions."),
+		recordsOut: set.Counter("read_records_total", "Records in the batches read from partitions, without transaction markers."),
 		bytesOut:   set.Counter("read_bytes_total", "Bytes of record batches read from partitions."),
 		duplicates: set.Counter("duplicate_batches_total", "Batches that an idempotent producer retried and that were already stored."),
 	}}

@@ -14,7 +14,7 @@ import (
 type Batches struct {
 	*filerange.Range
 	Bounds     backend.Bounds
-	Records    int64
+	Records    int64 // without transaction markers
 	LastOffset int64
 }
 

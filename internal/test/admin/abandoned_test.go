@@ -75,7 +75,7 @@ func TestGroupsWithoutLiveSessionsAreNotShown(t *testing.T) {
 	states, members = shown()
 	require.Equal(t, map[string]float64{"Stable": 1}, states)
 	require.EqualValues(t, 1, members)
-	require.Contains(t, console(""), "<strong>1</strong> <span>groups")
+	require.Contains(t, console(""), "<strong>1</strong> <span>group</span>")
 	require.Contains(t, console("groups"), "name=alive")
 	require.NotContains(t, console("groups"), "gone-")
 	require.Equal(t, listed, c.List(ctx, coordinator.Filter{}), "observing expires nothing")

@@ -24,6 +24,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/feature/traffic"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -268,6 +270,26 @@ func demoMix() *console.Mix {
 	return m
 }
 
+// demoTraffic has counted for five minutes.
+func demoTraffic(t testing.TB, store traffic.Topics) *traffic.Meter {
+	m := traffic.NewMeter(store)
+	for interval := range 60 {
+		for _, topic := range []struct {
+			name                    string
+			perSecond, size, groups float64
+		}{{"orders", 412, 217, 1}, {"payments", 198, 164, 1}, {"clickstream", 5_300, 96, 0.9}, {"shipments", 61, 340, 1}, {"customers", 0.8, 512, 0}} {
+			records := func(at int) float64 {
+				return topic.perSecond * traffic.Interval.Seconds() * (1 + 0.3*math.Sin(float64(at)/7+topic.size) + 0.06*math.Sin(float64(at)*1.7))
+			}
+			in, out := records(interval), records(interval-1)*topic.groups
+			m.CountIn(topic.name, uuid.Nil, int64(in), int64(in*topic.size))
+			m.CountOut(topic.name, uuid.Nil, int64(out), int64(out*topic.size))
+		}
+		m.Sample(t.Context())
+	}
+	return m
+}
+
 // demoAPIs are a few keys of the registry.
 func demoAPIs() []handler.Spec {
 	var specs []handler.Spec
@@ -314,8 +336,9 @@ func demoSources(t testing.TB) console.Sources {
 	store := demoData(t)
 	return console.Sources{
 		Sensitive: demoSensitive(store),
-		Store:     store, Groups: demoGroups(), Catalog: catalogOf(t), Node: node, APIs: demoAPIs(), Mix: demoMix(), Security: demoSecurity(), Version: "v0.3.0",
-		Now: func() time.Time { return demoNow },
+		Store:     store, Groups: demoGroups(), Catalog: catalogOf(t), Node: node, APIs: demoAPIs(), Mix: demoMix(), Security: demoSecurity(), Version: "v" + release.Latest,
+		Traffic: demoTraffic(t, store),
+		Now:     func() time.Time { return demoNow },
 	}
 }
 

@@ -73,7 +73,7 @@ func (p *Partition) Lend(v View, offset, end int64, maxBytes int, usable func(re
 		if err != nil || !usable(b) {
 			return Loan{}, false
 		}
-		l.Batches, l.Records = append(l.Batches, e.batch), l.Records+int64(b.Count)
+		l.Batches, l.Records = append(l.Batches, e.batch), l.Records+record.DataRecords(e.batch)
 	}
 	l.held = p.cache.hold(nil, run)
 	return l, true

@@ -1,0 +1,29 @@
+package traffic
+
+import (
+	"go.uber.org/fx"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/util/tasks"
+)
+
+// Module provides a *Meter that samples while the backend runs, also as the dispatch.Traffic.
+var Module = fx.Module("traffic", fx.Provide(provide))
+
+type params struct {
+	fx.In
+	Lifecycle fx.Lifecycle
+	Backend   backend.Backend
+	Peers     *peer.Node `optional:"true"`
+}
+
+func provide(p params) (*Meter, dispatch.Traffic) {
+	m, sampler := NewMeter(p.Backend), tasks.New()
+	p.Lifecycle.Append(fx.StartStopHook(func() { sampler.Repeat(Interval, m.Sample) }, sampler.Stop))
+	if p.Peers != nil {
+		m.Serve(p.Peers)
+	}
+	return m, m
+}
