@@ -32,6 +32,16 @@ var replicaMutants = []mutant{
 		always, "stuck: .*(lacks the commit|active on the target)|false signal: .* the commit",
 	},
 	{
+		"replica: a DENY is removed before its ALLOW", "internal/feature/migrate/assess/order.go",
+		"return opens || overtakes || oldPassword", "return opens || overtakes && s.Source != nil || oldPassword",
+		always, "exposed: ",
+	},
+	{
+		"replica: a changed password counts as equal", "internal/feature/migrate/observe/settings.go",
+		"reflect.DeepEqual(a, b)", "reflect.DeepEqual(a.Iterations, b.Iterations)",
+		always, "false signal: differences is 0|stuck: the replica is not healthy",
+	},
+	{
 		"replica: producer IDs count from 0", "internal/common/producerid/producerid.go",
 		"return 1<<62 + rand.Int64N(1<<61)", "return rand.Int64N(1)",
 		always, "lost: .* after the promotion|a producer fails after the promotion",

@@ -141,8 +141,12 @@ var metricLine = regexp.MustCompile(`(?m)^kafka_gateway_migrate_(\S+) (\S+)$`)
 
 // scrape returns false if the run does not respond, which alerts too.
 func (s *replicaScene) scrape() (signals runSignals, ok bool) {
+	admin, probe := replicaAdmin, "/readyz"
+	if s.inside {
+		admin, probe = s.replica.Config.Admin.Listen, "/replicaz"
+	}
 	get := func(path string) (status int, body string) {
-		resp, err := s.monitor.Get("http://" + replicaAdmin + path)
+		resp, err := s.monitor.Get("http://" + admin + path)
 		if err != nil {
 			return 0, ""
 		}
@@ -163,8 +167,8 @@ func (s *replicaScene) scrape() (signals runSignals, ok bool) {
 		require.NoError(s.t, err)
 		signals.metrics[match[1]] = value
 	}
-	status, signals.reason = get("/readyz")
-	signals.ready = status == http.StatusOK
+	status, signals.reason = get(probe)
+	signals.ready = status == http.StatusOK && !strings.Contains(signals.reason, `"promoted"`)
 	return signals, status != 0
 }
 

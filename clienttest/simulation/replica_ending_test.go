@@ -102,7 +102,7 @@ func (s *replicaScene) finish() {
 	s.quiet = true
 	s.wait(time.Second + s.upTo(5*time.Second))
 	s.ending = true
-	p := s.migrate("finish", "--skip-acls", "--timeout", "20s", fmt.Sprint("--wait=", s.random.IntN(2) == 0))
+	p := s.migrate("finish", "--timeout", "20s", fmt.Sprint("--wait=", s.random.IntN(2) == 0))
 	if faults%2 == 1 {
 		time.Sleep(s.upTo(2 * time.Second))
 		s.strike(s.upTo(10 * time.Second))

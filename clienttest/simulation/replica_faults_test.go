@@ -120,7 +120,13 @@ func (s *replicaScene) powerOff(side *replicaSide, restarted func(p place, old, 
 	}
 	o.heal = func() {
 		defer s.Network.Cut(replicatorIP, side.IP)()
-		s.boot(side)
+		if s.inside {
+			defer s.Network.Cut(s.replica.IP, s.source.IP)()
+		}
+		settings := settingHistory{maps.Clone(side.settings.since), maps.Clone(side.settings.until)}
+		if s.boot(side); side == s.replica && s.inside {
+			side.removeRevived(settings)
+		}
 		for _, p := range side.history.places() {
 			old, now := before[p], side.history.of(p).now
 			if now.End != old.End || !maps.Equal(now.commits, old.commits) {
@@ -200,14 +206,17 @@ func (s *replicaScene) expireTombstones() *replicaOutage {
 
 func (s *replicaScene) cutLink() *replicaOutage {
 	side := pick(s.random, s.source, s.replica)
+	if s.inside {
+		side = s.source
+	}
 	o := &replicaOutage{subject: "the link to the " + side.name, blocks: allPlaces}
 	if s.suffers(o.subject) {
 		return nil
 	}
 	if s.random.IntN(2) == 0 {
-		s.Network.Reset(replicatorIP, side.IP)
+		s.Network.Reset(side.runIP, side.IP)
 	}
-	o.heal = s.Network.Cut(side.IP, replicatorIP)
+	o.heal = s.Network.Cut(side.IP, side.runIP)
 	return o
 }
 

@@ -17,12 +17,15 @@ const (
 	readyLag = time.Minute
 	// copyTime is how long a record or commit may wait while nothing keeps it from being copied.
 	copyTime = readyLag
+	// settingsTime is the time between two comparisons of the ACLs, quotas and users.
+	settingsTime = 10 * time.Second
 )
 
 // replicaJudge turns the signals of migrate into claims for the oracle, and fails the test if one is false.
 type replicaJudge struct {
 	replicaOracle
-	t *testing.T
+	sourceSettings, replicaSettings *settingHistory
+	t                               *testing.T
 	// damaged has the topics whose copy a fault may have made useless, and whether that holds back commits.
 	damaged map[string]bool
 	// copyable and committable say since when nothing has kept a partition's records, and any commit, from being copied.
@@ -32,8 +35,11 @@ type replicaJudge struct {
 	behind time.Time
 }
 
-func newReplicaJudge(t *testing.T, source, replica sideHistory) *replicaJudge {
-	return &replicaJudge{replicaOracle: replicaOracle{source, replica}, t: t, damaged: map[string]bool{}, copyable: map[place]time.Time{}, committable: time.Now()}
+func newReplicaJudge(t *testing.T, source, replica *replicaSide) *replicaJudge {
+	return &replicaJudge{
+		replicaOracle: replicaOracle{source.history, replica.history}, sourceSettings: &source.settings, replicaSettings: &replica.settings,
+		t: t, damaged: map[string]bool{}, copyable: map[place]time.Time{}, committable: time.Now(),
+	}
 }
 
 // claim says that some of the copy is right as of a time. Nothing is claimed as of the zero time.
@@ -43,6 +49,8 @@ type claim struct {
 	topic, group string
 	// records says that none is missing, exact that there are no others, and commits that the groups have theirs.
 	records, exact, commits bool
+	// added says that no ACL or quota is missing, and alike that the ACLs, quotas and users are the same.
+	added, alike bool
 	// present says that it is not enough if the replica has had the data, and has lost it since.
 	present bool
 }
@@ -52,6 +60,9 @@ func (j *replicaJudge) refute(c claim) (why string) {
 	had := c.asOf
 	if c.present {
 		had = time.Now()
+	}
+	if !c.asOf.IsZero() && (c.added || c.alike) {
+		why = j.differing(c.asOf, had, c.alike)
 	}
 	for _, p := range j.source.places() {
 		if c.asOf.IsZero() || c.topic != "" && c.topic != p.topic {
@@ -94,16 +105,21 @@ func (j *replicaJudge) signals(s runSignals) {
 		j.require("lag_seconds is low", claim{asOf: observedBy(s.records(t.name)), topic: t.name, records: true, exact: noErrors})
 	}
 	j.require("commit_lag_seconds is low", claim{asOf: observedBy(s.commits()), commits: noErrors})
+	if asOf := observedBy(s.commits()); noErrors && !asOf.IsZero() {
+		j.require("errors is 0", claim{asOf: asOf.Add(-settingsTime), added: true})
+		j.require("differences is 0", claim{asOf: asOf.Add(-settingsTime), alike: s.metrics["differences"] == 0})
+	}
 	if s.ready {
 		j.require("/readyz is ok", claim{asOf: observedBy(s.at.Add(-readyLag)), records: true, exact: true, commits: true})
 	}
 }
 
 // healthy reports whether the signals say that everything is copied as of a time, and the oracle agrees.
-func (j *replicaJudge) healthy(s runSignals, asOf time.Time) bool {
-	return s.ready && s.metrics["errors"] == 0 && s.commits().After(asOf) &&
+// With removals, nothing may differ.
+func (j *replicaJudge) healthy(s runSignals, asOf time.Time, removals bool) bool {
+	return s.ready && s.metrics["errors"] == 0 && (!removals || s.metrics["differences"] == 0) && s.commits().After(asOf) &&
 		!slices.ContainsFunc(replicaTopics, func(t replicaTopic) bool { return !s.records(t.name).After(asOf) }) &&
-		j.refute(claim{asOf: asOf, records: true, exact: true, commits: true, present: true}) == ""
+		j.refute(claim{asOf: asOf, records: true, exact: true, commits: true, added: true, alike: removals, present: true}) == ""
 }
 
 // status judges status --check, which has no lag and compares the sides itself.

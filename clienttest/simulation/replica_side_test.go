@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,8 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -26,7 +29,12 @@ type replicaSide struct {
 	t       *testing.T
 	name    string
 	history sideHistory
-	trap    *atomic.Pointer[requestTrap]
+	// stores are those of the latest process.
+	stores   atomic.Pointer[settingStores]
+	settings settingHistory
+	// runIP is the address from which the side gets the run's requests.
+	runIP netip.Addr
+	trap  *atomic.Pointer[requestTrap]
 	// denied are the ACLs against migrate that the side is meant to have.
 	denied []denial
 
@@ -43,8 +51,9 @@ type requestTrap struct {
 }
 
 func newReplicaSide(t *testing.T, name string, g *sim.Gateway, trap *atomic.Pointer[requestTrap]) *replicaSide {
-	s := &replicaSide{Gateway: g, t: t, name: name, history: sideHistory{}, trap: trap, offline: map[place]bool{}}
+	s := &replicaSide{Gateway: g, t: t, name: name, history: sideHistory{}, runIP: replicatorIP, trap: trap, offline: map[place]bool{}}
 	g.Modules = append(g.Modules, plugin.New("faults", plugin.Concurrent, plugin.ShareGroups, plugin.AroundAll(s.handle)))
+	g.Modules = append(g.Modules, fx.Invoke(func(stores settingStores) { s.stores.Store(&stores) }))
 	g.Config.Mirror.ExemptPlugins = []string{"faults"}
 	return s
 }
@@ -54,15 +63,21 @@ func (s *replicaSide) up() bool { return s.Backend() != nil }
 func (s *replicaSide) observe() {
 	if b := s.Backend(); b != nil {
 		require.NoError(s.t, s.history.observe(s.t.Context(), b), "reading the %s", s.name)
+		settings, err := s.stores.Load().read(s.t.Context())
+		require.NoError(s.t, err, "reading the settings of the %s", s.name)
+		s.settings.update(settings)
 	}
 }
 
 func (s *replicaSide) handle(ctx context.Context, call handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
-	if call.Host != "/"+replicatorIP.String() {
+	if call.Host != "/"+replicatorIP.String() && call.Host != "/"+s.runIP.String() {
 		return next(ctx)
 	}
 	s.pass("before", req)
 	resp, err := next(ctx)
+	if key := kmsg.Key(req.Key()); key == kmsg.CreateACLs || key == kmsg.DeleteACLs {
+		s.requireNoIntruder(ctx)
+	}
 	s.pass("after", req)
 	s.hideLeaders(ctx, resp)
 	return resp, err
@@ -149,16 +164,16 @@ type denial struct {
 	operation kmsg.ACLOperation
 }
 
-// storeACLs replaces the side's ACLs. A power failure can undo that.
+// storeACLs replaces the source's ACLs against migrate. A power failure can undo that.
 func (s *replicaSide) storeACLs() {
-	if !s.up() || s.Config.Authorization.Authorizer != "acls" {
+	if !s.up() || s.name != "source" {
 		return
 	}
-	deleted := ask[*kmsg.DeleteACLsResponse](s, 1, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
-		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	}}})
-	require.Zero(s.t, deleted.Results[0].ErrorCode)
+	for _, deleted := range s.stores.Load().ACLs.DeleteACLs(s.t.Context(), []security.ACLFilter{
+		aclsOf(kmsg.ACLResourceTypeTopic, nil), aclsOf(kmsg.ACLResourceTypeGroup, nil), aclsOf(kmsg.ACLResourceTypeCluster, nil),
+	}) {
+		require.NoError(s.t, deleted.Err)
+	}
 	var req kmsg.CreateACLsRequest
 	for _, d := range s.denied {
 		allow := kmsg.CreateACLsRequestCreation{
@@ -167,7 +182,9 @@ func (s *replicaSide) storeACLs() {
 		}
 		deny := allow
 		deny.Host, deny.Operation, deny.PermissionType = replicatorIP.String(), d.operation, kmsg.ACLPermissionTypeDeny
-		req.Creations = append(req.Creations, allow, deny)
+		denyRun := deny
+		denyRun.Host = s.runIP.String()
+		req.Creations = append(req.Creations, allow, deny, denyRun)
 	}
 	for _, result := range ask[*kmsg.CreateACLsResponse](s, 1, &req).Results {
 		require.Zero(s.t, result.ErrorCode)

@@ -5,7 +5,9 @@ package simulation
 import (
 	"math/rand/v2"
 	"net/http"
+	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,11 +19,14 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
 const (
 	replicaRounds = 8
+	// replicatorUser is also its password.
+	replicatorUser = "replicator"
 	// recoveryTime limits how long the replica and its operator may need once all faults have healed.
 	recoveryTime = 2 * time.Minute
 )
@@ -59,6 +64,8 @@ type replicaScene struct {
 	trap            atomic.Pointer[requestTrap]
 	processes       sync.WaitGroup
 
+	// inside says that the replica has a replica.source, and so no service.
+	inside bool
 	// service is nil while a fault keeps it down.
 	service *migrateProcess
 	active  []*replicaOutage
@@ -76,35 +83,53 @@ func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
 		Iggy: iggytest.V09, Seed: seed, Latency: pick(s.random, time.Millisecond, 10*time.Millisecond), Jitter: 5 * time.Millisecond, Log: os.Stdout,
 		Configure: func(c *app.Config) {
 			c.Groups.Coordinator, c.Storage.Dir, c.Storage.Compaction.Interval = "durable", "/data", 5*time.Second
+			c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true
 		},
 	})
 	s.log = s.Log.Named("simulator").Sugar()
 	s.source, s.replica = newReplicaSide(t, "source", s.Add(), &s.trap), newReplicaSide(t, "replica", s.Add(), &s.trap)
-	c := &s.source.Config
-	c.Storage.Backend, c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "embedded", "acls", true
+	s.source.Config.Storage.Backend = "embedded"
+	s.replica.Config.Authorization.SuperUsers = []string{"User:ANONYMOUS"} // the copied ACLs of the faults would lock migrate out
+	if s.inside = seed%3 != 0; s.inside {
+		s.followFromInside()
+	}
 	if seed%8 != 0 {
 		s.replica.Config.Storage.Backend = "embedded"
 	}
 	if seed%4 == 1 { // each compaction syncs the commits, so that a power failure takes only the last few
 		s.replica.Config.Storage.Compaction.Interval = time.Hour
 	}
-	s.log.Infof("seed %d: the replica's backend is %s", seed, s.replica.Config.Storage.Backend)
-	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source.history, s.replica.history)
+	s.log.Infof("seed %d: the replica's backend is %s; it runs inside the gateway: %t", seed, s.replica.Config.Storage.Backend, s.inside)
+	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source, s.replica)
 	s.monitor = &http.Client{Transport: &http.Transport{DialContext: s.Clients.DialContext, DisableCompression: true}}
 	t.Cleanup(func() {
 		s.monitor.CloseIdleConnections()
 		s.processes.Wait()
 	})
 	s.boot(s.source)
-	s.boot(s.replica)
 	for _, topic := range replicaTopics {
 		s.source.createTopic(topic)
 	}
 	for range 20 {
 		s.applications.step()
 	}
+	s.boot(s.replica)
 	s.startService()
 	return s
+}
+
+// followFromInside gives the replica a replica.source. TLS watches real files, which stops virtual time. So
+// the replica gets a loopback address of the simulated network, from which it may read the credentials too.
+func (s *replicaScene) followFromInside() {
+	address, password := netip.AddrPortFrom(s.source.IP, 9093).String(), filepath.Join(s.t.TempDir(), "password")
+	require.NoError(s.t, os.WriteFile(password, []byte(replicatorUser), 0o600))
+	s.source.Config.Server.Listeners = map[string]server.ListenerConfig{"replica": {Listen: address, Protocol: "SASL_PLAINTEXT"}}
+	s.source.Config.Authorization.CredentialReaders = []string{"User:" + replicatorUser}
+	s.replica.IP = netip.MustParseAddr("127.0.0.2")
+	c := &s.replica.Config
+	c.Replica.Source, c.Replica.User, c.Replica.PasswordFile, c.Replica.Mechanism = []string{address}, replicatorUser, password, "SCRAM-SHA-256"
+	c.Server.Listen, c.Admin.Listen = s.replica.Address(), netip.AddrPortFrom(s.replica.IP, 9644).String()
+	s.source.runIP, s.replica.runIP = s.replica.IP, netip.MustParseAddr("127.0.0.1")
 }
 
 func (s *replicaScene) boot(side *replicaSide) {
@@ -112,11 +137,15 @@ func (s *replicaScene) boot(side *replicaSide) {
 	s.Await("the "+side.name, side.up)
 	side.observe()
 	side.storeACLs()
+	if s.inside && side == s.source { // a power failure may have taken it
+		side.setUser(replicatorUser, replicatorUser, false)
+	}
 }
 
 func (s *replicaScene) startService() {
-	// The ACLs of the faults would lock migrate out of the replica too.
-	s.service = s.migrate("run", "--offsets", "same", "--follow", "--skip-acls", "--admin-listen", replicaAdmin)
+	if !s.inside {
+		s.service = s.migrate("run", "--offsets", "same", "--follow", "--admin-listen", replicaAdmin)
+	}
 }
 
 func (s *replicaScene) tick() {
@@ -201,7 +230,7 @@ func (s *replicaScene) status() migrateReport {
 // The run is not restarted.
 func (s *replicaScene) recover() {
 	healed := time.Now()
-	for repaired := healed; !s.judge.healthy(s.signals, healed); s.tick() {
+	for repaired := healed; !s.judge.healthy(s.signals, healed, s.inside); s.tick() {
 		if time.Since(healed) > recoveryTime {
 			s.status()
 			s.t.Fatalf("stuck: the replica is not healthy %v after the faults: %s %v", recoveryTime, s.signals.reason, s.signals.metrics)

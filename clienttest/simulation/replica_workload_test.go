@@ -126,6 +126,9 @@ func (a *sourceApplications) step() {
 			a.trim(p, log.LastStable-keptRecords)
 		}
 	}
+	if a.random.IntN(8) == 0 {
+		a.administer()
+	}
 	if a.random.IntN(3) == 0 && !a.endTransaction() {
 		a.beginTransaction()
 	}
