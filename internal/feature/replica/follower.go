@@ -170,6 +170,11 @@ func (f *follower) publish(findings ...assess.Finding) {
 		known[t.Name] = t
 	}
 	v := &assess.Verdict{Time: last.Time, Commits: last.Commits, Findings: findings}
+	for _, p := range last.Problems {
+		if p.Kind == assess.Differs || p.Kind == assess.Vanished { // nothing has removed them, so their alerts go on
+			v.Problems = append(v.Problems, p)
+		}
+	}
 	for _, name := range f.mirrors {
 		v.Topics = append(v.Topics, assess.Topic{Name: name, Lag: known[name].Lag, Complete: known[name].Complete})
 	}
