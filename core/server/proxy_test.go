@@ -105,6 +105,26 @@ func TestProxyHeaderNamesTheClient(t *testing.T) {
 	})
 }
 
+func TestLoopbackNeedsALocalClientAndProxy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, calls := reportCalls()
+		r := pipesWith(t, nil, func(c *Config) { c.ProxyProtocol.Trusted = []string{proxyIP, "127.0.0.9"} }, h)
+		for path, want := range map[[2]string]bool{
+			{"127.0.0.1"}: true, {"192.0.2.1"}: false, {"127.0.0.9", "127.0.0.1"}: true, {"127.0.0.9", "192.0.2.1"}: false, {proxyIP, "127.0.0.1"}: false,
+		} {
+			c := r.pipeFrom(path[0])
+			if path[1] != "" {
+				c.sendRaw([]byte(v1Header(path[1])))
+			}
+			c.sendRaw(frame(quick(0), 4, 0))
+			c.answer(quick(0), 4)
+			require.Equal(t, want, (<-calls).Peer.Loopback, path)
+			c.Close()
+		}
+	})
+}
+
 func TestProxyHeaderPrecedesTheHandshake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

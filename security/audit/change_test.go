@@ -25,3 +25,14 @@ func TestOnlyRefusedChangesAreLimited(t *testing.T) {
 		}, logged[0].ContextMap())
 	}
 }
+
+func TestOnlyRefusedExportsAreLimited(t *testing.T) {
+	t.Parallel()
+	a, lines, _ := newAudit(t, DefaultConfig())
+	for range 200 {
+		a.Exported(alice, 3, "")
+		a.Exported(alice, 0, "not named")
+	}
+	require.Equal(t, 200, lines.FilterMessage("credentials were exported").FilterField(zap.Int("users", 3)).FilterField(zap.String("principal", "User:alice")).Len())
+	require.Equal(t, 10, lines.FilterMessage("an export of credentials was refused").FilterField(zap.String("reason", "not named")).Len())
+}

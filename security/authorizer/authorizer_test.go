@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/security/acls"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/securitytest"
@@ -150,6 +151,28 @@ func TestValidate(t *testing.T) {
 	require.EqualError(t, c.Validate(), `authorization.super_users: "User:a;User:b" contains several principals: write a list such as ["User:a", "User:b"], or separate them with commas`)
 	require.EqualError(t, authorizer.Config{StaleTime: time.Minute}.Validate(),
 		"authorization.cache_time: 0s is out of range; set 1s to 1h0m0s")
+}
+
+func TestCredentialReadersAreNamedOneByOne(t *testing.T) {
+	t.Parallel()
+	c := authorizer.DefaultConfig()
+	c.CredentialReaders = []string{"User:replicator"}
+	require.NoError(t, c.Validate())
+	for _, bad := range []string{"replicator", "User:*", "User:ANONYMOUS"} {
+		c.CredentialReaders = []string{bad}
+		require.ErrorContains(t, c.Validate(), "authorization.credential_readers: ", bad)
+	}
+}
+
+func TestReplicaLearnsOfSuperUsersOnlyWithAnAuthorizer(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string][]string{"acls": {"User:admin"}, authorizer.None: nil} {
+		var policy mirror.CredentialPolicy
+		fxtest.New(t, list(t, zap.NewNop(), func(c *authorizer.Config) {
+			c.Authorizer, c.SuperUsers = name, []string{"User:admin"}
+		}), fx.Populate(&policy)).RequireStart().RequireStop()
+		require.Equal(t, want, policy.SuperUsers, name)
+	}
 }
 
 // A configuration that locks everyone out logs one warning.
