@@ -34,6 +34,7 @@ const (
 	freeMemory = 64 << 10
 	// idleCallers is above the number of requests that a run has in flight.
 	idleCallers = 32
+	stopGrace   = 2 * time.Second
 )
 
 // exchange carries a request's frame, without its size, to another gateway, and returns the whole response.
@@ -131,6 +132,20 @@ func (c *connector) handle(ctx context.Context, request []byte) (response []byte
 		return err
 	})
 	return response, err
+}
+
+// stop cancels the requests in flight, and waits for them only briefly. A Produce outlives its context
+// while the backend is unreachable, and would leave no time to close the store.
+func (c *connector) stop() {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		c.running.Stop()
+	}()
+	select {
+	case <-ended:
+	case <-time.After(stopGrace):
+	}
 }
 
 func (c *connector) takeCaller() *dispatch.Caller {

@@ -68,7 +68,7 @@ func attach(s *Service, p params) error {
 		dispatcher: p.Dispatcher, budget: p.Budget, running: tasks.New(), callers: make(chan *dispatch.Caller, idleCallers),
 		listener: handler.Listener{Name: p.Server.All()[0].Name, Protocol: server.Plaintext, Host: selfHost, Port: selfPort, Internal: true},
 	}
-	p.Lifecycle.Append(fx.StopHook(f.target.running.Stop))
+	p.Lifecycle.Append(fx.StopHook(f.target.stop))
 	if r := roles.Of(p.Backend); r != nil && p.Peers != nil {
 		f.target.router = router.Router{Roles: r, Peers: p.Peers, Timeout: askTimeout, Wait: askTimeout}
 		exchange.Handle(p.Peers, f.target.handle)
