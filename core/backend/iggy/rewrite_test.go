@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
@@ -372,6 +373,46 @@ func TestReadersOutlastRewrites(t *testing.T) {
 		for range 4 {
 			b.churn(p)
 			b.rewrite(p)
+		}
+	})
+}
+
+func TestMirrorIsRewritten(t *testing.T) {
+	t.Parallel()
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		const source = "cluster/topic"
+		b := newBox(t, start(t, iggytest.NoFsync()))
+		p := b.createRewritten("t", "batch", mirror.SourceConfig, source)
+		for i, key := range []string{"trimmed", "first", "hot", "hot", "hot"} {
+			end := int64(i) * 1000
+			batch := recordtest.New(recordtest.Record{Key: []byte(key), Value: []byte("v")})
+			batch.BaseOffset = end + 999
+			gap, _, err := record.Parse(mirror.AppendGap(nil, end, batch.BaseOffset))
+			require.NoError(t, err)
+			in := backend.Import{Partition: p, Source: source, ExpectedEnd: end, Batches: []record.Batch{gap, batch.Batch(t)}, LogStart: min(end, 1500)}
+			require.NoError(t, b.store.Import(t.Context(), []backend.Import{in})[0].Err)
+			if i >= 3 {
+				b.rewrite(p)
+				require.Equal(t, end+1000, b.base(p).Cut)
+				b.killGateway()
+			}
+		}
+		require.EqualValues(t, 1500, b.start(p))
+		require.Equal(t, "first@1999 hot@4999", b.keys(p))
+	})
+}
+
+func TestRewritesOnACluster(t *testing.T) {
+	t.Parallel()
+	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+		b := newBox(t, seeds{address: c.Address()})
+		p := b.createRewritten("t", "batch")
+		b.put(p, []byte("v"), "first")
+		for _, want := range []string{"first@0 hot@27", "first@0 hot@54"} {
+			b.churn(p)
+			b.rewrite(p)
+			b.reopen()
+			require.Equal(t, want, b.keys(p))
 		}
 	})
 }

@@ -102,6 +102,44 @@ func (b *box) cutJournal(p backend.Partition) (cut func()) {
 	}
 }
 
+// The next leader cannot tell which of the segments the base has replaced.
+func TestDeletionIsResumedAfterTheLogHasGrown(t *testing.T) {
+	eachRewritten(t, func(t *testing.T, b *box, format string) {
+		p := b.createRewritten("t", format, "max.compaction.lag.ms", "9223372036854775807")
+		b.put(p, []byte("v"), "first")
+		b.churn(p)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		b.wrap(func(d driver.Driver) driver.Driver { return unpinnedDriver{Driver: d, died: cancel} })
+		b.store.compact(ctx, b.store.newCleaner())
+		require.True(t, b.base(p).Exists())
+		b.put(p, []byte("v"), "next")
+		b.dial = nil
+		b.killGateway()
+		b.rewrite(p)
+		require.Equal(t, "first@0 hot@27 next@28", b.keys(p))
+	})
+}
+
+// unpinnedDriver dies when it is to store a pin.
+type unpinnedDriver struct {
+	driver.Driver
+	driver.Segments
+	died func()
+}
+
+func (d unpinnedDriver) Capabilities() driver.Capabilities {
+	caps := d.Driver.Capabilities()
+	d.Segments = caps.Segments
+	caps.Segments = d
+	return caps
+}
+
+func (d unpinnedDriver) Pin(context.Context, driver.Topic, uint32, uint64) error {
+	d.died()
+	return driver.Unavailable(context.Canceled)
+}
+
 func TestBaseIsAdoptedAfterItsCommitIsLost(t *testing.T) {
 	eachRewritten(t, func(t *testing.T, b *box, format string) {
 		p := b.createRewritten("t", format)
@@ -144,7 +182,8 @@ func (b *box) requireRefused(p backend.Partition, want backend.Loss) {
 func TestBaseOutlastsTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"batch", "record"} {
-		for _, journalToo := range []bool{false, true} {
+		for i, sends := range []int{2, 2, 100, 100} {
+			journalToo := i%2 == 1
 			t.Run(format, func(t *testing.T) {
 				t.Parallel()
 				server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
@@ -156,22 +195,34 @@ func TestBaseOutlastsTheEndOfTheLog(t *testing.T) {
 				}
 				b.put(p, []byte("v"), "first")
 				b.churn(p)
-				b.put(p, []byte("v"), "last")
+				last := recordtest.New(recordtest.Record{Key: []byte("last"), Value: []byte("v")}).At(time.Now().UnixMilli()).From(5, 0, 0)
+				b.produce(p, last)
 				b.rewrite(p)
 				cut()
 				server.PowerFail(func(_, topic string, _ int) (lost int) {
 					if topic == "t" {
-						lost = map[string]int{"batch": 2, "record": 1}[format] // the first has filler
+						lost = sends
 					}
 					return lost
 				})
 				server.Start()
 				b.open()
+				// Without a checkpoint or a batch, the log continues after a gap instead.
+				if guessed := journalToo && sends > 2 && format == "batch"; guessed {
+					require.Equal(t, "first@0 hot@27 last@28", b.keys(p))
+					next := b.produce(p, recordtest.New(recordtest.Record{Key: []byte("next")}))
+					require.Greater(t, next, int64(29))
+					b.churn(p)
+					b.rewrite(p)
+					require.Regexp(t, `^first@0 last@28 next@\d+ hot@\d+$`, b.keys(p))
+					return
+				}
 				require.ErrorIs(t, b.appendTo(p, recordtest.Values("v"), soon).Err, backend.ErrStorage)
 				_, err := b.store.AcceptLoss(t.Context(), p, "test")
 				require.NoError(t, err)
 				b.put(p, []byte("v"), "next")
-				want := map[string]string{"batch": "first@0 hot@27 last@28 next@29", "record": "first@0 hot@27 next@28"}[format]
+				require.True(t, b.appendTo(p, last, soon).Duplicate)
+				const want = "first@0 hot@27 last@28 next@29"
 				require.Equal(t, want, b.keys(p))
 				b.killGateway()
 				require.Equal(t, want, b.keys(p))
@@ -254,4 +305,55 @@ func TestDamagedPageStopsOnlyItsReaders(t *testing.T) {
 		b.rewrite(p)
 		require.Regexp(t, `^before@0 between@1 (nearby@3 )?hot@57$`, b.keys(p))
 	})
+}
+
+func TestPagesAreSalvagedFromABaseWithoutItsTrailer(t *testing.T) {
+	t.Parallel()
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		server := start(t, iggytest.NoFsync()).(iggytest.CorruptibleServer)
+		b := newBox(t, server)
+		p := b.createRewritten("t", "batch")
+		b.put(p, []byte("v"), "first")
+		b.churn(p)
+		b.rewrite(p)
+		server.Corrupt(`"pages":`)
+		b.reopen()
+		b.requireRefused(p, backend.Loss{From: 0, To: 28, Unreadable: true})
+		b.rewrite(p)
+		require.Equal(t, "first@0 hot@27", b.keys(p))
+	})
+}
+
+func TestBaseIsFoundWithoutTheJournal(t *testing.T) {
+	eachRewritten(t, func(t *testing.T, b *box, format string) {
+		p := b.createRewritten("t", format)
+		b.put(p, []byte("v"), "first")
+		b.churn(p)
+		b.rewrite(p)
+		b.loseJournal()
+		p, _ = b.lookUp("t")
+		b.put(p, []byte("v"), "next")
+		require.Equal(t, "first@0 hot@27 next@28", b.keys(p))
+	})
+}
+
+func TestNativeMessagesKeepTheirSegments(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	b := newBox(t, server)
+	p := b.createRewritten("t", "batch")
+	b.put(p, []byte("v"), "first")
+	b.sendNative("t")
+	b.churn(p)
+	for range 2 {
+		b.compact()
+		require.True(t, b.base(p).Native)
+		b.store.tasks.Stop() // the checkpoint does not count the message
+		require.NoError(t, b.store.meta.Commit(t.Context(), []journal.Change{metastore.SetBatchEnd(p, metastore.BatchEnd{})}))
+		b.killGateway()
+	}
+	size, _ := b.stored(b.listed(p))
+	require.Greater(t, size, int64(2_700_000))
+	require.Less(t, size, int64(2_800_000), "there is no filler")
+	require.Equal(t, "first@0 hot@27", b.keys(p))
 }

@@ -241,7 +241,7 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step) (err error) {
 	case rewrite.Delete:
 		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
 		if r.deleting.note(err, r.opts.Now()); err == nil || errors.Is(err, ErrStale) {
-			r.segments, r.oldest.valid = nil, false
+			r.segments, r.measured, r.oldest.valid = nil, false, false
 		} else if r.deleting.err != nil {
 			return nil // the other steps go on
 		}
@@ -265,7 +265,7 @@ func (r *rewriteRound) keep(m Measured, err error) error {
 // rest ends a round in which nothing more is due.
 func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
 	// Unless a step waits for it, a measurement would only make the next deletion smaller.
-	if s := f.Segments; s != nil && s.End < r.extent.End && (s.Sealed == 0 || !s.Rolled && s.End > f.Base.Cut && f.Garbage < max(f.Live, f.SegmentSize) && !f.Late) {
+	if s := f.Segments; s != nil && s.End < r.extent.End && (s.Sealed == 0 || !s.Rolled && s.End > f.Base.Cut && !f.Wasteful() && !f.Late) {
 		r.segments = nil
 	}
 	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // it has been collected

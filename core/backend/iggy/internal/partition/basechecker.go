@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // baseChecker makes sure that a partition is served only while its base exists and reaches the log. If
@@ -26,6 +27,8 @@ import (
 type baseChecker struct {
 	p    *Partition
 	busy part.Mutex // held during a repair
+	// listed is true once Iggy's bases have been compared with the log. That precedes the first append.
+	listed atomic.Bool
 	// searched is a first offset of the log that no base is needed for.
 	searched atomic.Int64
 	refusal  atomic.Pointer[baseRefusal]
@@ -39,10 +42,11 @@ type baseRefusal struct {
 
 // check returns nil if the partition can be served. It usually sends no request.
 func (c *baseChecker) check(ctx context.Context) error {
-	if !c.p.Rewritten() {
+	// Not the effective config, which depends on a cleanup.policy that may be lost with the journal.
+	if t := c.p.Topic(); t == nil || !topicconfig.Rewrites(t.Info.Overrides) && !c.p.hidden.Compacted.Load().Base().Exists() {
 		return nil
 	}
-	if s := c.p.bounds.Snapshot(); c.refusal.Load() == nil && knowsHead(s) {
+	if s := c.p.bounds.Snapshot(); c.listed.Load() && c.refusal.Load() == nil && knowsHead(s) {
 		state := c.p.hidden.Compacted.Load() // after the bounds, because a commit precedes its deletion
 		if b := state.Base(); c.reaches(state, s.Head.Offset) && (!b.Exists() || c.p.bases.IsOpen(b.Name)) {
 			return nil
@@ -88,29 +92,33 @@ func (c *baseChecker) reaches(state *cleaner.State, head int64) bool {
 // after it has changed the base.
 func (c *baseChecker) repair(ctx context.Context) error {
 	p := c.p
-	if !knowsHead(p.bounds.Snapshot()) || c.refusal.Load() != nil {
+	if s := p.bounds.Snapshot(); !knowsHead(s) || !s.Numbered() || c.refusal.Load() != nil {
 		if err := c.probe(ctx); err != nil {
 			return err
 		}
 	}
-	head, state := p.bounds.Snapshot().Head.Offset, p.hidden.Compacted.Load()
-	current, start := state.Base(), state.LogStart(p.hidden.Trimmed.Load(), head)
+	s, state := p.bounds.Snapshot(), p.hidden.Compacted.Load()
+	head, current := s.Head.Offset, state.Base()
+	start := state.LogStart(p.hidden.Trimmed.Load(), head)
 	var unusable error
 	if current.Exists() {
 		if _, unusable = p.bases.View(ctx, state); unusable != nil && !errors.Is(unusable, base.ErrUnusable) {
 			return unusable
 		}
 	}
-	if unusable == nil && c.reaches(state, head) {
+	sound := unusable == nil && c.reaches(state, head)
+	if sound && c.listed.Load() {
 		return nil
 	}
 	names, err := p.bases.List(ctx)
-	if err != nil {
+	if err != nil && !(sound && errors.Is(err, backend.ErrStorage)) { // without the permission, no base was written
 		return err
 	}
+	// A log that has lost all its messages only seems sound: it ends too early, or its offsets are guessed.
+	_, guessed := p.hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First < s.Start })
 	last := current.Name
 	for _, name := range names {
-		if name.Generation <= current.Name.Generation || name.Cut < head {
+		if name.Generation <= current.Name.Generation || sound && !guessed && name.Cut <= s.Tail.Offset {
 			continue
 		}
 		later, err := p.bases.Describe(ctx, name)
@@ -120,9 +128,12 @@ func (c *baseChecker) repair(ctx context.Context) error {
 		if !errors.Is(err, base.ErrUnusable) {
 			return err
 		}
-		if !current.Exists() && unusable == nil { // it may have been complete
+		if !sound && !current.Exists() && unusable == nil && name.Cut >= head { // it may have been complete
 			unusable, last, start = err, name, max(p.hidden.Trimmed.Load(), state.Start())
 		}
+	}
+	if c.listed.Store(true); sound {
+		return nil
 	}
 	switch t := p.Topic(); {
 	case p.hidden.Compacted.Load() != state:
@@ -136,7 +147,15 @@ func (c *baseChecker) repair(ctx context.Context) error {
 		// Retention has passed the base, in the gateway or in Iggy.
 		return cmp.Or(cleanerLog{p}.SaveState(ctx, state, state.On(current.Dropped())), cleaner.ErrStale)
 	case unusable != nil:
-		return c.lose(ctx, state, rewrite.Base{Name: last}, start, max(current.Cut, head), unusable)
+		next := rewrite.Base{Name: last}
+		if current.Exists() && recovery.HasConsent(ctx, p.ID) {
+			if salvaged, err := p.bases.Salvage(ctx, current); err == nil {
+				next = salvaged
+			} else if !errors.Is(err, base.ErrUnusable) {
+				return err
+			}
+		}
+		return c.lose(ctx, state, next, start, max(current.Cut, head), unusable)
 	}
 	p.segments.ReportOverrun(ctx)
 	bridged := current
@@ -192,7 +211,8 @@ func (c *baseChecker) lose(ctx context.Context, state *cleaner.State, next rewri
 		return err
 	}
 	p.Log.Warn("consumers skip compacted records that are lost, because an operator has accepted that",
-		zap.Int64("first", from), zap.Int64("last", to-1), zap.String("principal", recovery.UseConsent(ctx, p.ID, loss)))
+		zap.Int64("first", from), zap.Int64("last", to-1), zap.Int64("compacted_records_left", next.Records),
+		zap.String("principal", recovery.UseConsent(ctx, p.ID, loss)))
 	return cleaner.ErrStale
 }
 

@@ -89,6 +89,9 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
 	})
 	p.loss.Offsets = p.format
+	if !p.format.Conditional() {
+		p.loss.Padder = &recovery.Padder{Stored: p.log}
+	}
 	p.bases = &base.Store{Partition: who, Server: env.Server}
 	if caps.StaleReads {
 		p.bases.Barrier = remedy.barrier

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
@@ -80,20 +79,19 @@ func (w rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *comp
 	if err != nil {
 		return old, err
 	}
-	names, err := p.bases.List(ctx)
+	name, err := p.bases.NewName(ctx, old.Name, cut)
 	if err != nil {
 		return old, err
-	}
-	name := rewrite.Name{Partition: p.ID.Index, Generation: old.Name.Generation + 1, Cut: cut, Nonce: rand.Uint64()} // #nosec G404 -- no secret
-	if len(names) > 0 {
-		name.Generation = max(name.Generation, names[0].Generation+1)
 	}
 	defer func() {
 		if err != nil { // nobody knows of it yet, and the disk may be full. After an error, Collect deletes it.
 			_ = p.bases.Delete(ctx, name)
 		}
 	}()
-	to, err := p.bases.Create(ctx, rewrite.Base{Name: name, Start: state.Start(), Cut: cut, Erased: max(old.Erased, min(state.HiddenEnd(), cut))}, throttle)
+	to, err := p.bases.Create(ctx, rewrite.Base{
+		Name: name, Start: state.Start(), Cut: cut, Erased: max(old.Erased, min(state.HiddenEnd(), cut)),
+		Native: old.Native || p.bounds.Marks.NativeMessages() > 0,
+	}, throttle)
 	if err != nil {
 		return old, err
 	}

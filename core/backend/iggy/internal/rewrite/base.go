@@ -41,6 +41,8 @@ type Base struct {
 	// Bytes is the size of its batches, and Records their number of records.
 	Bytes   int64 `json:"bytes"`
 	Records int64 `json:"records"`
+	// Native is true if a log in the batch format has messages of native clients, which no base copies.
+	Native bool `json:"native,omitempty"`
 }
 
 // Exists reports whether there is a base.

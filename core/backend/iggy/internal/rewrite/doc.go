@@ -38,12 +38,13 @@
 // stops at the consumer offset that package reclaim stores.
 //
 // A power failure can cut the commit out of the journal, although steps 5 and 6 have happened. The
-// named base is then missing, or invariant 2 fails. The leader adopts a later base that restores it,
-// which is possible because a base describes itself. For that reason a complete base is kept until
-// another one replaces it ([Base.Replaces]), even if the journal does not name it.
+// named base is then missing, invariant 2 fails, or the log ends below the cut of a later base. Before
+// its first append, the leader adopts that base, which is possible because a base describes itself.
+// For that reason a complete base is kept until another one replaces it ([Base.Replaces]), even if the
+// journal does not name it.
 //
-// A power failure can also cut the log below the cut. If that loss is accepted, a log in the batch
-// format continues at the cut. In the record format Iggy assigns the offsets, so the cut moves down.
+// A power failure can also cut the log below the cut. If that loss is accepted, the log continues at
+// the cut. In the record format that takes padding. If padding is not possible, the cut moves down.
 //
 // # Why not copy to the end of the same log?
 //

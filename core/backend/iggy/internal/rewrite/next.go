@@ -50,9 +50,17 @@ type Facts struct {
 	Segments *Segments
 	// Blocked is true while a deletion that has failed must not be repeated.
 	Blocked bool
-	// Measured is true once this leader has measured the log, and Collected if it has collected the
-	// bases since the last copy.
+	// Measured is true if this leader has measured the log since its last deletion, and Collected if it
+	// has collected the bases since its last copy.
 	Measured, Collected bool
+}
+
+// Wasteful reports whether a copy would free as much as it takes. Garbage leaves out the segments below
+// the cut. If their deletion was interrupted, and the log has grown since, it takes another copy.
+func (f Facts) Wasteful() bool {
+	s := f.Segments
+	stranded := s != nil && f.Stored < f.Base.Cut && s.End > f.Base.Cut && s.Sealed*f.SegmentSize >= max(f.Base.Bytes, 1)
+	return stranded || f.Garbage >= max(f.Live, f.SegmentSize)
 }
 
 // Next returns the next step.
@@ -71,7 +79,7 @@ func Next(f Facts) Step {
 	}
 	// A removed record is overdue in the log's segments, or only hidden for too long.
 	lateInLog, lateHidden := f.Late && f.Stored < max(f.Hidden, f.Base.Erased), f.Late && f.Hidden > 0
-	wasteful := f.Garbage >= max(f.Live, f.SegmentSize)
+	wasteful := f.Wasteful()
 	interrupted := !f.Measured && f.Stored < f.Base.Cut
 	switch {
 	case lateInLog && f.CanRoll && (s == nil || !s.Rolled):

@@ -21,7 +21,7 @@ func TestNext(t *testing.T) {
 		return func(f *Facts) { f.Segments, f.Measured = &Segments{Sealed: sealed, End: end}, true }
 	}
 	rolled := func(f *Facts) { f.Segments.Rolled = true }
-	copied := func(f *Facts) { f.Base, f.Hidden, f.Garbage = Base{Cut: 100, Erased: 90}, 0, 0 }
+	copied := func(f *Facts) { f.Base, f.Hidden, f.Garbage = Base{Cut: 100, Erased: 90, Bytes: 2500}, 0, 0 }
 	blocked := func(f *Facts) { f.Blocked = true }
 	records := func(f *Facts) { f.CanRoll = false }
 	disabled := func(f *Facts) { f.Enabled = false }
@@ -42,6 +42,7 @@ func TestNext(t *testing.T) {
 		"crowded despite that":            {changes{crowded, measured(2, 120)}, Copy},
 		"copied":                          {changes{measured(2, 100), copied, func(f *Facts) { f.Collected = false }}, Delete},
 		"copied less than was measured":   {changes{measured(2, 101), copied}, Wait},
+		"and more is stranded than that":  {changes{measured(3, 101), copied, func(f *Facts) { f.Cleanable = 101 }}, Pass},
 		"nothing is sealed":               {changes{measured(0, 100), copied}, Wait},
 		"crash before the deletion":       {changes{copied}, Measure},
 		"late":                            {changes{late}, Roll},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"hash/crc32"
+	"math"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
@@ -130,18 +131,18 @@ func appendEntry(body []byte, e Entry) []byte {
 	return append(binary.BigEndian.AppendUint64(body, uint64(e.Appended)), e.Bytes...) // #nosec G115 -- an i64
 }
 
-// decodePage returns the entries of a page, which alias its body.
-func decodePage(body []byte, described page) (entries []Entry, _ error) {
-	next := described.First
+// decodePage returns the entries of a page, which alias its body. There is at least one.
+func decodePage(body []byte) (entries []Entry, _ error) {
+	var next int64
 	for len(body) > timeSize {
 		b, rest, err := record.Parse(body[timeSize:])
-		if err != nil || b.BaseOffset < next || b.LastOffset() < b.BaseOffset || b.LastOffset() >= described.Next {
+		if err != nil || b.BaseOffset < next || b.LastOffset() < b.BaseOffset || b.LastOffset() == math.MaxInt64 {
 			return nil, errCorrupt
 		}
 		entries = append(entries, Entry{b, int64(binary.BigEndian.Uint64(body))}) // #nosec G115 -- an i64
 		body, next = rest, b.LastOffset()+1
 	}
-	if len(body) > 0 || next != described.Next {
+	if len(body) > 0 || entries == nil {
 		return nil, errCorrupt
 	}
 	return entries, nil

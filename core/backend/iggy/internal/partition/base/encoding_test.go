@@ -61,7 +61,7 @@ func TestVersion1(t *testing.T) {
 
 	_, body, err = unseal(fixtureName, 0, payloads[0])
 	require.NoError(t, err)
-	entries, err := decodePage(body, got.Pages[0])
+	entries, err := decodePage(body)
 	require.NoError(t, err)
 	require.Len(t, entries, 2)
 	last := entries[1]
@@ -99,10 +99,10 @@ func FuzzDecode(f *testing.F) {
 		if kind, body, err := unseal(fixtureName, 0, data); err == nil {
 			require.Equal(t, data[headSize-1:len(data)-4], append([]byte{kind}, body...))
 		}
-		if entries, err := decodePage(data, page{First: 10, Next: 43}); err == nil {
+		if entries, err := decodePage(data); err == nil {
 			var again []byte
 			for _, e := range entries {
-				require.True(t, 10 <= e.BaseOffset && e.LastOffset() < 43)
+				require.True(t, 0 <= e.BaseOffset && e.BaseOffset <= e.LastOffset())
 				again = appendEntry(again, e)
 			}
 			require.Equal(t, data, again)

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
@@ -75,6 +76,15 @@ func (s *Store) List(ctx context.Context) (names []rewrite.Name, _ error) {
 	}
 	slices.SortFunc(names, func(a, b rewrite.Name) int { return cmp.Compare(b.Generation, a.Generation) })
 	return names, nil
+}
+
+// NewName returns the name for a base that follows another.
+func (s *Store) NewName(ctx context.Context, after rewrite.Name, cut int64) (rewrite.Name, error) {
+	names, err := s.List(ctx)
+	if len(names) > 0 && names[0].Generation > after.Generation {
+		after = names[0]
+	}
+	return rewrite.Name{Partition: s.Partition.ID.Index, Generation: after.Generation + 1, Cut: cut, Nonce: rand.Uint64()}, err // #nosec G404 -- no secret
 }
 
 // Delete deletes a base, if it exists.
@@ -225,9 +235,9 @@ func (o *opened) decode(messages []message.Message, first, count int) (all []Ent
 		if err != nil || kind != kindPage {
 			return nil, errCorrupt
 		}
-		entries, err := decodePage(body, o.Pages[first+i])
-		if err != nil {
-			return nil, err
+		entries, err := decodePage(body)
+		if described := o.Pages[first+i]; err != nil || entries[0].BaseOffset != described.First || entries[len(entries)-1].LastOffset() != described.Next-1 {
+			return nil, errCorrupt
 		}
 		all = append(all, entries...)
 	}

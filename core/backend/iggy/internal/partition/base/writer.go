@@ -4,8 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
@@ -138,4 +142,40 @@ func (w *Writer) verify(ctx context.Context) error {
 		return fmt.Errorf("topic %s in stream %s has %d intact records instead of %d", w.at.Name, w.at.Stream, records, w.trailer.Base.Records)
 	}
 	return throttled
+}
+
+// Salvage copies the intact pages of a base whose trailer cannot be read into a new one. That has no
+// producers. It returns ErrUnusable if the base is missing.
+func (s *Store) Salvage(ctx context.Context, damaged rewrite.Base) (rewrite.Base, error) {
+	at, err := s.topic(damaged.Name)
+	if err != nil {
+		return damaged, err
+	}
+	end, err := s.poll(ctx, at, iggcon.OffsetPollingStrategy(math.MaxUint64), 1, true)
+	if err != nil {
+		return damaged, err
+	}
+	next := rewrite.Base{Start: damaged.Start, Cut: max(damaged.Cut, damaged.Name.Cut), Erased: damaged.Erased, Native: damaged.Native}
+	if next.Name, err = s.NewName(ctx, damaged.Name, next.Cut); err != nil {
+		return damaged, err
+	}
+	w, err := s.Create(ctx, next, compaction.NewThrottle(0))
+	for position := uint64(0); err == nil && position <= end.Current; position++ {
+		var polled driver.Polled
+		if polled, err = s.poll(ctx, at, iggcon.OffsetPollingStrategy(position), 1, false); stored.Failed(err) {
+			err = nil
+		}
+		for _, m := range polled.Messages {
+			kind, body, _ := unseal(damaged.Name, int(position), m.Payload) // #nosec G115 -- a number of pages
+			entries, _ := decodePage(body)
+			for i := 0; kind == kindPage && i < len(entries) && err == nil; i++ {
+				err = w.Add(ctx, entries[i])
+			}
+		}
+		polled.Release()
+	}
+	if err == nil {
+		next, err = w.Finish(ctx, nil)
+	}
+	return next.Limited(damaged.Cut), err
 }

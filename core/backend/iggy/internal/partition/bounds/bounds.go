@@ -88,6 +88,9 @@ func New(who *part.Identity, numbering Numbering, stats *Stats, term *fence.Term
 	b := &shared{who: who, numbering: numbering, hidden: loadHidden(who, term), history: loadHistory(who, epoch), stats: stats, lineage: loadLineage(who)}
 	b.sizes.of, b.checkpoint.shared = b, b
 	b.loadTail()
+	if b.hidden.Compacted.Load().Base().Native { // no pass reads those messages again
+		b.native = max(b.native, 1)
+	}
 	profile, _ := who.Meta.Get(who.Key(metastore.KeyProfile))
 	b.sizes.Profile.Load(profile)
 	v := View{b}

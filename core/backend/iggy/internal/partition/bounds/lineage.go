@@ -96,7 +96,7 @@ func loadLineage(who *part.Identity) Lineage {
 
 // Truncated returns the lineage of a log that continues at an offset.
 func (l Lineage) Truncated(end message.Position) Lineage {
-	if l.First.Position >= end {
+	if l.First.Position >= end || l.Lost && l.First.Position >= l.From { // padding may have moved the end
 		return Lineage{}
 	}
 	return Lineage{First: l.First}

@@ -41,6 +41,7 @@ type Loss struct {
 	Watchers         *watch.List
 	Txns             *txn.Index
 	Offsets          format.Locator
+	Padder           *Padder // nil in the batch format, whose messages hold their offsets
 	Incarnations     driver.Incarnations
 	AcceptTruncation bool
 	Checkpoints      *Checkpoints
@@ -127,7 +128,11 @@ func (r *Loss) truncate(ctx context.Context, before bounds.PollStart, s stored.S
 		}
 		s.From = r.Bounds.MarkLost(s.From, s.Noticed)
 	}
-	at, err := r.Offsets.Surviving(ctx, s.From)
+	var at message.Mark
+	s, err := r.padToCut(ctx, s)
+	if err == nil {
+		at, err = r.Offsets.Surviving(ctx, s.From)
+	}
 	if err == nil {
 		err = r.CheckLoss(ctx, at, s.End)
 	}
@@ -147,6 +152,18 @@ func (r *Loss) truncate(ctx context.Context, before bounds.PollStart, s stored.S
 		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
 	}
 	return nil
+}
+
+// padToCut limits a loss that is about to be accepted to the offsets that the base does not have.
+func (r *Loss) padToCut(ctx context.Context, s stored.Shortfall) (stored.Shortfall, error) {
+	if r.Padder == nil || !r.AcceptTruncation && !HasConsent(ctx, r.Partition.ID) {
+		return s, nil
+	}
+	padded, err := r.Padder.pad(ctx, s, message.Position(r.Hidden.Compacted.Load().Base().Cut))
+	if padded.From > s.From {
+		r.Checkpoint.Observe(padded.From + 1) // so CheckLoss still finds a loss, and stores its end
+	}
+	return padded, err
 }
 
 func (r *Loss) forget() {

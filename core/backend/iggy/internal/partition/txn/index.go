@@ -159,7 +159,8 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 		return valid
 	}
 	defer t.watchers.Wake()
-	span, err := format.Span(ctx, f, from, to)
+	// A base has only committed records, and the log may have lost the markers below its cut.
+	span, err := format.Span(ctx, f, max(from, t.hidden.Compacted.Load().Base().Cut), to)
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,10 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 			return part.NotSent(err)
 		}
 		for _, b := range batches {
+			if b.batch.BaseOffset < s.scanner.Hidden.Compacted.Load().Base().Cut { // the base also has those that the log has lost
+				s.tail.done = true
+				break
+			}
 			s.addEarlier(b)
 			s.noteUnsaved(b.batch.ProducerID) // the last gateway may have been killed
 		}

@@ -1,0 +1,74 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+const (
+	// maxPadding is the most messages that are added to a log, and paddingPerSend those of a request.
+	maxPadding     = 4 << 20
+	paddingPerSend = 10_000
+	// paddingProducer is an ID that no producer gets.
+	paddingProducer = math.MaxInt64
+)
+
+// Padder lets a log in the record format continue at the cut of its base, after it has lost records
+// below that. Iggy assigns its offsets, so the base would otherwise lose those records too, and with them
+// the keys whose earlier values they have superseded. The padding is abort markers of no transaction.
+// Every reader skips them, so a send that arrives late does no harm.
+type Padder struct{ Stored *stored.Log }
+
+// pad returns the shortfall of a log that has been padded up to an offset. It changes nothing if that is
+// too far, or if other messages have taken the lost offsets. Their writers expect them to be served.
+func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Position) (_ stored.Shortfall, err error) {
+	if cut <= s.From || cut-s.From > maxPadding {
+		return s, nil
+	}
+	if s.From < s.End {
+		if began, err := p.begins(ctx, s.From); !began {
+			return s, err
+		}
+	}
+	log, end := p.Stored, s.End
+	layout := log.Server.Capabilities().Layout
+	marker, _, err := driver.EncodeBatch(ctx, layout, record.Marker{ProducerID: paddingProducer}.Batch(0), message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32})
+	if err != nil {
+		return s, err
+	}
+	for m := marker.Messages()[0]; end < cut; {
+		run := driver.NewRun(layout)
+		for range min(cut-end, paddingPerSend) {
+			m.Header.Id = message.RandomID()
+			run.Append(&m)
+		}
+		receipt, err := log.Server.Send(ctx, log.Partition.At, log.Partition.Index, run)
+		if _, recreated := errors.AsType[*driver.Recreated](err); recreated { // the base is that of another log
+			return s, nil
+		} else if err != nil {
+			return s, part.NotSent(err)
+		}
+		end = max(end, message.Position(receipt.BaseOffset)) + message.Position(len(run.Entries)) // #nosec G115 -- drivers check offsets
+	}
+	return stored.Shortfall{From: cut, End: end}, nil
+}
+
+// begins reports whether an earlier attempt has written the first message from a position on.
+func (p *Padder) begins(ctx context.Context, at message.Position) (bool, error) {
+	polled, err := p.Stored.Peek(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 1) // #nosec G115 -- not negative
+	defer polled.Release()
+	if len(polled.Messages) == 0 {
+		return false, err
+	}
+	b, ok := message.Transactional(&polled.Messages[0])
+	return ok && b.ProducerID == paddingProducer, nil
+}
