@@ -148,6 +148,10 @@ listeners:
 # needs its own.
 node_id: 1
 
+# The rack or zone that clients see for this gateway, as Kafka's broker.rack
+# (default "": none). It does not affect which partitions the gateway leads.
+rack: ""
+
 # The maximum number of partitions in one DescribeTopicPartitions response
 # (default 2000).
 describe_partitions_max: 2000
@@ -508,6 +512,20 @@ groups:
   # The interval between scans for expired offsets (default 10m). It applies
   # only to the durable coordinator.
   offsets_check_interval: 10m
+
+startup_topics:
+  # NAME:
+    # # The name of a topic to create at startup, unless it exists (default "":
+    # # NAME). Set it for a name with a dot, which NAME cannot have.
+    # name: ""
+
+    # # The number of partitions that the topic is created with (default 0:
+    # # topics.default_partitions).
+    # partitions: 0
+
+    # # Are the configs that the topic is created with, as a YAML mapping or as
+    # # name=value items (default "": none).
+    # configs: []
 
 transactions:
   # The maximum transaction timeout that a producer may request (default 15m).

@@ -108,6 +108,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/feature/startuptopics"
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 	"github.com/iggykafka/gateway/internal/feature/transactions"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
@@ -147,9 +148,9 @@ func Admin() fx.Option {
 // Core takes requests in and answers out: listener, connections, the table of
 // handlers. It includes the transaction coordinator, which works with any group
 // coordinator and with any backend that has backend.Transactions, and
-// what the scale_out section needs.
+// what the sections scale_out and startup_topics need.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, scaleout.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, scaleout.Module, startuptopics.Module, Security())
 }
 
 // Security says who may connect, who they are and what they may do: protocols of

@@ -55,6 +55,7 @@ func brokerConfigs(c Config, isSet func(key string) bool) brokerView {
 	node := strconv.Itoa(int(c.NodeID))
 	show("broker.id", "node_id", node)
 	show("node.id", "node_id", node)
+	show("broker.rack", "rack", c.Rack)
 	show("num.partitions", "topics.default_partitions", fmt.Sprint(c.Topics.DefaultPartitions))
 	show("auto.create.topics.enable", "topics.auto_create", fmt.Sprint(c.Topics.AutoCreate))
 	show("delete.topic.enable", "topics.delete_enable", fmt.Sprint(c.Topics.DeleteEnable))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/util/config"
 	"github.com/iggykafka/gateway/internal/util/parse"
@@ -69,6 +70,9 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 		for _, err := range choiceErrs[k.Name] {
 			r.Reject(k.Name, "%v", err)
 		}
+	}
+	if len(l.Rack) > topology.MaxRack {
+		r.Reject("rack", "is longer than %d bytes", topology.MaxRack)
 	}
 	l.checkAuthorization(r.Reject)
 	l.checkScaleOut(choices, r)

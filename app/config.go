@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/importguard"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/feature/startuptopics"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/iggyusers"
@@ -39,6 +40,9 @@ type Config struct {
 	// NodeID is the broker ID of the gateway (default 1). With scale_out.enabled, each
 	// gateway needs its own.
 	NodeID int32 `koanf:"node_id,zero"`
+	// Rack is the rack or zone that clients see for this gateway, as Kafka's broker.rack
+	// (default "": none). It does not affect which partitions the gateway leads.
+	Rack string `koanf:"rack"`
 	// DescribePartitionsMax is the maximum number of partitions in one
 	// DescribeTopicPartitions response (default 2000).
 	DescribePartitionsMax int32 `koanf:"describe_partitions_max"`
@@ -52,6 +56,8 @@ type Config struct {
 	Fetch    settings.Fetch     `koanf:"fetch"`
 	Offsets  settings.Offsets   `koanf:"offsets"`
 	Groups   coordinator.Config `koanf:"groups"`
+	// StartupTopics lists the topics that the gateway creates when it starts.
+	StartupTopics StartupTopics `koanf:"startup_topics"`
 	// Transactions configures the transaction coordinator.
 	Transactions transaction.Config `koanf:"transactions"`
 	Log          Log                `koanf:"log"`
@@ -75,6 +81,12 @@ type Config struct {
 	// Replica makes the gateway a replica of another cluster.
 	Replica Replica `koanf:"replica"`
 }
+
+// StartupTopics is the section "startup_topics", and StartupTopic one of its entries.
+type (
+	StartupTopics = startuptopics.Config
+	StartupTopic  = startuptopics.Topic
+)
 
 // Storage is the section "storage".
 type Storage struct {

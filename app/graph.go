@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/feature/replica"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/feature/startuptopics"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
@@ -59,7 +60,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			c.TLS, c.Audit, c.Mirror,
 			c.SASL.Logins, c.SASL.Users, c.SASL.Plain, c.SASL.Iggy, c.SASL.OAuthBearer,
 			settings.Describe{PartitionsMax: c.DescribePartitionsMax},
-			&settings.Node{ID: c.NodeID},
+			&settings.Node{ID: c.NodeID, Rack: c.Rack},
 		),
 		fx.Provide(
 			newRegistry,
@@ -74,6 +75,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 		replica.Options(c.Replica.settings(), c.ScaleOut.Enabled),
 		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
 		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
+		startuptopics.Options(c.StartupTopics, c.Replica.enabled()),
 	)
 }
 

@@ -87,8 +87,8 @@ func (l *loaded) keyTree() config.Tree {
 		// in output.
 		k.Help = help[k.Pattern]
 		k.Size = k.Size || endsIn("_bytes", "_byte_rate", "_size", "memory", "budget")
-		k.Pairs = k.Name == "iggy.topic_map"
-		k.Joined = k.Name == "iggy.address" || k.Name == "iggy.accept_changes" || k.Pairs
+		k.Pairs = k.Name == "iggy.topic_map" || k.Pattern == "startup_topics.NAME.configs"
+		k.Joined = k.Name == "iggy.address" || k.Name == "iggy.accept_changes" || k.Name == "iggy.topic_map"
 		k.Secret = k.Secret || endsIn(".password", ".token")
 	}, l.plugins)
 }

@@ -124,7 +124,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 	}
 	defer closeLog()
 	l.warnAboutOtherBackend(log)
-	l.Admin.Listen, l.Replica.Source = "", nil
+	l.Admin.Listen, l.Replica.Source, l.StartupTopics = "", nil, nil
 	l.Iggy.Standby, l.ScaleOut.Enabled = false, false // fail if a gateway is active, instead of waiting for it to stop
 	failed := make(chan struct{}, 1)                  // receives when a module has a fatal error
 	var store backend.Backend

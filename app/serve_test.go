@@ -182,7 +182,7 @@ func TestBrokerConfigs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, settings.Broker{
 		Values: map[string]string{
-			"broker.id":                        "3",
+			"broker.id": "3", "broker.rack": "",
 			"node.id":                          "3",
 			"num.partitions":                   "1",
 			"default.replication.factor":       "1",

@@ -17,7 +17,7 @@ import (
 // perGatewayKeys holds the patterns of the keys that are not compared, because each gateway may
 // have its own value: its identity, addresses, capacity and monitoring, and how it reaches Iggy.
 var perGatewayKeys = []string{
-	"node_id", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
+	"node_id", "rack", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
 	"memory_budget", "*max_connections", "*connection_rate", "shutdown_drain",
 	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.accept_*",
 }

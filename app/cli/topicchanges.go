@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,34 +23,13 @@ func parseSetFlags(set []string) (map[string]*string, error) {
 		if !found || name == "" {
 			return nil, UsageError{fmt.Errorf("--set %q: write NAME=VALUE", entry)}
 		}
-		value, err := plainConfigValue(name, value)
+		value, err := parse.KafkaConfig(name, value)
 		if err != nil {
 			return nil, fmt.Errorf("--set %s: %w", name, err)
 		}
 		configs[name] = &value
 	}
 	return configs, nil
-}
-
-// plainConfigValue converts a value such as 7d or 1GiB to the integer that a topic config takes.
-func plainConfigValue(name, value string) (string, error) {
-	inMillis, inBytes := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
-	if !inMillis && !inBytes || !strings.ContainsAny(value, "0123456789") {
-		return value, nil
-	}
-	n, err := parse.Int(value, 64)
-	switch {
-	case err == nil:
-	case inBytes:
-		n, err = parse.Size(value)
-	default:
-		var d time.Duration
-		if d, err = parse.Duration(value); d%time.Millisecond != 0 {
-			err = fmt.Errorf("%q is not a whole number of milliseconds", value)
-		}
-		n = d.Milliseconds()
-	}
-	return strconv.FormatInt(n, 10), err
 }
 
 func topicsCreate(o *options) *cobra.Command {

@@ -40,6 +40,8 @@ type Membership struct {
 	Controller int32
 	// Gateways has those that accept clients, sorted by ID.
 	Gateways []Gateway
+	// Absent has those that are registered but accept no clients, sorted by ID.
+	Absent []Gateway
 }
 
 // Gateway returns the gateway that has a node ID.
@@ -59,6 +61,8 @@ type Gateway struct {
 	Endpoints []Endpoint
 	// Leaving is true while it hands its partitions over before it stops.
 	Leaving bool
+	// Rack is empty if it has none.
+	Rack string
 }
 
 // Endpoint returns the advertised address of one of the gateway's listeners.

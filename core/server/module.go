@@ -39,6 +39,8 @@ type in struct {
 	Quotas     security.Quotas `optional:"true"`
 	Network    network.Network `optional:"true"`
 	Limiter    *security.CPULimiter
+	// Before only orders the start hooks: those of its providers run before the server listens.
+	Before []struct{} `group:"gateway.before_listening"`
 }
 
 // Module provides *Server, started and stopped with the application, and the shared

@@ -64,7 +64,9 @@ type Broker struct {
 // Node is this gateway as clients see it: a broker of its cluster.
 type Node struct {
 	// ID is the node id (default 1; key node_id).
-	ID        int32
+	ID int32
+	// Rack is the rack, or "" (key rack).
+	Rack      string
 	addr      atomic.Pointer[address]
 	listeners atomic.Pointer[[]Listener]
 	bound     atomic.Pointer[map[string]string]

@@ -2,8 +2,8 @@
 // cluster's ID, its brokers and its controller.
 //
 // Version 0 is KIP-700, version 1 adds the endpoint type (KIP-919), and version 2 reports
-// whether a broker is fenced (KIP-1073). Only broker endpoints are supported, and no broker is
-// ever reported as fenced.
+// whether a broker is fenced (KIP-1073). Only broker endpoints are supported, and a registered
+// gateway that is down is reported as fenced.
 package describecluster
 
 import (
@@ -74,9 +74,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return resp, nil
 	}
 	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
-	c := topology.Snapshot(d.cluster.Gateways(), d.cluster.Node.ID, call.Listener)
+	c := topology.Snapshot(d.cluster.Gateways(), d.cluster.Node, call.Listener)
 	for _, b := range c.Brokers {
-		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack()})
+	}
+	if req.IncludeFencedBrokers {
+		for _, b := range c.Absent(call.Listener.Name) {
+			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack(), IsFenced: true})
+		}
 	}
 	// AdminTarget returns the controller's ID. If the controller lacks the client's listener, it
 	// returns the ID of a broker that forwards requests to the controller.

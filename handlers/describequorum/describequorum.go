@@ -89,7 +89,7 @@ func asksForMetadataLog(req *kmsg.DescribeQuorumRequest) bool {
 // The listener is named after its security protocol, as in Kafka's default configuration.
 func (d describer) fill(resp *kmsg.DescribeQuorumResponse, listener handler.Listener) {
 	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
-	c, now := topology.Snapshot(d.Gateways, d.Node.ID, listener), d.Now().UnixMilli()
+	c, now := topology.Snapshot(d.Gateways, d.Node, listener), d.Now().UnixMilli()
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	p.LeaderID, p.ErrorMessage = c.Controller, resp.ErrorMessage
 	addVoter := func(id int32) {

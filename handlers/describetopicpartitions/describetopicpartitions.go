@@ -74,7 +74,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return p.resp, nil
 	}
 	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
-	p.cluster = topology.Snapshot(d.gateways, d.node.ID, call.Listener)
+	p.cluster = topology.Snapshot(d.gateways, d.node, call.Listener)
 	if req.Cursor != nil {
 		p.cursor = *req.Cursor
 	}

@@ -202,7 +202,7 @@ func eachRecordsField(resp *kmsg.FetchResponse, each func(*[]byte)) {
 func estimateSize(resp *kmsg.FetchResponse) int {
 	n := 1 << 10
 	for i := range resp.Brokers {
-		n += 16 + len(resp.Brokers[i].Host)
+		n += 16 + len(resp.Brokers[i].Host) + topology.MaxRack
 	}
 	for _, t := range resp.Topics {
 		n += topicOverhead + len(t.Topic)

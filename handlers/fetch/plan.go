@@ -300,6 +300,6 @@ func (fs *fetchState) respond(resp *kmsg.FetchResponse) {
 	}
 	resp.Topics = out
 	for _, b := range hints.Brokers {
-		resp.Brokers = append(resp.Brokers, kmsg.FetchResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+		resp.Brokers = append(resp.Brokers, kmsg.FetchResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack()})
 	}
 }

@@ -159,7 +159,7 @@ func (f finder) entryFor(listener handler.Listener, version int16, keyType int8)
 	}
 	// The controller is the coordinator. No coordinator is available if the cluster has no
 	// controller, or if the controller lacks the listener on which the client connected.
-	cluster := topology.Snapshot(f.gateways, f.node.ID, listener)
+	cluster := topology.Snapshot(f.gateways, f.node, listener)
 	b, reachable := cluster.Broker(cluster.Controller)
 	if !reachable {
 		return errorEntry(topicadmin.Refuse(kerr.CoordinatorNotAvailable, "The coordinator is not available."))

@@ -106,7 +106,7 @@ func (l lister) names(ctx context.Context, listener handler.Listener, kind int8)
 		// Snapshot returns the cluster's brokers and controller, as seen from the client's
 		// listener. GatewaysOf returns the backend's view of the cluster, or nil if there is only
 		// one gateway.
-		for _, b := range topology.Snapshot(topology.GatewaysOf(l.Topics), l.Node.ID, listener).Brokers {
+		for _, b := range topology.Snapshot(topology.GatewaysOf(l.Topics), l.Node, listener).Brokers {
 			names = append(names, strconv.Itoa(int(b.ID)))
 		}
 		return names, nil

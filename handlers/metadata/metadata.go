@@ -127,7 +127,7 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 	}
 
 	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
-	p.cluster = topology.Snapshot(s.gateways, s.cluster.Node.ID, call.Listener)
+	p.cluster = topology.Snapshot(s.gateways, s.cluster.Node, call.Listener)
 	size := p.encodedSize()
 	if size > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("the Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), size, call.MaxFrame)
@@ -155,7 +155,7 @@ func (s server) allTopics(ctx context.Context, call handler.Call) ([]entry, erro
 func (s server) build(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest, p plan) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	for _, b := range p.cluster.Brokers {
-		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack()})
 	}
 	// AdminTarget is the controller. If the controller lacks the client's listener, it is another
 	// broker, which forwards admin requests to the controller.

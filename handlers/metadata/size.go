@@ -30,7 +30,7 @@ func (p *plan) encodedSize() int64 {
 	for _, b := range p.cluster.Brokers {
 		sum += 4 + l.String(len(b.Host)) + 4 + l.Tags() // node ID, host, port
 		if v >= 1 {
-			sum += l.Null() // the rack, which is always null
+			sum += l.NullableString(b.NullableRack())
 		}
 	}
 	if v >= 1 {

@@ -313,7 +313,7 @@ func (set *partitionSet) response(hints topology.Hints) *kmsg.ProduceResponse {
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Topics = set.topics
 	for _, b := range hints.Brokers {
-		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack()})
 	}
 	return resp
 }

@@ -97,6 +97,6 @@ func addLeaderHints(resp *kmsg.ShareAcknowledgeResponse, hints topology.Hints) {
 		}
 	}
 	for _, b := range hints.Brokers {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.ID, Host: b.Host, Port: b.Port})
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack()})
 	}
 }

@@ -78,7 +78,7 @@ func addLeaderHints(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
 		}
 	}
 	for _, b := range hints.Brokers {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.ID, Host: b.Host, Port: b.Port})
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: b.NullableRack()})
 	}
 }
 

@@ -1,10 +1,10 @@
-// Package unregisterbroker handles UnregisterBroker (key 64), version 0 (KIP-631): in Kafka,
-// it removes a decommissioned broker from the cluster. A gateway leaves the cluster by itself
-// when it stops, so nothing is ever removed.
+// Package unregisterbroker handles UnregisterBroker (key 64), version 0 (KIP-631): it removes
+// the registration of a gateway that has stopped for good, so that it no longer counts as down.
 package unregisterbroker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/roster"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -25,6 +26,8 @@ type Params struct {
 	Node *settings.Node
 	// Gateways is the backend's view of the cluster. It is nil if there is only one gateway.
 	Gateways backend.Gateways
+	// Entries holds the registrations. If it is nil, none can be removed.
+	Entries backend.Entries
 }
 
 // NewHandler returns the handler.
@@ -41,11 +44,13 @@ func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *km
 	result := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
 	switch {
 	case !result.OK():
+	case u.isAbsent(req.BrokerID):
+		result = topicadmin.Failed(roster.Unregister(ctx, u.Entries, req.BrokerID))
 	case !topology.IsBroker(u.Gateways, u.Node.ID, req.BrokerID):
 		result = topicadmin.Refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
 	case u.Gateways != nil:
 		result = topicadmin.Refuse(kerr.PolicyViolation,
-			"Broker %d cannot be unregistered. A gateway leaves the cluster when it stops or its lease expires.", req.BrokerID)
+			"Broker %d cannot be unregistered. Stop the gateway first, or wait until its lease expires.", req.BrokerID)
 	default:
 		result = topicadmin.Refuse(kerr.PolicyViolation,
 			"Broker %d is this gateway, the only broker in the cluster, and cannot be unregistered.", req.BrokerID)
@@ -53,4 +58,9 @@ func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *km
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.ErrorCode, resp.ErrorMessage = result.Code, result.Message
 	return resp, nil
+}
+
+func (u unregisterer) isAbsent(id int32) bool {
+	return u.Gateways != nil && u.Entries != nil &&
+		slices.ContainsFunc(u.Gateways.Membership().Absent, func(g backend.Gateway) bool { return g.ID == id })
 }

@@ -8,6 +8,7 @@ const (
 	KindBrokerConfigs    = "broker-configs"
 	KindClientMetrics    = "client-metrics"
 	KindCoordinatorEpoch = "coordinator-epoch"
+	KindGateway          = "gateway"
 	KindGroupConfigs     = "group-configs"
 	KindOffsetsRetention = "offsets-retention"
 	KindQuota            = "quota"
@@ -25,6 +26,7 @@ var entryFormats = map[string]Format{
 	KindBrokerConfigs: Configs, KindClientMetrics: Configs, KindGroupConfigs: Configs,
 	KindSharePartition: SharePartition, KindCoordinatorEpoch: Transaction,
 	KindOffsetsRetention: {"start of offset retention", 1, textPrefix},
+	KindGateway:          {"registration of a gateway", 1, textPrefix},
 }
 
 // CheckEntry checks a value of backend.Entries and names the entry in its error.

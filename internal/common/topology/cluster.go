@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
 )
 
 // GatewaysOf returns the capability of b, or nil. b may be any value that [backend.As] accepts.
@@ -37,11 +38,23 @@ func IsBroker(gateways backend.Gateways, self, id int32) bool {
 	return live
 }
 
+// MaxRack is the length in bytes of the longest rack.
+const MaxRack = 255
+
 // Broker is a gateway with the address of one of its listeners.
 type Broker struct {
 	ID   int32
 	Host string
 	Port int32
+	Rack string
+}
+
+// NullableRack returns the rack as responses have it.
+func (b Broker) NullableRack() *string {
+	if b.Rack == "" {
+		return nil
+	}
+	return new(b.Rack)
 }
 
 // Cluster is a snapshot of the cluster for the clients of one listener.
@@ -55,8 +68,8 @@ type Cluster struct {
 }
 
 // Snapshot returns the cluster as the gateway self shows it on a listener. gateways may be nil.
-func Snapshot(gateways backend.Gateways, self int32, at handler.Listener) Cluster {
-	c := Cluster{Controller: self}
+func Snapshot(gateways backend.Gateways, self *settings.Node, at handler.Listener) Cluster {
+	c := Cluster{Controller: self.ID}
 	if gateways != nil {
 		c.membership = gateways.Membership()
 		c.Controller = c.membership.Controller
@@ -69,14 +82,26 @@ func Snapshot(gateways backend.Gateways, self int32, at handler.Listener) Cluste
 	}
 	// A gateway accepts clients before it is announced, and they need a broker to ask again.
 	if len(c.Brokers) == 0 {
-		c.Brokers = append(c.Brokers, Broker{self, at.Host, at.Port})
+		c.Brokers = append(c.Brokers, Broker{self.ID, at.Host, at.Port, self.Rack})
 	}
 	return c
 }
 
 func brokerOf(g backend.Gateway, listener string) (Broker, bool) {
 	e, ok := g.Endpoint(listener)
-	return Broker{g.ID, e.Host, e.Port}, ok
+	return Broker{g.ID, e.Host, e.Port, g.Rack}, ok
+}
+
+// Absent returns the registered gateways that are not brokers at the moment. One that lacked the
+// listener has no address.
+func (c Cluster) Absent(listener string) (absent []Broker) {
+	for _, g := range c.membership.Absent {
+		if _, listed := c.Broker(g.ID); !listed {
+			b, _ := brokerOf(g, listener)
+			absent = append(absent, b)
+		}
+	}
+	return absent
 }
 
 // Broker returns the gateway with a node ID, if the clients can reach it.

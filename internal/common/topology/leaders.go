@@ -57,7 +57,7 @@ func (l Leaders) HintsSize(listener string) (size int) {
 	const perBroker = 16 // ID, port, rack, lengths and tags
 	for _, g := range l.gateways.Membership().Gateways {
 		b, _ := brokerOf(g, listener)
-		size += perBroker + len(b.Host)
+		size += perBroker + len(b.Host) + len(b.Rack)
 	}
 	return size
 }

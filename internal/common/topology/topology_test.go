@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -17,12 +18,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestGatewayThatIsNotAnnounced(t *testing.T) {
 	g, at := backendtest.NewGateways(2), handler.Listener{Name: "default", Host: "own", Port: 1}
-	c := topology.Snapshot(g, 2, at)
+	c := topology.Snapshot(g, &settings.Node{ID: 2}, at)
 	require.Equal(t, []topology.Broker{{ID: 2, Host: "own", Port: 1}}, c.Brokers)
 	require.Equal(t, backend.NoGateway, c.AdminTarget())
 
 	g.SetGateways(backendtest.Gateway(1, "default"))
-	require.Equal(t, []topology.Broker{{ID: 1, Host: "gateway-1", Port: 9092}}, topology.Snapshot(g, 2, at).Brokers)
+	require.Equal(t, []topology.Broker{{ID: 1, Host: "gateway-1", Port: 9092}}, topology.Snapshot(g, &settings.Node{ID: 2}, at).Brokers)
 }
 
 func TestNoHintForALeaderWithoutTheListener(t *testing.T) {

@@ -1,6 +1,7 @@
 package scaleout
 
 import (
+	"context"
 	"errors"
 
 	"go.uber.org/fx"
@@ -89,6 +90,7 @@ type joinParams struct {
 	Lifecycle  fx.Lifecycle
 	Peers      *peer.Node `optional:"true"`
 	Backend    backend.Backend
+	Node       *settings.Node
 	Server     *server.Server
 	Dispatcher *dispatch.Dispatcher // it needs the Forwarder, so the backend has roles
 	Budget     *guard.Budget
@@ -103,6 +105,7 @@ func join(p joinParams) error {
 	forwarded := newReceiver(r, p.Peers, p.Dispatcher, p.Budget, log)
 	p.Lifecycle.Append(fx.StopHook(forwarded.stop))
 	broker := presence{r, p.Server, log}
+	p.Lifecycle.Append(fx.StartHook(func(ctx context.Context) error { return broker.register(ctx, p.Backend, p.Node) }))
 	p.Lifecycle.Append(fx.StartStopHook(broker.announce, broker.leave))
 	return nil
 }

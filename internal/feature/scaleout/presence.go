@@ -10,7 +10,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/roster"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -39,12 +41,23 @@ type presence struct {
 	log    *zap.Logger
 }
 
-func (p presence) announce(ctx context.Context) error {
-	var endpoints []backend.Endpoint
+func (p presence) endpoints() (endpoints []backend.Endpoint) {
 	for _, l := range p.server.Bound() {
 		endpoints = append(endpoints, backend.Endpoint{Listener: l.Name, Host: l.Host, Port: l.Port})
 	}
-	if err := p.roles.Announce(ctx, endpoints); err != nil {
+	return endpoints
+}
+
+// register comes before announce, so that no client sees the gateway without its rack.
+func (p presence) register(ctx context.Context, entries backend.Entries, node *settings.Node) error {
+	if err := roster.Register(ctx, entries, backend.Gateway{ID: node.ID, Rack: node.Rack, Endpoints: p.endpoints()}); err != nil {
+		return fmt.Errorf("register the gateway with the controller: %w", err)
+	}
+	return nil
+}
+
+func (p presence) announce(ctx context.Context) error {
+	if err := p.roles.Announce(ctx, p.endpoints()); err != nil {
 		return fmt.Errorf("announce the gateway to the controller: %w", err)
 	}
 	return nil

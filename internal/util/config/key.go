@@ -44,7 +44,7 @@ type Key struct {
 
 	// Joined is true for a text that holds comma-separated items. It accepts a YAML list too.
 	Joined bool
-	// Pairs is true for a joined text whose items are name=value. It accepts a YAML mapping too.
+	// Pairs is true for a list or a joined text whose items are name=value. It accepts a YAML mapping too.
 	Pairs bool
 
 	value reflect.Value

@@ -85,21 +85,38 @@ func (l loader) readFile(from Sources) []setting {
 	}
 	for _, k := range l.reference {
 		if k.Pairs {
-			settings = l.joinPairs(k.Name, settings)
+			for _, name := range namesLike(k.Pattern, settings) {
+				settings = l.joinPairs(name, k.Joined, settings)
+			}
 		}
 	}
 	return settings
 }
 
+// namesLike returns the keys that fit a pattern, and that the settings set or are under.
+func namesLike(pattern string, settings []setting) (names []string) {
+	depth := strings.Count(pattern, ".") + 1
+	for _, s := range settings {
+		parts := strings.Split(s.key, ".")
+		if name := strings.Join(parts[:min(depth, len(parts))], "."); matches(pattern, name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // joinPairs replaces the entries of a YAML mapping under a key with one list of name=value items.
-func (l loader) joinPairs(key string, settings []setting) (others []setting) {
+// If these become one text, they cannot have commas.
+func (l loader) joinPairs(key string, oneText bool, settings []setting) (others []setting) {
 	joined := setting{key: key}
 	for _, s := range settings {
 		switch name, isEntry := strings.CutPrefix(s.key, key+"."); {
 		case s.key == key && s.empty: // all entries are commented out
 		case !isEntry:
 			others = append(others, s)
-		case s.empty || s.items != nil || strings.Contains(name+s.text, ",") || strings.Contains(name, "="):
+		case !oneText && (s.empty || s.items != nil):
+			l.add("%s: the entry %q needs one value; write a list as a,b (%s)", key, name, s.origin)
+		case s.empty || s.items != nil || oneText && strings.Contains(name+s.text, ",") || strings.Contains(name, "="):
 			l.add("%s: the entry %q needs one value, and may not contain a comma (%s)", key, name, s.origin)
 		default:
 			joined.origin, joined.items = s.origin, append(joined.items, name+"="+s.text)
@@ -188,8 +205,12 @@ func (l loader) suggest(name string) string {
 			return fmt.Sprintf("write %s, which is %s in the environment", k.Name, EnvName(k.Name))
 		}
 	}
-	if parts := strings.Split(name, "."); len(parts) > 1 && parts[0] == pluginSection && !slices.Contains(l.plugins, parts[1]) {
+	parts := strings.Split(name, ".")
+	if len(parts) > 1 && parts[0] == pluginSection && !slices.Contains(l.plugins, parts[1]) {
 		return fmt.Sprintf("this binary has no plugin with settings named %q", parts[1])
+	}
+	if slices.ContainsFunc(l.reference, func(k Key) bool { return k.Pattern == parts[0]+"."+AnyName+".name" }) {
+		return "`kafka-gateway help keys` lists all keys; a name with a dot belongs in its entry's key name"
 	}
 	return "`kafka-gateway help keys` lists all keys"
 }

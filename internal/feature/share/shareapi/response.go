@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
 
@@ -14,7 +15,7 @@ const (
 	// AcquiredSize is the size of one acquired range.
 	AcquiredSize = 19
 	// endpointSize is the size of a node endpoint without its host.
-	endpointSize = 16
+	endpointSize = 16 + topology.MaxRack
 )
 
 // FetchResponseSize estimates the length of an encoded response.

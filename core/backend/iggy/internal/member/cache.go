@@ -78,7 +78,7 @@ func (c *cache) apply(commits protocol.FetchResponse) error {
 
 func (c *cache) publish(at cursor, keys []string) {
 	next := &cacheState{content: c.latest.Clone()}
-	if keys == nil || slices.ContainsFunc(keys, protocol.IsLeadership) {
+	if keys == nil || slices.ContainsFunc(keys, inView) {
 		next.view = newView(c.self, next.content)
 	} else {
 		next.view = c.state.Load().view

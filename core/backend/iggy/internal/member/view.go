@@ -2,12 +2,16 @@ package member
 
 import (
 	"iter"
+	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
+	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/roster"
 )
 
 // View is the members and assignments at one moment. It and its results must not be modified.
@@ -32,7 +36,15 @@ func newView(self protocol.Header, content *pairs.Map) *View {
 			v.membership.Controller = m.Node
 		}
 	}
+	roster.Complete(&v.membership, content.Scan(rosterPrefix))
 	return v
+}
+
+var rosterPrefix = metastore.EntryPrefix(format.KindGateway)
+
+// inView reports whether a change of a key changes the View.
+func inView(key string) bool {
+	return protocol.IsLeadership(key) || strings.HasPrefix(key, rosterPrefix)
 }
 
 // Membership returns the gateways that accept clients, and the controller.

@@ -1,0 +1,29 @@
+package parse
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// KafkaConfig converts a value such as 7d or 1GiB to the integer that a topic config takes.
+func KafkaConfig(name, value string) (string, error) {
+	inMillis, inBytes := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
+	if !inMillis && !inBytes || !strings.ContainsAny(value, "0123456789") {
+		return value, nil
+	}
+	n, err := Int(value, 64)
+	switch {
+	case err == nil:
+	case inBytes:
+		n, err = Size(value)
+	default:
+		var d time.Duration
+		if d, err = Duration(value); d%time.Millisecond != 0 {
+			err = fmt.Errorf("%q is not a whole number of milliseconds", value)
+		}
+		n = d.Milliseconds()
+	}
+	return strconv.FormatInt(n, 10), err
+}
