@@ -89,6 +89,7 @@ func TestAcceptLoss(t *testing.T) {
 			require.Equal(t, fmt.Sprintf("survivor-1 survivor-2 c%d d%d", round, round), run("", "consume orders -p 0 --offset 0:end"))
 			lose()
 			await("orders/0 would be " + lost)
+			requireHealth(t, "-b "+addr, "FAIL partitions orders/0: is not served: KAFKA_STORAGE_ERROR")
 			require.Equal(t, "orders/1 "+unchanged, run("", "topics accept-loss orders -p 1 --execute"))
 			require.Equal(t, "orders/0 is "+lost, run("", accept+" --execute"))
 			require.Equal(t, "orders/0 "+unchanged, run("", accept+" --execute"))

@@ -57,6 +57,8 @@ var requiredPermissions = map[string]string{
 	"quotas alter":      "ALTER_CONFIGS on the cluster",
 
 	"cluster describe":   "DESCRIBE on each topic to count",
+	"cluster health":     "DESCRIBE on the cluster, the topics and the transactional IDs, and READ on topics with open transactions",
+	"cluster unregister": "ALTER on the cluster",
 	"cluster configs":    "DESCRIBE_CONFIGS on the cluster",
 	"cluster alter":      "ALTER_CONFIGS on the cluster",
 	"groups configs":     "DESCRIBE_CONFIGS on the group",
