@@ -588,6 +588,19 @@ admin:
   # the admin listener can read every topic.
   sensitive_pages: auto
 
+  # Lets the console produce records, create, change and delete topics, reset
+  # offsets and delete groups (default false: it is read-only). Each action is a
+  # Kafka request of the console's user. It needs admin.basic_auth too, unless
+  # admin.listen is a loopback address and the gateway has neither
+  # authentication nor an authorizer.
+  actions: false
+
+  # Lists the host names under which browsers reach the console, with commas
+  # between them (default "": none). If admin.listen is not a loopback address,
+  # an action is accepted only for these, an IP address, localhost and the name
+  # in admin.listen.
+  action_hosts: ""
+
   schema_registry:
     # The address of a Confluent-compatible schema registry, or several with
     # commas between them. The console uses it to show Avro, Protobuf and JSON

@@ -7,8 +7,9 @@
 //
 // # What a route may rely on
 //
-// Only GET and HEAD requests arrive. On the loopback interface, the Host header
-// must name the listener, which blocks DNS rebinding. Responses carry strict
+// Only GET and HEAD requests arrive, except at the console's actions. On the
+// loopback interface, the Host header must name the listener, which blocks DNS
+// rebinding. Responses carry strict
 // security headers, which a handler may override. A handler runs only after its
 // module's dependencies have started. Before they stop, its request's context is
 // canceled and it is waited for. A panic is logged and returns 500.

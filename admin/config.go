@@ -37,6 +37,15 @@ type Config struct {
 	// With true and without admin.basic_auth, anyone who can reach the admin listener can
 	// read every topic.
 	SensitivePages string `koanf:"sensitive_pages"`
+	// Actions lets the console produce records, create, change and delete topics, reset
+	// offsets and delete groups (default false: it is read-only). Each action is a Kafka
+	// request of the console's user. It needs admin.basic_auth too, unless admin.listen is a
+	// loopback address and the gateway has neither authentication nor an authorizer.
+	Actions bool `koanf:"actions"`
+	// ActionHosts lists the host names under which browsers reach the console, with commas
+	// between them (default "": none). If admin.listen is not a loopback address, an action
+	// is accepted only for these, an IP address, localhost and the name in admin.listen.
+	ActionHosts string `koanf:"action_hosts"`
 	// SchemaRegistry configures how the console decodes records.
 	SchemaRegistry SchemaRegistry `koanf:"schema_registry"`
 }
@@ -84,6 +93,9 @@ func (c Config) Validate() error {
 	case "", SensitiveAuto, SensitiveOn, SensitiveOff:
 	default:
 		errs = append(errs, fmt.Errorf("admin.sensitive_pages: %q is not valid; use auto, true or false", c.SensitivePages))
+	}
+	if strings.ContainsAny(c.ActionHosts, ":/*") {
+		errs = append(errs, fmt.Errorf("admin.action_hosts: %q is not a list of host names; write them without a scheme, port or wildcard", c.ActionHosts))
 	}
 	if c.Key != "" && c.Certificate == "" {
 		errs = append(errs, errors.New("admin.key: has no effect without a certificate; set admin.certificate"))

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/netip"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -14,18 +15,32 @@ import (
 func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setHeaders(w.Header())
-		switch {
-		case loopback && !l.ours(r.Host):
+		switch action := l.isAction(r); {
+		case loopback && !l.ours(r.Host, true):
 			http.Error(w, "the Host header does not match the admin listener: use the address of admin.listen, or localhost", http.StatusMisdirectedRequest)
 			return
-		case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		case action && !l.ours(r.Host, loopback):
+			http.Error(w, "the Host header does not match the admin listener: add the name to admin.action_hosts", http.StatusMisdirectedRequest)
+			return
+		case !action && r.Method != http.MethodGet && r.Method != http.MethodHead:
 			w.Header().Set("Allow", "GET, HEAD")
-			http.Error(w, "the admin listener is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
+			http.Error(w, "this page is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
 			return
 		}
 		defer l.survive(w, r)
 		next.ServeHTTP(w, r)
 	})
+}
+
+// actionsPattern is the route of the console's actions. The console checks their origin.
+const actionsPattern = "POST /console/"
+
+func (l *Listener) isAction(r *http.Request) bool {
+	if r.Method != http.MethodPost || !l.cfg.Actions {
+		return false
+	}
+	_, pattern := l.mux.Handler(r)
+	return pattern == actionsPattern
 }
 
 // setHeaders restricts responses to this origin: no framing, no foreign scripts
@@ -41,19 +56,23 @@ func setHeaders(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// ours reports whether a Host header names a loopback listener: localhost, a
-// loopback address, or the name in admin.listen. Any other name could be a DNS
-// rebinding attack.
-func (l *Listener) ours(host string) bool {
+// ours reports whether a Host header names the listener: localhost, a loopback
+// address, or the name in admin.listen. Off loopback, so do all addresses and
+// admin.action_hosts. Any other name could be a DNS rebinding attack.
+func (l *Listener) ours(host string, loopback bool) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
 	host = strings.Trim(host, "[]")
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return ip.Unmap().IsLoopback()
+		return !loopback || ip.Unmap().IsLoopback()
 	}
 	configured, _, _ := net.SplitHostPort(l.cfg.Listen)
-	return strings.EqualFold(host, "localhost") || strings.EqualFold(host, configured)
+	names := []string{"localhost", configured}
+	if !loopback {
+		names = append(names, strings.Split(l.cfg.ActionHosts, ",")...)
+	}
+	return host != "" && slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(host, strings.TrimSpace(name)) })
 }
 
 // survive recovers from a handler's panic and returns 500.

@@ -1,6 +1,7 @@
-// Package console is the read-only web interface of the admin listener. It shows topics and
-// their records, groups with their members and lag, request rates, security settings and the
-// supported APIs. The pages that show what ACLs protect can be off; see [Sensitive].
+// Package console is the web interface of the admin listener. It shows topics with their traffic
+// and records, groups with their members and lag, request rates, security settings and the
+// supported APIs. The pages that show what ACLs protect can be off; see [Sensitive]. It is
+// read-only unless it has [Actions].
 //
 // Pages are rendered by the server and work without JavaScript. A small script refreshes the live
 // page, follows a topic and remembers the colour scheme. All assets are embedded, so no page
@@ -92,6 +93,8 @@ type Sources struct {
 	Transactions Transactions
 	// Traffic is optional.
 	Traffic *traffic.Meter
+	// Actions is optional.
+	Actions Actions
 	// Sensitive is optional.
 	Sensitive Sensitive
 	// Log is optional.
@@ -146,6 +149,11 @@ func New(s Sources) (*Console, error) {
 	handle("quotas", "quotas", slots, c.sensitive("Quotas", requires(kmsg.DescribeClientQuotas, describeConfigs, cluster, c.quotas)))
 	handle("replica", "replica", slots, ofGateway(c.replica))
 	handle("apis", "apis", nil, ofGateway(c.apis))
+	acting := make(semaphore, pagesAtOnce) // a slow action must not hold up the pages
+	for _, a := range allActions() {
+		handle(a.Path, "action", slots, c.act(a))
+		c.mux.Handle("POST "+Root+a.Path, new(http.CrossOriginProtection).Handler(c.page("action", acting, c.act(a))))
+	}
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
 	c.mux.Handle("GET "+Root, c.page("", nil, func(context.Context, *http.Request) (any, error) {
 		return nil, &missing{"This page does not exist."}
@@ -162,7 +170,7 @@ const contentSecurity = "default-src 'none'; script-src 'self'; style-src 'self'
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", contentSecurity)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set("Referrer-Policy", "no-referrer")
+	w.Header().Set("Referrer-Policy", "same-origin") // with no-referrer, a browser hides the origin of our own forms
 	c.mux.ServeHTTP(w, r)
 }
 
@@ -242,7 +250,9 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 	if view == "topic" || view == "messages" || view == "message" {
 		topic = r.URL.Query().Get("name")
 	}
-	err := c.views.render(&out, shown, view, viewer.From(r.Context()), openableBy(r.Context(), topic), data)
+	links := openableBy(r.Context(), topic)
+	links.actions = len(c.Actions.reasonsOff()) == 0
+	err := c.views.render(&out, shown, view, viewer.From(r.Context()), links, data)
 	return response{status, http.Header{"Content-Type": {"text/html; charset=utf-8"}}, out.Bytes()}, err
 }
 

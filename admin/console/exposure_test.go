@@ -28,3 +28,14 @@ func TestUnknownExposureTurnsPagesOff(t *testing.T) {
 	pluginSSL := exposure{listeners: server.Config{Listen: ":9092", Protocol: "SSL"}.All()}
 	require.Contains(t, pluginSSL.reasons(), "Listener default can authenticate clients (SSL).")
 }
+
+func TestActionsNeedALoginOffLoopback(t *testing.T) {
+	t.Parallel()
+	e := exposure{
+		actions: true, setting: admin.SensitiveOn, listeners: server.Config{Listen: ":9092"}.All(),
+		address: func() net.Addr { return &net.TCPAddr{IP: net.IPv4zero} },
+	}
+	require.Equal(t, []string{notLoopback}, e.reasonsAgainstActions())
+	e.basicAuth = true
+	require.Empty(t, e.reasonsAgainstActions())
+}

@@ -27,6 +27,7 @@ type groupPage struct {
 	OffsetPager            pager
 	History                []coordinator.Rebalance
 	HistorySort            sorting
+	Actions                []choice
 }
 
 type memberRow struct {
@@ -74,15 +75,30 @@ var historyColumns = columns[coordinator.Rebalance]{
 const describeLimit = 64 << 20
 
 func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
+	p, rows, err := c.describeGroup(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	p.Actions = c.actionLinks(ctx, "group", p.Name)
+	p.History = slices.Clone(c.Groups.History(ctx, p.Name))
+	slices.Reverse(p.History) // equal rows stay newest first
+	p.HistorySort = historyColumns.sortAll(r, sortable{section: "history", initial: "-completed"}, p.History)
+	err = c.offsets(ctx, r, &p, rows)
+	return p, err
+}
+
+// describeGroup returns the group that a request names with its members, and its positions by
+// topic and partition.
+func (c *Console) describeGroup(ctx context.Context, r *http.Request) (p groupPage, rows []offsetRow, _ error) {
 	if !r.URL.Query().Has("name") {
-		return nil, &missing{"The URL has no group name."}
+		return p, nil, &missing{"The URL has no group name."}
 	}
 	name := r.URL.Query().Get("name")
 	found, err := c.Groups.Describe(ctx, []string{name}, coordinator.DescribeBudget{Limit: describeLimit, Price: heldBytes})
 	if err != nil {
-		return nil, err
+		return p, nil, err
 	}
-	p := groupPage{Name: name, State: coordinator.Dead}
+	p = groupPage{Name: name, State: coordinator.Dead}
 	switch {
 	case len(found) == 0:
 	case found[0].Type == coordinator.TypeConsumer:
@@ -97,26 +113,26 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 		p.MemberRows = memberRows(ctx, r, &p, d)
 	}
 	if err != nil {
-		return nil, err
+		return p, nil, err
 	}
 	topics, err := c.topicIndex(ctx)
 	if err != nil {
-		return nil, err
+		return p, nil, err
 	}
-	rows, err := c.positions(ctx, topics, name, p.Type)
+	rows, err = c.positions(ctx, topics, name, p.Type)
 	switch {
 	case err != nil:
-		return nil, err
+		return p, nil, err
 	case p.State != coordinator.Dead:
 	case len(rows) == 0:
-		return nil, &missing{"The group does not exist and has no committed offsets."}
+		return p, nil, &missing{"The group does not exist and has no committed offsets."}
 	default:
 		p.State = offsetsOnly
 	}
-	p.History = slices.Clone(c.Groups.History(ctx, name))
-	slices.Reverse(p.History) // equal rows stay newest first
-	p.HistorySort = historyColumns.sortAll(r, sortable{section: "history", initial: "-completed"}, p.History)
-	return p, c.offsets(ctx, r, &p, rows)
+	slices.SortFunc(rows, func(a, b offsetRow) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition.Index, b.Partition.Index))
+	})
+	return p, rows, nil
 }
 
 // heldBytes estimates a description's memory. Its byte slices are shared with the
@@ -162,9 +178,6 @@ var offsetColumns = columns[offsetRow]{
 
 // offsets adds the group's position in each partition.
 func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, rows []offsetRow) (err error) {
-	slices.SortFunc(rows, func(a, b offsetRow) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition.Index, b.Partition.Index))
-	})
 	p.OffsetSort = offsetColumns.requested(r, sortable{page: "offsets", section: "offsets", initial: "topic"})
 	p.OffsetPager = paged(r, "partitions", "offsets", len(rows), longPageSize)
 	byEnds := p.OffsetSort.Column == "lag" || p.OffsetSort.Column == "end"

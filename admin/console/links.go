@@ -13,7 +13,7 @@ import (
 )
 
 // openable has the permissions that decide which links a page shows.
-type openable struct{ cluster, quotas, messages bool }
+type openable struct{ cluster, quotas, messages, actions bool }
 
 // openableBy takes the topic that a page is about, if any.
 func openableBy(ctx context.Context, topic string) openable {
@@ -30,6 +30,8 @@ func (o openable) may(view string) bool {
 		return o.cluster
 	case "quotas":
 		return o.quotas
+	case "action":
+		return o.actions
 	case "messages":
 		return o.messages
 	}

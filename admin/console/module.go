@@ -14,11 +14,13 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/userclient"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
@@ -40,16 +42,22 @@ import (
 // coordinator, the topic config catalog, the node, the dispatch table, the
 // dispatcher and the gateway's *prometheus.Registry.
 var Module = fx.Module("console", fx.Provide(
+	func(pages *Console) admin.Out {
+		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages, Audience: admin.Users}}
+	},
+	func(pages *Console) admin.Out {
+		return admin.Out{Route: admin.Route{Pattern: "POST " + Root, Handler: pages, Audience: admin.Users}}
+	},
 	func() admin.Out {
 		return admin.Out{Route: admin.Route{Pattern: "GET /{$}", Handler: http.RedirectHandler(Root, http.StatusFound), Audience: admin.Users}}
 	},
 	func(
 		lc fx.Lifecycle, b backend.Backend, g coordinator.Coordinator, c *topicconfig.Catalog, n *settings.Node,
 		t *dispatch.Table, d *dispatch.Dispatcher, s secured, opt optional,
-	) (admin.Out, error) {
+	) (*Console, error) {
 		registry, err := openRegistry(s.Admin)
 		if err != nil {
-			return admin.Out{}, err
+			return nil, err
 		} else if registry != nil {
 			lc.Append(fx.StopHook(registry.Close))
 		}
@@ -60,7 +68,7 @@ var Module = fx.Module("console", fx.Provide(
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Traffic: opt.Traffic, Log: opt.Log,
 		})
 		if err != nil {
-			return admin.Out{}, err
+			return nil, err
 		}
 		pages.registry, pages.replicas = registry, opt.Replica
 		if r, fetch := roles.Of(b), pages.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
@@ -70,7 +78,8 @@ var Module = fx.Module("console", fx.Provide(
 			adminURL.Handle(opt.Peers, func(context.Context, struct{}) (string, error) { return s.Listener.URL(), nil })
 			pages.peers = &router.Router{Roles: r, Peers: opt.Peers, Timeout: peerTimeout}
 		}
-		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages, Audience: admin.Users}}, nil
+		pages.Actions = s.actions(lc, t, d, roles.Of(b), opt)
+		return pages, nil
 	},
 ))
 
@@ -79,6 +88,7 @@ type optional struct {
 	Transactions transaction.Coordinator     `optional:"true"`
 	Shares       coordinator.SharePartitions `optional:"true"`
 	Traffic      *traffic.Meter              `optional:"true"`
+	Budget       *guard.Budget               `optional:"true"`
 	Peers        *peer.Node                  `optional:"true"`
 	Replica      replicastatus.Reporter      `optional:"true"`
 	Log          *zap.Logger                 `optional:"true"`
@@ -103,14 +113,36 @@ type secured struct {
 	QuotaList  security.QuotaList        `optional:"true"`
 }
 
-func (s secured) sensitive(t *dispatch.Table) Sensitive {
-	e := exposure{setting: s.Admin.SensitivePages, authorizer: s.Authorizer != nil, listeners: s.Server.All()}
+func (s secured) exposure() exposure {
+	e := exposure{setting: s.Admin.SensitivePages, actions: s.Admin.Actions, authorizer: s.Authorizer != nil, listeners: s.Server.All()}
 	if s.Listener != nil {
 		e.address, e.basicAuth = s.Listener.Addr, s.Admin.BasicAuth
 	}
 	if s.SSL != nil {
 		e.clientAuth = cmp.Or(s.TLS.ClientAuth, "none")
 	}
+	return e
+}
+
+// actions also serves the consoles of other gateways, whatever this one's settings are.
+func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatcher, r roles.Roles, opt optional) Actions {
+	if opt.Budget == nil {
+		return Actions{}
+	}
+	log := cmp.Or(opt.Log, zap.NewNop()).Named("console")
+	client, off := userclient.New(d, t.Specs(), opt.Budget, log), s.exposure().reasonsAgainstActions
+	if r != nil && opt.Peers != nil {
+		client.Join(r, opt.Peers)
+	}
+	lc.Append(fx.StartHook(func() {
+		if reasons := off(); s.Admin.Actions && s.Admin.Listen != "" && len(reasons) > 0 {
+			log.Warn("the console stays read-only, because admin.actions needs admin.basic_auth here", zap.Strings("reasons", reasons))
+		}
+	}))
+	return Actions{Off: off, Client: client}
+}
+
+func (s secured) sensitive(t *dispatch.Table) Sensitive {
 	defaults := security.QuotaValues{
 		security.ProducedBytes.String():    float64(s.Quotas.ProducerByteRate),
 		security.FetchedBytes.String():     float64(s.Quotas.ConsumerByteRate),
@@ -120,7 +152,7 @@ func (s secured) sensitive(t *dispatch.Table) Sensitive {
 	}
 	maps.DeleteFunc(defaults, func(_ string, value float64) bool { return value == 0 })
 	return Sensitive{
-		Off: e.reasons, Fetch: t.Handler(kmsg.Fetch.Int16()), FetchPlugins: t.Chain(kmsg.Fetch.Int16()),
+		Off: s.exposure().reasons, Fetch: t.Handler(kmsg.Fetch.Int16()), FetchPlugins: t.Chain(kmsg.Fetch.Int16()),
 		ACLs: s.ACLs, SuperUsers: s.Authorization.SuperUsers, AllowIfNoACL: s.Authorization.AllowIfNoACL,
 		Users: s.Users, Quotas: s.QuotaList, DefaultQuotas: defaults,
 	}

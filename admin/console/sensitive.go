@@ -71,9 +71,10 @@ func (c *Console) sensitive(what string, build builder) builder {
 	}
 }
 
-// exposure holds the facts that decide whether sensitive pages are on.
+// exposure holds the facts that decide whether sensitive pages and actions are on.
 type exposure struct {
 	setting   string // admin.sensitive_pages
+	actions   bool   // admin.actions
 	basicAuth bool
 	// address returns the admin listener's address. It is nil if there is no such listener.
 	address    func() net.Addr
@@ -83,14 +84,27 @@ type exposure struct {
 	clientAuth string
 }
 
-// reasons returns why sensitive pages are off. Whatever is unknown counts as a reason.
-func (e exposure) reasons() (reasons []string) {
+// reasons returns why sensitive pages are off.
+func (e exposure) reasons() []string {
 	switch e.setting {
 	case admin.SensitiveOn:
 		return nil
 	case admin.SensitiveOff:
 		return []string{"admin.sensitive_pages is false."}
 	}
+	return e.needsLogin()
+}
+
+// reasonsAgainstActions returns why actions are off. No setting waives the login for them.
+func (e exposure) reasonsAgainstActions() []string {
+	if !e.actions {
+		return []string{"admin.actions is false."}
+	}
+	return e.needsLogin()
+}
+
+// needsLogin returns why the console lacks a login that it needs. Whatever is unknown counts as a reason.
+func (e exposure) needsLogin() (reasons []string) {
 	if e.basicAuth {
 		return nil
 	}

@@ -21,11 +21,12 @@ import (
 )
 
 type topicsPage struct {
-	Name   string // the filter
-	All    int    // topics before filtering
-	Topics []*topicRow
-	Sort   sorting
-	Pager  pager
+	Name    string // the filter
+	All     int    // topics before filtering
+	Topics  []*topicRow
+	Sort    sorting
+	Pager   pager
+	Actions []choice
 	trafficNote
 }
 
@@ -77,7 +78,7 @@ func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := topicsPage{Name: strings.TrimSpace(r.URL.Query().Get("name")), All: len(all)}
+	p := topicsPage{Name: strings.TrimSpace(r.URL.Query().Get("name")), All: len(all), Actions: c.actionLinks(ctx, "topics", "")}
 	var found []*topicRow
 	for i := range all {
 		if contains(all[i].Name, p.Name) {
@@ -169,6 +170,7 @@ type topicPage struct {
 	Pager                 pager
 	Configs               []configRow
 	ConfigSort            sorting
+	Actions               []choice
 	Charts                []trafficChart
 	trafficNote
 	topicGroups
@@ -210,6 +212,9 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	}
 	awaitTraffic := c.askTraffic(ctx, t.ID)
 	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Several: c.gateways != nil}
+	if !t.Internal {
+		p.Actions = c.actionLinks(ctx, "topic", t.Name)
+	}
 	if viewer.May(ctx, describeConfigs, viewer.Topic(t.Name)) {
 		p.Configs = c.configs(t)
 		if iggy, ok := backend.As[interface {

@@ -65,7 +65,7 @@ func parseViews(now func() time.Time, links openable) (map[string]*template.Temp
 	}
 	for _, name := range []string{
 		"overview", "topics", "topic", "groups", "group", "transactions", "live",
-		"messages", "message", "security", "acls", "users", "quotas", "apis", "failure", "off", "elsewhere",
+		"messages", "message", "security", "acls", "users", "quotas", "apis", "action", "failure", "off", "elsewhere",
 		"replica",
 	} {
 		t, err := frame.Clone()

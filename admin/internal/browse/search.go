@@ -20,8 +20,9 @@ const (
 )
 
 // Search selects the records that contain a text, ignoring case. It looks at whole fields, both
-// raw and decoded, and at each header as NAME:VALUE, with and without JSON's escapes. The zero
-// value selects everything.
+// raw and decoded, and at each header as NAME:VALUE, with and without JSON's escapes. A text of the
+// form PATH=VALUE also selects the keys and values whose JSON has that field. The zero value
+// selects everything.
 type Search struct {
 	Text  string
 	Scope Scope
@@ -34,15 +35,16 @@ type Decoder func(data, header []byte) (*schemas.Decoded, error)
 
 // contents decodes, searches and copies the fields of records for one page.
 type contents struct {
-	query  *Query
-	spent  *budget
-	needle []byte // in lower case
+	query      *Query
+	spent      *budget
+	needle     []byte      // in lower case
+	comparison *comparison // nil unless the text is one
 	// undecoded is the first reason why a field that was searched could not be decoded.
 	undecoded error
 }
 
 func newContents(q *Query, spent *budget) *contents {
-	return &contents{query: q, spent: spent, needle: bytes.ToLower([]byte(q.Search.Text))}
+	return &contents{query: q, spent: spent, needle: bytes.ToLower([]byte(q.Search.Text)), comparison: parseComparison(q.Search.Text)}
 }
 
 func (c *contents) searching() bool { return len(c.needle) > 0 }
@@ -122,7 +124,8 @@ func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 	if c.decode(f, r); c.undecoded == nil {
 		c.undecoded = f.err
 	}
-	return f.decoded != nil && c.in(f.decoded.JSON) || c.in(f.raw)
+	selects := func(text []byte) bool { return c.in(text) || c.comparison != nil && c.comparison.holdsIn(text) }
+	return f.decoded != nil && selects(f.decoded.JSON) || selects(f.raw)
 }
 
 func (c *contents) inHeaders(r *record.Record) bool {

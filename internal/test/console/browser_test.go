@@ -133,7 +133,26 @@ func (b *browser) prefer(t *testing.T, scheme string) {
 	require.NoError(t, err)
 }
 
-func serveDemo(t *testing.T) string { return serve(t, demoSources(t)) }
+// serveDemo also shows the forms of actions, which no test submits to it.
+func serveDemo(t *testing.T) string {
+	s := demoSources(t)
+	s.Actions.Off = func() []string { return nil }
+	return serve(t, s)
+}
+
+// picturedPages are in the documentation, and browsedPages are checked in the browser.
+var (
+	picturedPages = append(slices.Clone(demoPages), []struct{ name, path, heading string }{
+		{"produce", "/console/produce?name=orders", "Produce a record"},
+		{"reset", "/console/reset-offsets?name=nightly-export&to=shift&value=-5000", "Reset offsets"},
+	}...)
+	browsedPages = append(slices.Clone(picturedPages), []struct{ name, path, heading string }{
+		{"create", "/console/create-topic", "Create a topic"},
+		{"configs", "/console/edit-configs?name=orders", "Edit configs"},
+		{"partitions", "/console/add-partitions?name=orders", "Add partitions"},
+		{"delete", "/console/delete-group?name=nightly-export", "Delete the group"},
+	}...)
+)
 
 func serve(t *testing.T, s console.Sources) string {
 	pages, err := console.New(s)
@@ -159,7 +178,7 @@ func axe(t *testing.T) string {
 func TestPagesInABrowser(t *testing.T) {
 	t.Parallel()
 	b, url := openBrowser(t), serveDemo(t)
-	for _, p := range demoPages {
+	for _, p := range browsedPages {
 		for _, width := range []int64{1280, 400} {
 			b.open(t, url+p.path, width)
 			b.quiet(t, p.name)
@@ -178,7 +197,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	t.Parallel()
 	b, url, checker := openBrowser(t), serveDemo(t), axe(t)
 	for _, scheme := range []string{"light", "dark"} {
-		for _, p := range demoPages {
+		for _, p := range browsedPages {
 			b.prefer(t, scheme)
 			b.open(t, url+p.path, 1280)
 			eval[int](t, b, checker+";0")
@@ -194,8 +213,8 @@ func TestPagesAreAccessible(t *testing.T) {
 func TestKeyboard(t *testing.T) {
 	t.Parallel()
 	b, url := openBrowser(t), serveDemo(t)
-	const wanted = `[...document.querySelectorAll("a[href], button, input, select, [tabindex='0']")].filter(e => e.checkVisibility()).length`
-	for _, p := range demoPages {
+	const wanted = `[...document.querySelectorAll("a[href], button, input, select, textarea, summary, [tabindex='0']")].filter(e => e.checkVisibility()).length`
+	for _, p := range browsedPages {
 		b.open(t, url+p.path, 1280)
 		n := eval[int](t, b, wanted)
 		eval[int](t, b, `window.reached = new Set(); document.addEventListener("focusin", e => {
@@ -347,7 +366,7 @@ func TestPictures(t *testing.T) {
 	}
 	text, err := os.ReadFile("../../../admin/console/README.md")
 	require.NoError(t, err)
-	for _, p := range demoPages {
+	for _, p := range picturedPages {
 		for _, width := range []string{"1280", "400"} {
 			name := p.name + "-" + width + ".png"
 			file, err := os.Stat(filepath.Join(pictures, name))
@@ -360,7 +379,7 @@ func TestPictures(t *testing.T) {
 
 func takePictures(t *testing.T) {
 	b, url := openBrowser(t), serveDemo(t)
-	for _, p := range demoPages {
+	for _, p := range picturedPages {
 		for width, name := range map[int64]string{1280: "1280", 400: "400"} {
 			b.prefer(t, "light")
 			b.open(t, url+p.path, width)

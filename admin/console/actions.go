@@ -1,0 +1,196 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/admin/internal/userclient"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/security"
+)
+
+// maxForm is the size of a submitted form, in bytes. It fits a record of 1 MiB in URL encoding.
+const maxForm = 4 << 20
+
+// Actions lets the console change topics and groups. With the zero value, it is read-only.
+type Actions struct {
+	// Off returns the reasons why actions are off, or none if they are on.
+	Off func() []string
+	// Client sends a request as the user of its context.
+	Client kmsg.Requestor
+}
+
+func (a Actions) reasonsOff() []string {
+	if a.Off == nil {
+		return []string{"The program that serves the console has not enabled actions."}
+	}
+	return a.Off()
+}
+
+// action is a form, and the one Kafka request that submitting it sends. That request decides
+// whether the user is permitted.
+type action struct {
+	Path, Title string
+	// On is the view that links to it: topics, topic or group.
+	On string
+	// op is the permission without which the link is hidden.
+	op      kmsg.ACLOperation
+	load    func(*Console, context.Context, *http.Request, *actionPage) error
+	perform func(*actionPage, context.Context, kmsg.Requestor) error
+}
+
+func allActions() []action {
+	return []action{
+		{"create-topic", "Create a topic", "topics", kmsg.ACLOperationCreate, (*Console).loadNewTopic, (*actionPage).createTopic},
+		{"produce", "Produce a record", "topic", kmsg.ACLOperationWrite, (*Console).loadTopic, (*actionPage).produce},
+		{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs, (*Console).loadConfigs, (*actionPage).editConfigs},
+		{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter, (*Console).loadTopic, (*actionPage).addPartitions},
+		{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete, (*Console).loadTopic, (*actionPage).deleteTopic},
+		{"reset-offsets", "Reset offsets", "group", read, (*Console).loadReset, (*actionPage).resetOffsets},
+		{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete, (*Console).loadGroup, (*actionPage).deleteGroup},
+	}
+}
+
+// actionLinks returns the actions that a view offers to the user.
+func (c *Console) actionLinks(ctx context.Context, view, name string) (links []choice) {
+	if len(c.Actions.reasonsOff()) > 0 {
+		return nil
+	}
+	for _, a := range allActions() {
+		switch {
+		case a.On != view:
+		case view == "topic" && viewer.May(ctx, a.op, viewer.Topic(name)), view == "group" && viewer.May(ctx, a.op, viewer.Group(name)):
+			links = append(links, choice{Label: a.Title, Link: link(a.Path, name)})
+		case view == "topics" && (viewer.May(ctx, a.op, security.Cluster) || viewer.From(ctx).AuthorizeAny(ctx, a.op, kmsg.ACLResourceTypeTopic)):
+			links = append(links, choice{Label: a.Title, Link: Root + a.Path})
+		}
+	}
+	return links
+}
+
+type actionPage struct {
+	action
+	Name      string     // of the topic or group
+	Form      url.Values // as it was typed; a link cannot fill it in
+	Submitted bool
+	Off       []string
+	// Done reports a success, and Next is the page that shows its effect. Both are void if there
+	// is a Problem.
+	Done    string
+	Next    choice
+	Problem error
+
+	Topic   backend.Topic
+	Configs []configRow
+	Group   groupPage
+	Reset   resetPlan
+}
+
+// act builds an action's form and, for a POST, performs it.
+func (c *Console) act(a action) builder {
+	build := func(ctx context.Context, r *http.Request) (any, error) {
+		r.Body = http.MaxBytesReader(nil, r.Body, maxForm)
+		unreadable := r.ParseForm()
+		p := &actionPage{action: a, Name: r.URL.Query().Get("name"), Form: r.PostForm, Submitted: r.Method == http.MethodPost}
+		if p.Off = c.Actions.reasonsOff(); len(p.Off) > 0 {
+			return p, nil
+		}
+		if err := a.load(c, ctx, r, p); err != nil {
+			return nil, err
+		}
+		if unreadable != nil {
+			p.Problem = fmt.Errorf("the form cannot be read: %w", unreadable)
+		} else if p.Submitted {
+			ctx, cancel := context.WithTimeout(asUser(r), userclient.Timeout) // longer than that of a page
+			defer cancel()
+			p.Problem = a.perform(p, ctx, c.Actions.Client)
+		}
+		return p, nil
+	}
+	switch a.On {
+	case "topic":
+		return requires(kmsg.Metadata, describe, viewer.Topic, build)
+	case "group":
+		return c.coordinated("Groups", requires(kmsg.DescribeGroups, describe, viewer.Group, build))
+	}
+	return build
+}
+
+// asUser returns the request's context. Without a login, its user is anonymous.
+func asUser(r *http.Request) context.Context {
+	if viewer.From(r.Context()) != nil {
+		return r.Context()
+	}
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return viewer.Policy{}.With(r.Context(), security.Requester{Principal: security.Anonymous, Host: host, Listener: viewer.Listener, ClientID: viewer.Listener})
+}
+
+// confirm checks that the user has typed the name of what is to be deleted.
+func (p *actionPage) confirm() error {
+	if !p.Form.Has("confirm") || p.Form.Get("confirm") != p.Name {
+		return errors.New("the name does not match, so nothing was deleted")
+	}
+	return nil
+}
+
+// errNoResult is for a response that does not mention what was requested.
+var errNoResult = fmt.Errorf("%w: the response has no result", backend.ErrOutcomeUnknown)
+
+// resultOf returns the error of the first result in a response.
+func resultOf[Result any](results []Result, fields func(Result) (code int16, message *string)) error {
+	if len(results) == 0 {
+		return errNoResult
+	}
+	return kafkaError(fields(results[0]))
+}
+
+func kafkaError(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	cause := kerr.TypedErrorForCode(code)
+	return &refusal{cause, cmp.Or(*cmp.Or(message, new("")), cause.Description)}
+}
+
+// refusal is an error code in a response, with the response's own message if it has one.
+type refusal struct {
+	code    *kerr.Error
+	message string
+}
+
+func (r *refusal) Error() string { return r.code.Message + ": " + r.message }
+func (r *refusal) Unwrap() error { return r.code }
+
+func (p *actionPage) failedWith(causes ...error) bool {
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(p.Problem, cause) })
+}
+
+// Uncertain reports whether the action may have taken effect although it has failed.
+func (p *actionPage) Uncertain() bool {
+	return p.failedWith(backend.ErrOutcomeUnknown, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, kerr.KafkaStorageError,
+		kerr.UnknownServerError, kerr.NotLeaderForPartition, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator)
+}
+
+func (p *actionPage) status() int {
+	switch {
+	case len(p.Off) > 0, p.failedWith(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed):
+		return http.StatusForbidden
+	case p.Problem == nil:
+		return http.StatusOK
+	case p.failedWith(kerr.ThrottlingQuotaExceeded):
+		return http.StatusTooManyRequests
+	case p.Uncertain(), p.failedWith(backend.ErrUnavailable), kerr.IsRetriable(p.Problem):
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadRequest
+}

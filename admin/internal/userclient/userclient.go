@@ -1,0 +1,137 @@
+// Package userclient sends Kafka requests for a user of the console. It encodes them and passes
+// them to the dispatcher as a connection does, so ACLs, quotas, middleware, record filters and
+// the audit log treat them like those of any client.
+package userclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
+)
+
+const (
+	// Timeout is how long a request may take.
+	Timeout = 30 * time.Second
+	// freeMemory is what a request holds without being charged, so that a small one never waits.
+	freeMemory = 64 << 10
+)
+
+// Client is a kmsg.Requestor for the [viewer.Viewer] of a context, which must have one.
+type Client struct {
+	dispatcher *dispatch.Dispatcher
+	specs      []handler.Spec
+	budget     *guard.Budget
+	log        *zap.Logger
+	leaders    *router.Router // nil if this gateway is the only active one
+
+	mu sync.Mutex
+	// mutedUntil does for a throttled user what the server does for a connection.
+	mutedUntil map[security.Principal]time.Time
+}
+
+// New returns a client of a dispatcher that serves the APIs of specs.
+func New(d *dispatch.Dispatcher, specs []handler.Spec, budget *guard.Budget, log *zap.Logger) *Client {
+	return &Client{dispatcher: d, specs: specs, budget: budget, log: log, mutedUntil: map[security.Principal]time.Time{}}
+}
+
+// request and response can travel between gateways.
+type (
+	request struct {
+		Who     security.Requester
+		Payload []byte
+	}
+	response struct {
+		Frame    []byte // nil if a client's connection would have closed
+		Throttle time.Duration
+	}
+)
+
+// remoteRequest is failed by earlier releases.
+const remoteRequest peer.Method[request, response] = "console.Request"
+
+// Join makes the client send a record to its partition's leader, and serves the clients of other
+// gateways. The dispatcher itself forwards topic changes, and only the controller shows groups.
+func (c *Client) Join(r roles.Roles, peers *peer.Node) {
+	remoteRequest.Handle(peers, func(ctx context.Context, req request) (response, error) { return c.serve(ctx, req), nil })
+	c.leaders = &router.Router{Roles: r, Peers: peers, Timeout: Timeout, Wait: router.MoveTime}
+}
+
+// Request sends req at its version, or at the nearest that the gateway serves. A Produce request
+// must have one partition, and its topic's ID. An error that matches backend.ErrOutcomeUnknown, or
+// that of ctx, leaves open whether the request took effect.
+func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	who := viewer.From(ctx).Who
+	at := slices.IndexFunc(c.specs, func(s handler.Spec) bool { return s.Key == req.Key() })
+	if at < 0 {
+		return nil, fmt.Errorf("this gateway does not serve %s", kmsg.NameForKey(req.Key()))
+	}
+	if wait := c.mute(who.Principal, 0); wait > 0 {
+		return nil, fmt.Errorf("%w Try again in %v", kerr.ThrottlingQuotaExceeded, wait.Truncate(time.Second)+time.Second)
+	}
+	req.SetVersion(max(c.specs[at].Min, min(req.GetVersion(), c.specs[at].Max)))
+	sent := request{who, kmsg.NewRequestFormatter(kmsg.FormatterClientID(who.ClientID)).AppendRequest(nil, req, 0)[wire.PrefixSize:]}
+	var got response
+	if produce, ok := req.(*kmsg.ProduceRequest); ok && c.leaders != nil {
+		t := produce.Topics[0]
+		var err error
+		if got, err = router.ToLeader(ctx, *c.leaders, backend.Partition{Topic: t.TopicID, Index: t.Partitions[0].Partition}, remoteRequest, sent); err != nil {
+			return nil, fmt.Errorf("the partition's leader is unavailable, or runs an earlier release: %w", err)
+		}
+	} else {
+		got = c.serve(ctx, sent)
+	}
+	c.mute(who.Principal, got.Throttle)
+	resp := req.ResponseKind()
+	header := len(wire.AppendResponseHeader(nil, req.Key(), resp.IsFlexible(), 0))
+	if len(got.Frame) < header || resp.ReadFrom(got.Frame[header:]) != nil {
+		return nil, fmt.Errorf("%w: the handler or one of its plugins failed; see the gateway's log", backend.ErrOutcomeUnknown)
+	}
+	return resp, nil
+}
+
+func (c *Client) serve(ctx context.Context, req request) response {
+	lease := c.budget.LeaseAbove(freeMemory)
+	defer lease.Release()
+	from := &dispatch.Caller{
+		Host: "/" + req.Who.Host, Principal: req.Who.Principal, Listener: handler.Listener{Name: req.Who.Listener, Protocol: "PLAINTEXT"},
+	}
+	encoded, err := c.dispatcher.Dispatch(ctx, from, req.Payload, &lease, new(wire.Pool))
+	if failure, ok := errors.AsType[*dispatch.Error](err); ok {
+		c.log.Warn("an action of the console failed", zap.Stringer("principal", req.Who.Principal), zap.Error(err), zap.ByteString("stack", failure.Stack))
+	}
+	if encoded == nil {
+		return response{}
+	}
+	defer encoded.Release()
+	return response{slices.Concat(encoded.Pieces()...), from.Throttled()}
+}
+
+// mute holds a user back for at least d, and returns for how long it is held back.
+func (c *Client) mute(user security.Principal, d time.Duration) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(c.mutedUntil, func(_ security.Principal, until time.Time) bool { return !until.After(now) })
+	d = max(d, c.mutedUntil[user].Sub(now))
+	c.mutedUntil[user] = now.Add(d)
+	return d
+}
