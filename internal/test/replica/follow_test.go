@@ -4,6 +4,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -79,6 +80,29 @@ func TestImportsNeedNoCredentialsButAreAuditedAndGuarded(t *testing.T) {
 	})
 }
 
+func TestOnlyAuthorizedClientsSeeWhichACLsDiffer(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		for _, g := range []*sim.Gateway{s.source, s.replica} {
+			g.Config.Authorization.Authorizer, g.Config.Authorization.AllowIfNoACL = "acls", true
+			s.restart(g)
+		}
+		s.must(s.replica, "acls create --allow-principal mallory --operation read --topic secrets")
+		s.awaitStatus(s.replica, "the difference", func(status replicastatus.Status) bool {
+			return status.Healthy() && slices.ContainsFunc(status.Problems, func(p replicastatus.Problem) bool { return p.Subject == "ACLs" })
+		})
+		for _, path := range []string{"/replicaz", "/console/replica"} {
+			_, page := s.get(s.replica, path)
+			require.Contains(t, page, "ACLs")
+			require.NotContains(t, page, "mallory")
+		}
+		client := s.Client(kgo.SeedBrokers(s.replica.Address()))
+		defer client.Close()
+		status, err := replicastatus.Ask(t.Context(), client)
+		require.NoError(t, err)
+		require.Contains(t, fmt.Sprint(status.Problems), "mallory")
+	})
+}
+
 func TestLostSourceFailsNeitherTheStartNorReadiness(t *testing.T) {
 	embedded(t, func(t *testing.T, s *scene) {
 		requireReady := func() {
@@ -127,10 +151,11 @@ func oneFollows(t *testing.T, spec sim.Spec) {
 		return slices.DeleteFunc(slices.Clone(s.replicas), func(g *sim.Gateway) bool { return !strings.Contains(s.metrics(g), `replica_state{state="following"}`) })
 	}
 	for _, g := range s.replicas {
-		if g.Config.Authorization.Authorizer, g.Config.Authorization.AllowIfNoACL = "acls", true; spec.Mode == sim.Active {
+		// No ACL allows the replica's own requests, on whichever gateway they arrive.
+		g.Config.Authorization.Authorizer, g.Config.Authorization.SuperUsers = "acls", []string{"User:ANONYMOUS"}
+		if g.Start(); spec.Mode == sim.Active {
 			s.start(g)
 		}
-		g.Start()
 	}
 	for round, fail := range []func(*sim.Gateway){(*sim.Gateway).Kill, (*sim.Gateway).Stop, nil} {
 		s.produce(s.source, "orders", strings.Repeat("x", round+1))

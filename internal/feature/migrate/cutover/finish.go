@@ -50,6 +50,7 @@ type finisher struct {
 	*act.Run
 	pair     *pair.Pair
 	options  Options
+	previous state.Claim // the one before its own
 	finished []string
 	// refusals say why topics are not finished, by name.
 	refusals map[string]error
@@ -68,8 +69,8 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 		return nil, errors.New("--wait needs a migration with --offsets same, because only a mirror makes its producers wait")
 	}
 	o.Follow, o.Finishing = false, true
-	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
-	scope, generation, previous := p.RunsScope(), p.State().Generation(), p.State().Claim
+	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, previous: p.State().Claim, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
+	scope, generation := p.RunsScope(), p.State().Generation()
 	if o.Wait {
 		if err := f.measureGaps(ctx, scope); err != nil {
 			return nil, err
@@ -81,7 +82,7 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 		return f.result(source, err)
 	}
 	if err = f.finish(ctx); err == nil && p.Same() {
-		err = conclude(ctx, p, previous, &f.Findings)
+		err = conclude(ctx, p, f.previous, &f.Findings)
 	}
 	return f.result(source, err)
 }
@@ -248,14 +249,15 @@ func (f *finisher) advise() {
 	}
 }
 
-// result returns the summary. If a topic is left unfinished, selected or not, it says that nothing copies that.
+// result returns the summary. If a topic is left unfinished, selected or not, it says that nothing copies that,
+// unless the gateway resumes.
 func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, error) {
 	for _, name := range slices.Sorted(maps.Keys(f.refusals)) {
 		if err == nil { // or else it has not come to an end
 			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
 		}
 	}
-	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) && !f.pair.State().Claim.ByGateway() {
+	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) && !f.previous.ByGateway() {
 		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so the unfinished topics are not being copied; finish them, or start run --follow again")
 	}
 	summary, failure := f.Result(err)

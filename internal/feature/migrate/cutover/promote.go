@@ -116,7 +116,7 @@ func Promote(ctx context.Context, p *pair.Pair) (*Promotion, error) {
 	if err == nil {
 		err = conclude(ctx, p, previous, &r.findings)
 	}
-	if !all && !p.State().Claim.ByGateway() && p.Unfinished(target) {
+	if !all && !previous.ByGateway() && p.Unfinished(target) {
 		r.findings.Add(assess.Warning, "run", "promote has ended any run that was going, so the other mirrors are not being copied; promote them, or start run --follow again")
 	}
 	slices.SortFunc(r.result.Topics, func(a, b PromotedTopic) int { return strings.Compare(a.Name, b.Name) })
