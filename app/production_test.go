@@ -206,6 +206,19 @@ func TestProductionWithSeveralGateways(t *testing.T) {
 	second.await("alice", "consume orders -o :end", "hello")
 }
 
+// The checks of the source's certificate begin while a gateway still waits for Iggy.
+func TestReplicaWithSeveralGatewaysWatchesItsSourceFromTheStart(t *testing.T) {
+	t.Parallel()
+	s, admin := newSite(t), porttest.Address(t)
+	source := s.configure("pair.yaml")
+	source.start()
+	s.background("--storage.backend=iggy", "--iggy.address="+porttest.Address(t), "--iggy.token=token", "--listen="+porttest.Address(t), "--admin.listen="+admin,
+		"--scale_out.enabled", "--scale_out.secret_file="+s.path("gateways.secret"), "--replica.source="+source.address, "--replica.ca="+s.path("ca.crt"))
+	pair, err := tls.LoadX509KeyPair(s.path("tls.crt"), s.path("tls.key"))
+	require.NoError(t, err)
+	awaitExpiry(t, admin, "replica", "the certificate of "+source.address, pair.Leaf.NotAfter)
+}
+
 func productionPage(t *testing.T) string {
 	page, err := os.ReadFile("../docs/production.md")
 	require.NoError(t, err)

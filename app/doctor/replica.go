@@ -86,7 +86,7 @@ func replicaFindings(status *replicastatus.Status) []Finding {
 		if p.Error {
 			finding.Status = Fail
 		}
-		finding.Text, finding.Remedy, _ = strings.Cut(p.Subject+": "+p.Message, "; ")
+		finding.Text, finding.Remedy, _ = strings.Cut(strings.TrimPrefix(p.Subject+": "+p.Message, "replica: "), "; ")
 		findings = append(findings, finding)
 	}
 	return findings

@@ -80,8 +80,10 @@ func (s *Service) Status(ctx context.Context) *replicastatus.Status {
 		}
 	}
 	if status.State == "" {
-		return &replicastatus.Status{State: replicastatus.Unknown, Source: s.follower.Source, Problems: []replicastatus.Problem{{Error: true, Subject: subject, Message: why}}}
+		status = replicastatus.Status{State: replicastatus.Unknown, Source: s.follower.Source, Problems: []replicastatus.Problem{{Error: true, Subject: subject, Message: why}}}
 	}
+	// In JSON, the lists are never null.
+	status.Mirrors, status.Problems = append([]replicastatus.Mirror{}, status.Mirrors...), append([]replicastatus.Problem{}, status.Problems...)
 	return &status
 }
 
