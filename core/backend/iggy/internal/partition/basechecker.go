@@ -177,6 +177,9 @@ func (c *baseChecker) probe(ctx context.Context) error {
 
 // adopt commits a base whose first commit is lost.
 func (c *baseChecker) adopt(ctx context.Context, state *cleaner.State, b rewrite.Base) error {
+	if c.p.hidden.Compacted.Load() != state { // the cleaner has just committed it
+		return cleaner.ErrStale
+	}
 	// The log may have lost its end too. No append may come before that is known.
 	c.p.bounds.Losses.RequireOffset(b.Cut)
 	err := c.replace(ctx, state, b)

@@ -127,14 +127,14 @@ func (w rewriter) cutOf(ctx context.Context, state *cleaner.State) (int64, error
 
 // confirm returns nil if the base of a state is current, and Iggy still has it.
 func (w rewriter) confirm(ctx context.Context, state *cleaner.State) error {
-	w.p.bases.Forget()
-	if err := w.p.baseChecker.check(ctx); err != nil {
-		return err
+	err := w.p.baseChecker.check(ctx)
+	if b := state.Base(); err == nil && b.Exists() {
+		_, err = w.p.bases.Describe(ctx, b.Name)
 	}
-	if w.p.hidden.Compacted.Load() != state {
+	if err == nil && w.p.hidden.Compacted.Load() != state {
 		return cleaner.ErrStale
 	}
-	return nil
+	return err
 }
 
 func (w rewriter) Delete(ctx context.Context, state *cleaner.State, m cleaner.Measured) error {

@@ -126,9 +126,6 @@ func (s *Store) View(ctx context.Context, state *cleaner.State) (_ *View, err er
 	return &View{opened: o, state: state, cut: state.Base().Cut}, nil
 }
 
-// Forget makes the next View read its trailer again.
-func (s *Store) Forget() { s.opened.Store(nil) }
-
 // open reads the trailer of a base.
 func (s *Store) open(ctx context.Context, name rewrite.Name) (*opened, error) {
 	at, err := s.topic(name)
@@ -176,7 +173,7 @@ func (s *Store) poll(ctx context.Context, at driver.Topic, from iggcon.PollingSt
 	}
 	switch {
 	case driver.IsMissing(err), part.GoneError(err) != nil:
-		s.Forget()
+		s.opened.Store(nil) // so the partition's next request finds out
 		return polled, fmt.Errorf("%w, because Iggy does not have them", ErrUnusable)
 	case stored.Failed(err):
 		return polled, err
