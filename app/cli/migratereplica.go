@@ -14,10 +14,10 @@ import (
 func migrateAdopt(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
 		Use: "adopt USER...", Short: "Let a replica's own users follow the source",
-		Long: "Let a replica inside a gateway treat local SCRAM users as copies. Within seconds, they get the\n" +
-			"source's credentials, or are deleted if the source does not have them. * stands for any\n" +
-			"characters. Users in the users file, and super users of only the replica, never change. This\n" +
-			"needs only --to.",
+		Long: "Let a replica inside a gateway treat local SCRAM users as copies. Within seconds, they\n" +
+			"get the source's credentials, or are deleted if the source does not have them. * stands\n" +
+			"for any characters. Users in the users file, and super users of only the replica, never\n" +
+			"change. This needs only --to.",
 		Example: "  kafka-gateway migrate adopt --to replica:9092 alice 'app-*'",
 		RunE:    o.onNames("adopting", "adopted", "user", (*migrate.Migration).Adopt),
 	}
@@ -28,8 +28,8 @@ func migrateAdopt(o *migrateOptions) *cobra.Command {
 func migrateDiscard(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
 		Use: "discard TOPIC...", Short: "Delete the mirrors of topics that the source has deleted",
-		Long: "Delete the mirrors of topics that the source has deleted, or has deleted and recreated. Any\n" +
-			"other topic is refused. This needs only --to, and cannot be undone.",
+		Long: "Delete the mirrors of topics that the source has deleted, or has deleted and recreated.\n" +
+			"Any other topic is refused. This needs only --to, and cannot be undone.",
 		Example: "  kafka-gateway migrate discard --to replica:9092 orders",
 		RunE:    o.onNames("discarding", "discarded", "topic", (*migrate.Migration).Discard),
 	}
