@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 )
@@ -150,4 +151,14 @@ func TestSegmentsAreDeletedOnAClusterWithANodeDown(t *testing.T) {
 		r.awaitFirst(12)
 		require.Len(t, r.visible(r.p), 8)
 	})
+}
+
+func TestUnansweredDeletionIsRepeated(t *testing.T) {
+	const deleteSegments = 503
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	r := newBox(t, server).createTrimmable()
+	r.trim(7)
+	server.Inject(standintest.Fault{Code: deleteSegments, Kind: standintest.CutBefore})
+	c := r.store.newCleaner()
+	require.Eventually(t, func() bool { r.store.compact(t.Context(), c); return r.first() == 6 }, soon, 10*time.Millisecond)
 }

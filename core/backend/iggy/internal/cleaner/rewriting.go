@@ -316,6 +316,7 @@ func (r *rewriteRound) copy(ctx context.Context) error {
 	}
 	if err == nil {
 		r.n.keptBytes = base.Bytes
+		r.measured = r.segments != nil && r.segments.End >= base.Cut // otherwise the base replaces more segments than were measured
 		r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
 			zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))
 	}

@@ -183,7 +183,8 @@ type guardedSegments struct {
 // DeleteSegments outlasts the tenure, because a canceled request may still be executed.
 func (g guardedSegments) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
 	return g.guard.exclusive(ctx, func(context.Context) error {
-		return driver.Settled(ctx, g.Segments.DeleteSegments(ctx, t, partition, count))
+		err := g.Segments.DeleteSegments(ctx, t, partition, count)
+		return cmp.Or(driver.Settled(ctx, err), err)
 	})
 }
 

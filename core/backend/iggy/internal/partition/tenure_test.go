@@ -39,7 +39,7 @@ func TestReleaseWaitsForADeletionOfSegments(t *testing.T) {
 		held.end()
 		return &driver.Unanswered{Cause: inFlight(ctx), Settle: inFlight}
 	}}, held).Capabilities().Segments
-	require.NoError(t, segments.DeleteSegments(t.Context(), driver.Topic{}, 0, 1))
+	require.ErrorIs(t, segments.DeleteSegments(t.Context(), driver.Topic{}, 0, 1), backend.ErrOutcomeUnknown)
 	require.Equal(t, 2, calls, "an unanswered request is in flight until it has settled")
 	held.await()
 	require.ErrorContains(t, segments.DeleteSegments(t.Context(), driver.Topic{}, 0, 1), backend.ErrNotLeader.Error())

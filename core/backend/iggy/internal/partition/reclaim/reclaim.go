@@ -137,10 +137,13 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 		return errLimited
 	}
 	err = s.request(ctx, valid, func() error { return s.Caps.Segments.DeleteSegments(ctx, s.Partition.At, s.Partition.Index, count) })
-	if err != nil {
+	if err != nil && driver.AsUnanswered(err) == nil {
 		return err
 	}
-	return s.await(ctx, now.First, count)
+	if waiting := s.await(ctx, now.First, count); waiting != nil {
+		return cmp.Or(err, waiting) // a request that may not have arrived is not blocked
+	}
+	return nil
 }
 
 // await returns when the server has had the time to delete some segments, from a first position on.
