@@ -104,7 +104,7 @@ func saveServer(t *testing.T, fixture string, server *iggytest.Process) iggytest
 
 	// A restart changes the creation times of topics, so the dump follows one.
 	restored := openReal(t, fixture)
-	topics := slices.DeleteFunc(dumpStreams(t, restored, dataStream, internalStream), func(topic standintest.StoredTopic) bool {
+	topics := slices.DeleteFunc(dumpStreams(t, restored, append([]string{dataStream, internalStream}, baseStreams(t, restored)...)...), func(topic standintest.StoredTopic) bool {
 		return topic.Name == "check" // only large padding, with which the gateway probes the server's settings
 	})
 	dump, err := json.MarshalIndent(topics, "", " ")

@@ -34,6 +34,7 @@ func TestRecord(t *testing.T) {
 		"iggy-0.9":           recordIggy,
 		"iggy-0.9-standby":   recordIggyStandby,
 		"iggy-0.9-batch":     recordIggyBatch,
+		"iggy-0.9-rewrite":   recordIggyRewrite,
 		"iggy-0.8-deferred":  recordDeferredMarkers,
 		"iggy-0.9-deferred":  recordDeferredMarkers,
 		"iggy-0.8-scale-out": recordIggyScaleOut,

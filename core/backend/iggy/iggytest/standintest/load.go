@@ -14,7 +14,7 @@ type StoredTopic struct {
 	CreatedAt    uint64 // µs since the epoch
 	Expiry       uint64 // µs
 	MaxSize      uint64 // bytes
-	// Partitions holds the messages of each partition, from offset 0 on, in the
+	// Partitions holds the messages of each partition, without gaps, in the
 	// form in which a poll returns them.
 	Partitions [][][]byte
 }
@@ -34,12 +34,17 @@ func (d *disk) Load(stored StoredTopic) error {
 	}
 	t.grow(len(stored.Partitions), made)
 	for i, messages := range stored.Partitions {
-		for offset, m := range messages {
-			if size, status := checkMessage(m); status != 0 || size != uint64(len(m)) || offsetIn(m) != uint64(offset) {
-				return fmt.Errorf("standintest: %s/%s, partition %d: invalid message at offset %d", stored.Stream, stored.Name, i, offset)
+		p := t.partitions[i]
+		if len(messages) > 0 && len(messages[0]) >= headerSize { // earlier segments may be deleted
+			p.first = offsetIn(messages[0])
+			p.next, p.segments[0].start = p.first, p.first
+		}
+		for _, m := range messages {
+			if size, status := checkMessage(m); status != 0 || size != uint64(len(m)) || offsetIn(m) != p.next {
+				return fmt.Errorf("standintest: %s/%s, partition %d: invalid message at offset %d", stored.Stream, stored.Name, i, p.next)
 			}
 			kept := bytes.Clone(m)
-			t.partitions[i].take([][]byte{kept}, binary.LittleEndian.Uint64(m[timestampAt:]), d.options.SegmentSize)
+			p.take([][]byte{kept}, binary.LittleEndian.Uint64(m[timestampAt:]), d.options.SegmentSize)
 			copy(kept[idAt:offsetAt], m[idAt:]) // server 0.9 stores the ID 0, which a send to 0.8 replaces
 		}
 	}

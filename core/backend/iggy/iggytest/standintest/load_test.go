@@ -24,7 +24,9 @@ func TestLoad(t *testing.T) {
 	require.ErrorContains(t, server.Load(topic("orders", 3, raw)), "name is taken")
 	require.ErrorContains(t, server.Load(topic("earlier", 1, raw)), "out of order")
 	require.ErrorContains(t, server.Load(topic("truncated", 3, raw[:10])), "invalid message")
-	require.ErrorContains(t, server.Load(topic("gap", 3, wiretest.Message{Offset: 1}.Append(nil))), "invalid message")
+	gap := topic("gap", 3, raw)
+	gap.Partitions[0] = append(gap.Partitions[0], wiretest.Message{Offset: 2, Payload: []byte("payload")}.Append(nil))
+	require.ErrorContains(t, server.Load(gap), "invalid message")
 
 	require.NoError(t, server.Start())
 	conn, err := wiretest.Dial(server.Address(), nil, time.Minute)
