@@ -37,10 +37,14 @@ func startChangelog(r *run) {
 	c := &changelog{run: r, sizes: rand.New(rand.NewPCG(r.random.Uint64(), 0)), latest: map[string]string{}}
 	client := r.Client()
 	defer client.Close()
-	_, err := kadm.NewClient(client).CreateTopic(r.t.Context(), 1, -1, map[string]*string{
+	configs := map[string]*string{
 		"cleanup.policy": new("compact"), "segment.bytes": new(fmt.Sprint(changelogSegment)), "min.cleanable.dirty.ratio": new("0.1"),
 		"max.message.bytes": new(fmt.Sprint(maxRecordSize)),
-	}, changelogTopic)
+	}
+	if storesBatches(r.plan) && r.plan.CacheBytes == 0 { // also in the record format, where it is not the default
+		configs["iggy.rewrite"] = new("true")
+	}
+	_, err := kadm.NewClient(client).CreateTopic(r.t.Context(), 1, -1, configs, changelogTopic)
 	require.NoError(r.t, err)
 	r.duringFaults = append(r.duringFaults, c.update)
 	r.checks[rounds] = append(r.checks[rounds], c.requireCompaction)

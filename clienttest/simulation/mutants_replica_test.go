@@ -4,9 +4,12 @@ package simulation
 
 const frozenCommits = "replica: a commit that a power failure brings back counts as the group's own"
 
-// mutantFlags narrows the faults for a mutant that the usual mix rarely finds. This one needs a power failure
+// mutantFlags narrows the faults for a mutant that the usual mix rarely finds. The first needs a power failure
 // that takes more commits than the state remembers, and most other faults sync them.
-var mutantFlags = map[string][]string{frozenCommits: {"-faults=replica loses power"}}
+var mutantFlags = map[string][]string{
+	frozenCommits: {"-faults=replica loses power"},
+	unreachedLog:  {"-faults=power failure of all"}, unsyncedBase: {"-faults=power failure"}, missingPin: {"-faults=late request"},
+}
 
 // replicaMutants are for TestReplica, whose seeds are all suitable.
 var replicaMutants = []mutant{

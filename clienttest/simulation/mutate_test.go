@@ -50,13 +50,24 @@ func (m mutant) test() string {
 	if strings.HasPrefix(m.name, "replica: ") {
 		return "TestReplica"
 	}
+	if strings.HasPrefix(m.name, "rewrite: ") {
+		return "TestRewrite"
+	}
 	return "TestSeeds"
+}
+
+// plan returns what a seed of that test chooses.
+func (m mutant) plan(seed uint64) plan {
+	if m.test() == "TestRewrite" {
+		return newRewritePlan(seed).plan
+	}
+	return newPlan(seed, "")
 }
 
 // seeds returns the first seeds that can find the mutant. They draw their own formats.
 func (m mutant) seeds() (suitable []uint64) {
 	for seed := *first; len(suitable) < *budget && seed < *first+10_000; seed++ {
-		if m.needs(newPlan(seed, "")) {
+		if m.needs(m.plan(seed)) {
 			suitable = append(suitable, seed)
 		}
 	}

@@ -19,6 +19,7 @@ type disk struct {
 	full    bool
 	spared  string        // the stream for which it is never full
 	skew    time.Duration // of the clock that stamps messages
+	synced  time.Time     // by that clock; a power failure spares the messages from before
 }
 
 // FillDisk makes every send fail that does not fit in the last page of its segment.

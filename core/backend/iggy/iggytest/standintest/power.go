@@ -19,7 +19,9 @@ func (s *Server) PowerFail(lose func(stream, topic string, recent int) int) {
 	s.Kill()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	since := uint64(time.Now().Add(s.disk.skew - writeBack).UnixMicro())
+	now := time.Now().Add(s.disk.skew)
+	since := uint64(max(now.Add(-writeBack).UnixMicro(), s.disk.synced.UnixMicro()+1))
+	s.disk.synced = now
 	for _, st := range s.disk.streams.all() {
 		for _, t := range st.topics.all() {
 			if t.option(vsrtest.Fsync) == vsrtest.Bool(true) || t.option(vsrtest.Durability).Bytes == "persisted" {
@@ -38,6 +40,13 @@ func (s *Server) PowerFail(lose func(stream, topic string, recent int) int) {
 			}
 		}
 	}
+}
+
+// Sync writes everything back that has been stored so far.
+func (d *disk) Sync() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.synced = time.Now().Add(d.skew)
 }
 
 // cut takes the last n messages out of the files.

@@ -1,0 +1,196 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+// These requests and statuses are not in package wiretest.
+const (
+	storeConsumerOffset = 121
+	deleteSegments      = 503
+	cannotWriteToFile   = 10006
+)
+
+// step is a kind of request that a rewrite sends.
+type step struct {
+	name    string
+	request standintest.Fault
+	// most is how many of them a rewrite usually sends.
+	most int
+	// then is how long after the request the step may come.
+	then time.Duration
+}
+
+func (s *rewriteScene) steps() []step {
+	bases := s.table.baseStream
+	return []step{
+		{"filler", standintest.Fault{Code: wiretest.SendMessages, Topic: s.table.name}, 2, 0},
+		{"create the base", standintest.Fault{Code: wiretest.CreateTopic, Stream: bases}, 1, 0},
+		{"copy", standintest.Fault{Code: wiretest.SendMessages, Stream: bases}, 2, 0},
+		{"read back", standintest.Fault{Code: wiretest.PollMessages, Stream: bases}, 3, 0},
+		{"commit", standintest.Fault{Code: wiretest.SendMessages, Stream: bases}, 2, 12 * (s.plan.Latency + s.plan.Jitter)},
+		{"pin", standintest.Fault{Code: storeConsumerOffset, Topic: s.table.name}, 1, 0},
+		{"delete segments", standintest.Fault{Code: deleteSegments}, 1, 0},
+		{"delete segments", standintest.Fault{Code: deleteSegments}, 1, 0},
+		{"delete a base", standintest.Fault{Code: wiretest.DeleteTopic, Stream: bases}, 1, 0},
+		{"end", standintest.Fault{Code: deleteSegments}, 1, 2 * time.Second},
+	}
+}
+
+// strike is a step at which a fault hits the topic's leader, or Iggy.
+type strike struct {
+	*rewriteScene
+	at     step
+	target target
+}
+
+// rewriteFault is a fault at a step.
+type rewriteFault struct {
+	name    string
+	applies func(rewritePlan) bool
+	inject  func(strike) effect
+}
+
+func anyPlan(rewritePlan) bool     { return true }
+func oneServer(p rewritePlan) bool { return !p.Cluster }
+
+var rewriteFaults = []rewriteFault{
+	{"crash", anyPlan, func(s strike) effect { return s.during(crash) }},
+	{"SIGTERM", anyPlan, func(s strike) effect { return s.during(terminate) }},
+	{"leader replaced", anyPlan, func(s strike) effect { return s.during(pauseLong) }},
+	{"request fails", anyPlan, failRequest},
+	{"late request", anyPlan, func(s strike) effect { return s.delay(nil) }},
+	{"late request of a crashed leader", anyPlan, func(s strike) effect { return s.delay(crash) }},
+	{"late request of a replaced leader", anyPlan, func(s strike) effect { return s.delay(pauseLong) }},
+	{"Iggy killed", oneServer, func(s strike) effect { return s.during(func(t target) effect { return t.stopIggy(s.Iggy.Kill) }) }},
+	{"power failure", oneServer, func(s strike) effect { return s.during(s.failPower) }},
+	{"power failure of all machines", oneServer, func(s strike) effect { return s.during(s.failAllPower) }},
+	// The prerelease cannot read past the remains of a failed write until an operator repairs its files.
+	{"disk full", func(p rewritePlan) bool { return oneServer(p) && p.Iggy != iggytest.V09 }, func(s strike) effect { return s.during(s.fillDisk) }},
+	{"no space for bases", anyPlan, refuseBases},
+	{"Iggy node killed", func(p rewritePlan) bool { return p.Cluster }, func(s strike) effect {
+		return s.during(func(t target) effect { return t.node(iggytest.Node.Kill, iggytest.Node.Start) })
+	}},
+}
+
+// await waits for the step, and reports whether it has come. Its request suffers a kind of fault.
+func (s strike) await(kind standintest.Kind) (_ *standintest.Injected, reached bool) {
+	request := s.at.request
+	request.Kind, request.Nth = kind, 1+s.target.random.IntN(s.at.most)
+	injected := s.Iggy.Inject(request)
+	select {
+	case <-injected.Struck():
+		return injected, true
+	case <-time.After(6 * time.Second): // some rounds of the cleaner
+		s.log.Info("the step has not come")
+		injected.Release()
+		return injected, false
+	}
+}
+
+// during lets another fault begin just before or after Iggy executes the step's request.
+func (s strike) during(fault func(target) effect) effect {
+	kind := pick(s.target.random, standintest.SilentBefore, standintest.SilentAfter)
+	if s.plan.Cluster { // the fake cluster serves one request at a time
+		kind = pick(s.target.random, standintest.CutBefore, standintest.CutAfter)
+	}
+	injected, reached := s.await(kind)
+	defer injected.Release()
+	if s.at.then > 0 {
+		injected.Release()
+		time.Sleep(time.Duration(s.target.random.Int64N(int64(s.at.then))))
+	}
+	time.Sleep(time.Microsecond) // for SilentAfter to execute it
+	e := fault(s.target)
+	injected.Release()
+	time.Sleep(time.Duration(s.target.random.Int64N(int64(s.plan.Lease))))
+	e.struck = func() bool { return reached }
+	return e
+}
+
+// pauseLong lasts until another gateway can have taken over.
+func pauseLong(t target) effect {
+	resume := t.Pause()
+	return effect{heal: func() { time.Sleep(2 * t.run.plan.Lease); resume() }}
+}
+
+func failRequest(s strike) effect {
+	injected, reached := s.await(pick(s.target.random, standintest.CutBefore, standintest.CutAfter))
+	return effect{heal: injected.Release, struck: func() bool { return reached }}
+}
+
+// delay holds the step's request back until later rewrites have run. fault may be nil.
+func (s strike) delay(fault func(target) effect) effect {
+	// A single server 0.9 executes nothing of a connection that it no longer lists, and the gateway relies on that for sends.
+	if s.choices.LosesPins && s.at.request.Code == deleteSegments || s.at.request.Code == wiretest.SendMessages && s.plan.Mode == sim.Single && !s.plan.Cluster {
+		return failRequest(s)
+	}
+	injected, reached := s.await(standintest.Delayed)
+	s.late = append(s.late, injected.Release)
+	e := effect{heal: func() {}}
+	if fault != nil {
+		e = fault(s.target)
+	}
+	e.struck = func() bool { return reached }
+	return e
+}
+
+// failPower cuts the logs that are not synced: not at all, a little, or as far as possible.
+func (s strike) failPower(t target) effect {
+	s.Iggy.PowerFail(func(stream, topic string, recent int) int {
+		lost := pick(t.random, 0, min(1, recent), t.random.IntN(recent+1), recent)
+		if lost > 0 {
+			s.log.Infof("%s/%s loses %d of %d recent sends", stream, topic, lost, recent)
+			s.damaged = true
+		}
+		if topic == s.table.name {
+			s.table.doubt(lost)
+		}
+		return lost
+	})
+	if s.choices.LosesPins && t.random.IntN(2) == 0 {
+		s.log.Info("the consumer offsets are lost")
+		s.Iggy.LoseOffsets()
+	}
+	return effect{heal: s.Iggy.Start}
+}
+
+func (s strike) failAllPower(t target) effect {
+	for _, g := range s.Gateways {
+		g.Kill()
+	}
+	e := s.failPower(t)
+	return effect{heal: func() {
+		e.heal()
+		for _, g := range s.Gateways {
+			g.Start()
+		}
+	}}
+}
+
+// fillDisk makes Iggy hang at its next write, until an operator frees space and restarts it.
+func (s strike) fillDisk(target) effect {
+	s.Iggy.FillDisk()
+	return effect{heal: func() {
+		s.Iggy.Kill()
+		s.Iggy.FreeDisk()
+		s.Iggy.Start()
+	}}
+}
+
+// refuseBases fails every send to a base for a while, from some send on.
+func refuseBases(s strike) effect {
+	injected := s.Iggy.Inject(standintest.Fault{
+		Code: wiretest.SendMessages, Stream: s.table.baseStream, Nth: 1 + s.target.random.IntN(2), Times: -1, Kind: standintest.Refuse, Status: cannotWriteToFile,
+	})
+	time.Sleep(6 * time.Second)
+	s.damaged = true // the gateway logs Iggy's error
+	return effect{heal: injected.Release, struck: func() bool { return injected.Hits() > 0 }}
+}

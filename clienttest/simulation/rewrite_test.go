@@ -1,0 +1,204 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+const (
+	rewriteRounds  = 12
+	rewriteSegment = 1 << 20
+	// rewriteTime limits how long a healthy deployment may take to free the disk and erase a value. It pauses for a minute after a rejected copy.
+	rewriteTime = 100 * time.Second
+	// baseStreams begins the names of the streams that hold bases.
+	baseStreams = "kafka-gateway-bases-"
+)
+
+// TestRewrite strikes at the steps of a rewrite, in a deployment with one compacted topic. It has seeds of its
+// own, because a power failure that cuts the journal loses what the workloads of TestSeeds must keep.
+func TestRewrite(t *testing.T) {
+	runSeeds(t, func(t *testing.T) {
+		s := newRewriteScene(t, *first)
+		for range rewriteRounds {
+			s.round()
+		}
+		s.release()
+		s.table.verify()
+		s.table.delete()
+		s.AwaitWithin(rewriteTime, "kept: the bases of the deleted topic to go", func() bool { return s.stored() == 0 })
+	})
+}
+
+// rewritePlan is what a seed chooses.
+type rewritePlan struct {
+	// Its Sync is iggy.durability: fsync, or a server that always syncs. Otherwise power failures cut logs.
+	plan
+	// Erases sets max.compaction.lag.ms. Otherwise only the size of the log makes a rewrite due.
+	Erases bool
+	// Converted turns rewriting on only when the topic has records.
+	Converted bool
+	// LosesPins lets power failures empty consumer offsets. Other seeds have late deletions, and the two together lose records.
+	LosesPins bool
+}
+
+func newRewritePlan(seed uint64) rewritePlan {
+	random := rand.New(rand.NewPCG(seed, 4))
+	general := newPlan(seed, iggytest.BatchFormat)
+	p := rewritePlan{
+		plan: plan{
+			Mode: general.Mode, Gateways: min(general.Gateways, 3), Iggy: pick(random, iggytest.V09, iggytest.V09, iggytest.V09Release, iggytest.V010),
+			Format: pick(random, iggytest.BatchFormat, iggytest.BatchFormat, iggytest.RecordFormat), Cluster: random.IntN(6) == 0, Coordinator: general.Coordinator,
+			Lease: 2 * time.Second, CacheBytes: general.CacheBytes, Latency: general.Latency, Jitter: general.Jitter,
+		},
+		Erases: random.IntN(4) > 0, Converted: random.IntN(4) == 0, LosesPins: random.IntN(2) == 0,
+	}
+	p.Sync = random.IntN(4) == 0 || p.Cluster || p.Iggy == iggytest.V010
+	if forcedFormat != "" {
+		p.Format = forcedFormat
+	}
+	return p
+}
+
+// rewriteScene is one seed's deployment and its topic.
+type rewriteScene struct {
+	*run
+	choices rewritePlan
+	table   *table
+	// late releases the requests that faults have held back.
+	late []func()
+	// damaged is true once a fault has cut a log, which gateways report as errors.
+	damaged bool
+}
+
+func newRewriteScene(t *testing.T, seed uint64) *rewriteScene {
+	p := newRewritePlan(seed)
+	fmt.Printf("seed %d: %+v\n", seed, p)
+	spec := sim.Spec{
+		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Format: p.Format, Cluster: p.Cluster, Seed: seed, Latency: p.Latency, Jitter: p.Jitter, Log: os.Stdout,
+		Configure: func(c *app.Config) {
+			if p.configure(c); p.Sync {
+				c.Iggy.Durability = "fsync"
+			}
+		},
+	}
+	if *debug {
+		spec.LogLevel--
+	}
+	r := &run{Deployment: sim.Start(t, spec), t: t, plan: p.plan, random: rand.New(rand.NewPCG(seed, 1))}
+	r.log = r.Log.Named("simulator").Sugar()
+	s := &rewriteScene{run: r, choices: p}
+	s.table = newTable(r, p)
+	r.Iggy.Sync()
+	return s
+}
+
+// round makes a rewrite due, lets a fault strike at one of its steps, and checks the outcome.
+func (s *rewriteScene) round() {
+	s.rounds++
+	s.hit = nil
+	random := rand.New(rand.NewPCG(s.random.Uint64(), 0))
+	if random.IntN(2) == 0 {
+		s.Iggy.Sync()
+	}
+	secret := s.table.update(random)
+	earlier := s.late
+	s.late = nil
+
+	stopReader := s.table.watch()
+	defer stopReader()
+	selected := regexp.MustCompile(*faultPattern)
+	fits := slices.DeleteFunc(slices.Clone(rewriteFaults), func(f rewriteFault) bool { return !f.applies(s.choices) || !selected.MatchString(f.name) })
+	if len(fits) == 0 {
+		fits = rewriteFaults[:1]
+	}
+	for range 1 + random.IntN(2) { // the second one meets the recovery from the first
+		f, at := pick(random, fits...), pick(random, s.steps()...)
+		s.log.Infof("inject fault: %s, at the step %s", f.name, at.name)
+		s.hit = nil
+		s.heal([]effect{f.inject(strike{s, at, target{Gateway: s.table.leader(), run: s.run, random: random, controller: s.Controller()}})})
+		s.restart()
+		s.table.recover()
+	}
+	stopReader()
+	s.table.verify()
+	s.awaitFreed(secret)
+	s.late = append(earlier, s.late...)
+	if len(earlier) > 0 || random.IntN(2) == 0 { // now that the log begins elsewhere, and has new segments
+		s.table.update(random)
+		s.release()
+	}
+	s.table.verify()
+	if !s.damaged {
+		s.checkErrors()
+	}
+}
+
+func (s *rewriteScene) release() {
+	for _, release := range s.late {
+		s.log.Info("a late request arrives")
+		release()
+	}
+	s.late = nil
+	time.Sleep(clientPause)
+}
+
+// restart acts as the supervisor of all gateways.
+func (s *rewriteScene) restart() {
+	s.AwaitWithin(time.Minute, "the gateways to settle", func() bool {
+		for _, g := range s.Gateways {
+			if !g.Running() {
+				require.True(s.t, s.damaged || s.plan.Mode == sim.Single, "%v has exited (error: %v)", g, g.Err())
+				g.Start()
+				return false
+			}
+		}
+		return s.Settled()
+	})
+}
+
+// stored returns the bytes of the topic and its bases.
+func (s *rewriteScene) stored() int {
+	return int(s.Iggy.Stored(func(stream, topic string) bool {
+		return topic == s.table.name || strings.HasPrefix(stream, baseStreams)
+	}))
+}
+
+// awaitFreed requires the disk space that the manual promises, and that a value which was overwritten or deleted is gone.
+func (s *rewriteScene) awaitFreed(secret string) {
+	limit := 4*s.table.liveBytes() + 2*(rewriteSegment+largestBatch)
+	erases := s.choices.Erases && batchFormat(s.plan) && !s.table.holds(secret) // a power failure may have taken its successor
+	for deadline := time.Now().Add(rewriteTime); s.stored() > limit || erases && s.Iggy.Contains(secret); time.Sleep(clientPause) {
+		s.restart()
+		if s.damaged { // a gateway may have been slow to notice a loss
+			s.table.recover()
+		}
+		late := time.Now().After(deadline)
+		if late {
+			s.logSizes()
+		}
+		require.False(s.t, late && s.stored() > limit, "grows: Iggy stores %d bytes, and the limit is %d", s.stored(), limit)
+		require.False(s.t, late, "not erased: %s", secret)
+	}
+}
+
+func (s *rewriteScene) logSizes() {
+	var names []string
+	s.Iggy.Stored(func(_, topic string) bool { names = append(names, topic); return false })
+	for _, name := range names {
+		s.log.Infof("topic %s has %d bytes", name, s.Iggy.Stored(func(_, topic string) bool { return topic == name }))
+	}
+}
