@@ -45,8 +45,8 @@ func TestMeasurements(t *testing.T) {
 		if m.name == "converge" || m.name == "sparse" {
 			continue // see TestConverge and TestSparse
 		}
-		if m.name == "startup" || m.name == "native" {
-			continue // need a program of their own; see TestStartup and TestIggy
+		if m.name == "startup" || m.name == "native" || m.name == "rewriting" {
+			continue // need a program of their own; see TestStartup, TestIggy and TestRewriting
 		}
 		t.Run(m.name, func(t *testing.T) {
 			on := &target{name: "A", addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {

@@ -32,6 +32,7 @@ func measurements() []measurement {
 		{name: "sparse", run: sparse, optIn: true},
 		{name: "readback", run: readBack, optIn: true},
 		{name: "cleaning", run: cleaning},
+		{name: "rewriting", run: rewriting, optIn: true},
 		{name: "transactions", run: transactions, optIn: true},
 		{name: "queue", run: queue, optIn: true},
 		{name: "roundtrip", run: roundTrip},
