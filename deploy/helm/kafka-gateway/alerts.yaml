@@ -70,6 +70,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Iggy cannot read stored records. Its log has the cause."
+      - alert: KafkaGatewaySegmentsOverrun
+        expr: kafka_gateway_iggy_overrun_partitions > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Iggy has deleted segments of {{ $labels.topic }} that were still needed. Restore a backup, or produce the records again."
+      - alert: KafkaGatewayCompactionBehind
+        expr: kafka_gateway_iggy_compaction_behind_seconds > 1800
+        labels: {severity: warning}
+        annotations:
+          summary: "The compaction of {{ $labels.topic }} is stopped or behind, so it grows and erases nothing. doctor has the cause."
+      - alert: KafkaGatewayKeysEvicted
+        expr: increase(kafka_gateway_iggy_evicted_keys_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "retention.bytes removes live keys of {{ $labels.topic }}. Set iggy.rewrite on it, or raise the limit."
       - alert: KafkaGatewayReplicaLagging
         expr: max without (topic) (kafka_gateway_migrate_lag_seconds) > 60 or kafka_gateway_migrate_commit_lag_seconds > 60
         for: 2m
