@@ -159,7 +159,11 @@ func (s strike) failPower(t target) effect {
 		s.log.Info("the consumer offsets are lost")
 		s.Iggy.LoseOffsets()
 	}
-	return effect{heal: s.Iggy.Start}
+	return effect{heal: func() {
+		if s.Iggy.Start(); len(s.Running()) > 0 {
+			time.Sleep(2 * s.plan.Lease) // they exit if they find that the journal has lost records
+		}
+	}}
 }
 
 func (s strike) failAllPower(t target) effect {

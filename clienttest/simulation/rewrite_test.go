@@ -162,7 +162,9 @@ func (s *rewriteScene) restart() {
 		for _, g := range s.Gateways {
 			if !g.Running() {
 				require.True(s.t, s.damaged || s.plan.Mode == sim.Single, "%v has exited (error: %v)", g, g.Err())
+				g.Config.Iggy.AcceptTruncation = strings.Contains(fmt.Sprint(g.Err()), "iggy.accept_truncation") // as the error advises
 				g.Start()
+				g.Config.Iggy.AcceptTruncation = false
 				return false
 			}
 		}

@@ -16,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
+// durability is that of every base, whatever iggy.durability says.
+const durability = driver.DurabilitySynced
+
 const (
 	// pageBytes is the size of a page, unless it has one larger batch. A fetch polls whole pages.
 	pageBytes = 128 << 10
@@ -44,7 +47,7 @@ func (s *Store) Create(ctx context.Context, b rewrite.Base, throttle *compaction
 	if err != nil {
 		return nil, err
 	}
-	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilitySynced, SegmentSize: segmentBytes})
+	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: durability, SegmentSize: segmentBytes})
 	return &Writer{store: s, at: at, throttle: throttle, trailer: trailer{Base: b}}, rejected(at, err)
 }
 
@@ -120,7 +123,7 @@ func (w *Writer) verify(ctx context.Context) error {
 	if err != nil {
 		return rejected(w.at, err)
 	}
-	if details.Durability != driver.DurabilitySynced {
+	if details.Durability != durability {
 		return fmt.Errorf("the Iggy server does not sync topic %s in stream %s", w.at.Name, w.at.Stream)
 	}
 	var (
