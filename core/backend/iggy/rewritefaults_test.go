@@ -210,6 +210,7 @@ func TestBaseOutlastsTheEndOfTheLog(t *testing.T) {
 				// Without a checkpoint or a batch, the log continues after a gap instead.
 				if guessed := journalToo && sends > 2 && format == "batch"; guessed {
 					require.Equal(t, "first@0 hot@27 last@28", b.keys(p))
+					require.Equal(t, b.see(p, 0, 1<<20).bounds.End, b.base(p).Cut)
 					next := b.produce(p, recordtest.New(recordtest.Record{Key: []byte("next")}))
 					require.Greater(t, next, int64(29))
 					b.churn(p)

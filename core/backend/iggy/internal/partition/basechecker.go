@@ -132,6 +132,15 @@ func (c *baseChecker) repair(ctx context.Context) error {
 			unusable, last, start = err, name, max(p.hidden.Trimmed.Load(), state.Start())
 		}
 	}
+	if sound && guessed && current.Exists() && s.Tail.Offset > current.Cut {
+		// The base covers the gap, because the log shows where that begins only until its start moves.
+		if first, err := p.format.OffsetAt(ctx, s.Start); err != nil {
+			return err
+		} else if first > current.Cut {
+			current.Cut = first
+			return cmp.Or(cleanerLog{p}.SaveState(ctx, state, state.On(current)), cleaner.ErrStale)
+		}
+	}
 	if c.listed.Store(true); sound {
 		return nil
 	}
