@@ -113,6 +113,7 @@ func (o *tour) embedded() {
 	o.transactionCommands(s.address())
 	o.groupTypes(c, s.address())
 	o.configCommands(s.address())
+	o.operationCommands(s.address())
 	o.refusedClients(s, &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"})
 	o.pushTelemetry(c)
 	o.throttledClient(c)
@@ -424,7 +425,7 @@ func recordSurface(t *testing.T, p program, dir string) {
 	}
 	for _, line := range flags {
 		command, _, _ := strings.Cut(line, ":")
-		require.True(t, slices.ContainsFunc(o.lines(), func(seen string) bool {
+		assert.True(t, slices.ContainsFunc(o.lines(), func(seen string) bool {
 			return seen == "command "+command || strings.HasPrefix(seen, "json "+command+":")
 		}), "add the command %q to the tour", command)
 	}

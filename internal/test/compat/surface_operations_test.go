@@ -1,0 +1,26 @@
+package compat_test
+
+import (
+	"strings"
+
+	"github.com/stretchr/testify/require"
+)
+
+// operationCommands saves a connection, and checks the cluster with it. Releases up to 0.5.0 cannot.
+func (o *tour) operationCommands(address string) {
+	if !strings.Contains(o.run(o.program, "help"), "profiles") {
+		return
+	}
+	p := o.program.withEnv("XDG_CONFIG_HOME=" + o.t.TempDir())
+	run := func(command string, args ...string) {
+		o.noteJSON(command, o.run(p, command, append(args, "--json")...))
+	}
+	run("profiles create", "tour", "--bootstrap", address)
+	run("profiles use", "tour")
+	run("profiles list")
+	run("cluster health")
+	unknown := p.try(o.t, "cluster", "unregister", "7", "--json")
+	require.Equal(o.t, 1, unknown.code, unknown.stderr)
+	o.noteJSON("cluster unregister", unknown.stdout)
+	run("profiles delete", "tour")
+}
