@@ -235,6 +235,32 @@ func TestBaseOutlastsTheEndOfTheLog(t *testing.T) {
 	}
 }
 
+// The log loses all its messages, and no checkpoint shows where it had ended.
+func TestValueOfABaseReturnsIfItsSuccessorIsLost(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	b := newBox(t, server)
+	p := b.createRewritten("t", "batch", "max.compaction.lag.ms", "9223372036854775807", "segment.ms", "1", "min.cleanable.dirty.ratio", "0")
+	b.put(p, []byte("v"), "key")
+	b.churn(p)
+	b.rewrite(p)
+	b.put(p, []byte("v"), "key")
+	b.compact()
+	require.Equal(t, "hot@27 key@28", b.keys(p))
+	b.store.tasks.Stop()
+	require.NoError(t, b.store.meta.Commit(t.Context(), []journal.Change{
+		metastore.SetBatchEnd(p, metastore.BatchEnd{}), {Key: metastore.PartitionKey(metastore.KeyEnd, p)}, {Key: metastore.LineageKey(p)},
+	}))
+	b.drop()
+	server.PowerFail(func(_, topic string, sends int) int { return map[string]int{"t": sends}[topic] })
+	server.Start()
+	b.open()
+	pending, err := b.store.PendingLoss(t.Context(), p)
+	require.NoError(t, err)
+	b.requireRefused(p, backend.Loss{From: 28, To: pending.To, Unreadable: true})
+	require.Equal(t, "key@0 hot@27", b.keys(p))
+}
+
 func TestMissingBaseRefusesThePartition(t *testing.T) {
 	eachRewritten(t, func(t *testing.T, b *box, format string) {
 		p := b.createRewritten("t", format)

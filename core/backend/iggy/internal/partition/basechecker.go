@@ -71,6 +71,7 @@ func (c *baseChecker) check(ctx context.Context) error {
 		return refused.LossError
 	}
 	if err == nil {
+		c.listed.Store(true)
 		c.refusal.Store(nil)
 	}
 	return part.NotSent(err)
@@ -100,6 +101,15 @@ func (c *baseChecker) repair(ctx context.Context) error {
 	s, state := p.bounds.Snapshot(), p.hidden.Compacted.Load()
 	head, current := s.Head.Offset, state.Base()
 	start := state.LogStart(p.hidden.Trimmed.Load(), head)
+	// A log that has lost all its messages only seems sound. It ends too early, or continues after a gap
+	// that its head leaves out.
+	_, guessed := p.hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First < s.Start })
+	if guessed && current.Exists() {
+		first, err := p.format.OffsetAt(ctx, s.Start)
+		if head = max(head, first); err != nil {
+			return err
+		}
+	}
 	var unusable error
 	if current.Exists() {
 		if _, unusable = p.bases.View(ctx, state); unusable != nil && !errors.Is(unusable, base.ErrUnusable) {
@@ -114,8 +124,6 @@ func (c *baseChecker) repair(ctx context.Context) error {
 	if err != nil && !(sound && errors.Is(err, backend.ErrStorage)) { // without the permission, no base was written
 		return err
 	}
-	// A log that has lost all its messages only seems sound: it ends too early, or its offsets are guessed.
-	_, guessed := p.hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First < s.Start })
 	last := current.Name
 	for _, name := range names {
 		if name.Generation <= current.Name.Generation || sound && !guessed && name.Cut <= s.Tail.Offset {
@@ -132,19 +140,9 @@ func (c *baseChecker) repair(ctx context.Context) error {
 			unusable, last, start = err, name, max(p.hidden.Trimmed.Load(), state.Start())
 		}
 	}
-	if sound && guessed && current.Exists() && s.Tail.Offset > current.Cut {
-		// The base covers the gap, because the log shows where that begins only until its start moves.
-		if first, err := p.format.OffsetAt(ctx, s.Start); err != nil {
-			return err
-		} else if first > current.Cut {
-			current.Cut = first
-			return cmp.Or(cleanerLog{p}.SaveState(ctx, state, state.On(current)), cleaner.ErrStale)
-		}
-	}
-	if c.listed.Store(true); sound {
-		return nil
-	}
 	switch t := p.Topic(); {
+	case sound:
+		return nil
 	case p.hidden.Compacted.Load() != state:
 		return cleaner.ErrStale
 	case t == nil:
@@ -166,10 +164,15 @@ func (c *baseChecker) repair(ctx context.Context) error {
 		}
 		return c.lose(ctx, state, next, start, max(current.Cut, head), unusable)
 	}
-	p.segments.ReportOverrun(ctx)
-	bridged := current
-	bridged.Cut = head
-	return c.lose(ctx, state, bridged, max(start, current.Cut), head, fmt.Errorf("%w: Iggy has deleted segments that were not copied", backend.ErrStorage))
+	bridged, from, cause := current, max(start, current.Cut), "Iggy has lost the end of the log"
+	switch bridged.Cut = head; {
+	case !guessed:
+		cause = "Iggy has deleted segments that were not copied"
+		p.segments.ReportOverrun(ctx)
+	case state.Covers() <= from || p.env.cfg.AcceptTruncation: // otherwise a pass has seen records in the gap
+		return cmp.Or(c.replace(ctx, state, bridged), cleaner.ErrStale)
+	}
+	return c.lose(ctx, state, bridged, from, head, fmt.Errorf("%w: %s", backend.ErrStorage, cause))
 }
 
 // probe polls the bounds. That finds a loss, and accepts it if that is allowed.
