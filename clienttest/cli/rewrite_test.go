@@ -54,7 +54,7 @@ func TestStressStreamsOnRewrittenChangelog(t *testing.T) {
 	stop := feed(t, func(int) error { return c.write(20) })
 
 	var peak, peakChangelog int64
-	for round, end := 0, time.Now().Add(*countFor); time.Now().Before(end); round++ {
+	for round, end := 0, time.Now().Add(*countFor); time.Now().Before(end) || c.checked*wordSize < changelogLimit; round++ {
 		for pause := time.Now().Add(10 * time.Second); time.Now().Before(pause); {
 			c.await(c.checked + 1)
 		}
@@ -81,7 +81,9 @@ func TestStressStreamsOnRewrittenChangelog(t *testing.T) {
 	c.await(c.written)
 	t.Logf("%d counts, or %d MB of changelog; at most %d MB on disk, and %d MB for the changelog", c.checked, c.checked*wordSize/1e6, peak/1e6, peakChangelog/1e6)
 	require.Len(t, c.counts, vocabulary)
-	require.Greater(t, c.checked*wordSize, changelogLimit, "the run is too short to show anything")
+	starts, err := kadm.NewClient(c.client).ListStartOffsets(t.Context(), "words", "app-words-repartition", "counts")
+	require.NoError(t, err)
+	starts.Each(func(o kadm.ListedOffset) { require.Positive(t, o.Offset, "%s is not trimmed", o.Topic) })
 	require.Less(t, peakChangelog, int64(changelogLimit))
 	require.Less(t, peak, int64(diskLimit))
 }
