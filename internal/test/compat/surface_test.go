@@ -59,6 +59,7 @@ func takeTour(t *testing.T, p program) *tour {
 	o.offlineCommands()
 	o.migration()
 	o.replica()
+	o.builtInReplica()
 	return o
 }
 
@@ -168,6 +169,37 @@ func (o *tour) replica() {
 	o.noteJSON("migrate run", o.run(o.program, "migrate run", "--offsets", "same", "--from", source, "--to", target, "--json"))
 	o.noteJSON("migrate promote", o.run(o.program, "migrate promote", "--to", target, "--json"))
 	o.follow(source)
+}
+
+// builtInReplica takes a gateway with replica.source through its life. Releases up to 0.5.0 cannot.
+func (o *tour) builtInReplica() {
+	if !strings.Contains(o.program.try(o.t, "migrate", "--help").stdout, "discard") {
+		return
+	}
+	source := o.program.serve(o.t, "--storage.backend=memory").address()
+	c := connect(o.t, source)
+	for _, topic := range []string{"orders", "deleted"} {
+		c.createTopic(topic, 1, nil)
+		c.produce(topic, 0, recordtest.Values("one"))
+	}
+	target := o.serve("--storage.backend=memory", "--groups.coordinator=durable", "--replica.source="+source).address()
+	await := func(command string, args ...string) {
+		var r result
+		require.Eventually(o.t, func() bool {
+			r = o.program.try(o.t, slices.Concat(strings.Fields(command), args, []string{"--json"})...)
+			return r.code == 0
+		}, timeout, 200*time.Millisecond, command)
+		o.noteJSON(command, r.stdout)
+	}
+	await("migrate verify", "--from", source, "--to", target)
+	o.run(o.program.withStdin(password+"\n"), "users create", "alice", "--bootstrap", target)
+	await("migrate adopt", "--to", target, "alice")
+	o.run(o.program, "topics delete", "deleted", "--bootstrap", source)
+	await("migrate discard", "--to", target, "deleted")
+	o.scrape()
+	await("migrate promote", "--to", target)
+	c.produce("orders", 0, recordtest.Values("late"))
+	await("migrate save", "--from", source, "--to", target, filepath.Join(o.t.TempDir(), "lost"))
 }
 
 // follow leaves a migration running, for its metrics.
