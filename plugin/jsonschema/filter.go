@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/util/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
@@ -35,7 +37,7 @@ type validator struct {
 }
 
 // newFilter compiles the schemas. Without rules, the filter does nothing.
-func newFilter(s Settings) (plugin.Filter, error) {
+func newFilter(s Settings, log *zap.Logger) (plugin.Filter, error) {
 	if len(s.Rules) == 0 {
 		return plugin.Filter{}, nil
 	}
@@ -47,6 +49,11 @@ func newFilter(s Settings) (plugin.Filter, error) {
 		schema, err := compile(r.Schema)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("rules.%s.schema: %w", name, err))
+			continue
+		}
+		for _, err := range schema.Unsupported {
+			log.Warn("a schema has a pattern that cannot be applied; values that it applies to are rejected until you change it",
+				zap.String("rule", name), zap.String("schema", r.Schema), zap.Error(err))
 		}
 		v.rules = append(v.rules, rule{name, r.Topics, schema, r.Framed})
 		filter.Topics = append(filter.Topics, r.Topics...)
@@ -77,7 +84,10 @@ func (v *validator) check(r *plugin.Record) error {
 		if !rule.covers(r.Topic) {
 			continue
 		}
-		if err := rule.schema.Validate(doc); err != nil {
+		switch err := rule.schema.Validate(doc); {
+		case errors.Is(err, jsondoc.ErrInvalidSchema):
+			return fmt.Errorf("rule %s: %w", rule.name, err)
+		case err != nil:
 			return fmt.Errorf("value does not match schema %s: %w", rule.name, jsondoc.Describe(err))
 		}
 	}

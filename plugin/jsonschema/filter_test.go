@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -24,7 +26,7 @@ func orderFilter(t testing.TB) plugin.Filter {
 	filter, err := newFilter(Settings{MaxValueBytes: 1 << 20, Rules: map[string]Rule{
 		"order": {Topics: []string{"orders*"}, Schema: "testdata/order.json"},
 		"money": {Topics: []string{"prices", "orders-priced"}, Schema: "testdata/money.json"},
-	}})
+	}}, zap.NewNop())
 	require.NoError(t, err)
 	return filter
 }
@@ -58,11 +60,29 @@ func TestValues(t *testing.T) {
 	require.NoError(t, filter.Produce(t.Context(), handler.Call{}, &plugin.Record{Topic: "orders"}), "a tombstone")
 }
 
+// Release 0.5.0 started with such a schema, and stored the values that its pattern does not apply to.
+func TestAnUnsupportedPatternBlamesTheSchema(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "city.json")
+	require.NoError(t, os.WriteFile(file, []byte(`{"properties": {"name": {"pattern": "^\\p{InGreek}+$"}}}`), 0o600))
+	core, logs := observer.New(zap.WarnLevel)
+	filter, err := newFilter(Settings{MaxValueBytes: 100, Rules: map[string]Rule{"city": {Topics: []string{"*"}, Schema: file}}}, zap.New(core))
+	require.NoError(t, err)
+	require.Equal(t, 1, logs.Len())
+	require.Equal(t, file, logs.All()[0].ContextMap()["schema"])
+	require.Contains(t, logs.All()[0].ContextMap()["error"], "InGreek")
+
+	produce := func(value string) error {
+		return filter.Produce(t.Context(), handler.Call{}, &plugin.Record{Topic: "cities", Value: []byte(value)})
+	}
+	require.Regexp(t, `^rule city: the schema is invalid or unsupported: pattern .*InGreek`, produce(`{"name": "α"}`))
+	require.NoError(t, produce(`{"id": 1}`))
+}
+
 func TestFramedValues(t *testing.T) {
 	filter, err := newFilter(Settings{MaxValueBytes: 1 << 20, Rules: map[string]Rule{
 		"framed": {Topics: []string{"orders*"}, Schema: "testdata/order.json", Framed: true},
 		"plain":  {Topics: []string{"orders-plain"}, Schema: "testdata/order.json"},
-	}})
+	}}, zap.NewNop())
 	require.NoError(t, err)
 	produce := func(topic string, value []byte) error {
 		r := &plugin.Record{Topic: topic, Value: value}
@@ -149,7 +169,7 @@ func FuzzValue(f *testing.F) {
 }
 
 func TestExcludedTopics(t *testing.T) {
-	filter, err := newFilter(Settings{ExcludeTopics: []string{"logs"}, Rules: map[string]Rule{"all": {Topics: []string{"*"}, Schema: "testdata/order.json"}}})
+	filter, err := newFilter(Settings{ExcludeTopics: []string{"logs"}, Rules: map[string]Rule{"all": {Topics: []string{"*"}, Schema: "testdata/order.json"}}}, zap.NewNop())
 	require.NoError(t, err)
 	require.Equal(t, []string{"logs", "_schemas", "__kafka_gateway_*"}, filter.ExcludeTopics)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/util/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )
@@ -55,7 +56,7 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 }
 
 func invalid(err error) error {
-	if err == nil || errors.Is(err, schemas.ErrInvalidSchema) {
+	if err == nil || errors.Is(err, jsondoc.ErrInvalidSchema) {
 		return err
 	}
 	return fmt.Errorf("invalid value: %w", err)

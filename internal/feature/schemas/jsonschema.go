@@ -32,7 +32,7 @@ func newJSONSchema(text string, references []source) codec {
 	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
 		schema, err := jsondoc.Compile(rootURL, s, func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
 		if err != nil {
-			return nil, fmt.Errorf("%w: %.600s", ErrInvalidSchema, oneLine(err))
+			return nil, fmt.Errorf("%w: %.600s", jsondoc.ErrInvalidSchema, oneLine(err))
 		}
 		return schema, nil
 	})

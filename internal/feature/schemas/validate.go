@@ -11,9 +11,6 @@ import (
 // ErrUnavailable marks an error of Registry.Validator that says nothing about the record.
 var ErrUnavailable = errors.New("the schema could not be looked up")
 
-// ErrInvalidSchema marks an error of a Validator that any value would get: the schema is at fault.
-var ErrInvalidSchema = errors.New("the schema is invalid or unsupported")
-
 // A Validator checks one value whose schema has been found.
 type Validator func() error
 

@@ -142,7 +142,7 @@ func TestJavaPatterns(t *testing.T) {
 	require.Contains(t, *produce("bad", "Alnum", `"a-b"`).ErrorMessage, `invalid value: JSON Schema, schema `)
 
 	unsupported := *produce("unsupported", "InGreek", `"α"`).ErrorMessage
-	require.Regexp(t, `the schema is invalid or unsupported: .*/pattern.*InGreek`, unsupported)
+	require.Regexp(t, `the schema is invalid or unsupported: pattern .*InGreek`, unsupported)
 	require.NotContains(t, unsupported, "invalid value")
 }
 

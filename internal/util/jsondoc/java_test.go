@@ -46,17 +46,41 @@ func TestOtherPatternsAreNotTranslated(t *testing.T) {
 	}
 }
 
-func TestUnsupportedPatternsFailTheSchema(t *testing.T) {
+func TestUnsupportedPatternsBlameTheSchema(t *testing.T) {
 	for pattern, want := range map[string]string{
 		`^\p{InGreek}+$`: "InGreek", `\p{javaMirrored}`: "javaMirrored", `[\P{IsNothing}]`: "Nothing", `\p{Alnun}`: "Alnun",
 		`\p{block=Greek}`: "block=Greek", `\p{Alnum`: "incomplete", `[^[]\p{Alnum}`: "Alnum",
-		`(?U)\w`: "Java's (?U", `\X`: `Java's \X`, `\b{g}`: `Java's \b{g}`, `[\N{DIGIT ONE}]`: `Java's \N{DIGIT ONE}`,
+		`\X`: `Java's \X`, `\b{g}`: `Java's \b{g}`, `[\N{DIGIT ONE}]`: `Java's \N{DIGIT ONE}`,
 	} {
-		_, err := new(budget).compilePattern(pattern)
-		require.ErrorContains(t, err, want, pattern)
-		_, err = Compile("test:///schema", once{strings.NewReader(fmt.Sprintf(`{"patternProperties":{%q:true}}`, pattern))}, func(*jsonschema.Compiler) {})
+		// Neither a match nor a mismatch may be reported: "not" would let one of them pass.
+		for _, form := range []string{`{"patternProperties":{%q:true}}`, `{"not":{"properties":{"a":{"pattern":%q}}}}`} {
+			schema, err := compileText(fmt.Sprintf(form, pattern))
+			require.NoError(t, err, pattern)
+			require.ErrorContains(t, schema.Unsupported[pattern], want, pattern)
+			err = schema.Validate(map[string]any{"a": "text"})
+			require.ErrorIs(t, err, ErrInvalidSchema, pattern)
+			require.ErrorContains(t, err, want, pattern)
+		}
+	}
+}
+
+func TestMalformedPatternsFailTheSchema(t *testing.T) {
+	for _, pattern := range []string{`[`, `\p{Alnum}(`, `\p{InGreek})`, `(?U)\p{Alnum}`} {
+		_, err := compileText(fmt.Sprintf(`{"pattern":%q}`, pattern))
 		require.Error(t, err, pattern)
 	}
+}
+
+func TestTheFlagUHasGosMeaning(t *testing.T) {
+	schema, err := compileText(`{"pattern":"(?U)^a+$"}`)
+	require.NoError(t, err)
+	require.Empty(t, schema.Unsupported)
+	require.NoError(t, schema.Validate("aa"))
+	require.ErrorAs(t, schema.Validate("b"), new(*jsonschema.ValidationError))
+}
+
+func compileText(text string) (*Schema, error) {
+	return Compile("test:///schema", once{strings.NewReader(text)}, func(*jsonschema.Compiler) {})
 }
 
 // With the format regex, a record supplies the pattern.

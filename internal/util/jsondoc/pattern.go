@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/dlclark/regexp2/v2"
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -39,8 +40,28 @@ type reading struct {
 	dialect regexp2.RegexOptions
 }
 
-// compilePattern prefers Go's engine, which takes linear time.
+// compilePattern fails only for a malformed pattern. One that is well formed, but whose meaning the
+// gateway cannot honor, fails the documents that it is applied to. Others stay valid, and a
+// configuration with such a schema still starts.
 func (b *budget) compilePattern(pattern string) (jsonschema.Regexp, error) {
+	re, err := b.compileAsMeant(pattern)
+	if err == nil || len(pattern) > maxPatternBytes {
+		return re, err
+	}
+	// What Go can read, such as (?U), has Go's meaning. It would take Java's \b{g} for literal text.
+	if linear, err := regexp.Compile(withGoEscapes(pattern)); err == nil && !strings.Contains(pattern, `\b{g`) {
+		return linearPattern{linear, pattern}, nil
+	}
+	for _, dialect := range []regexp2.RegexOptions{regexp2.ECMAScript | regexp2.Unicode, regexp2.RE2, regexp2.ECMAScript} {
+		if _, malformed := regexp2.Compile(pattern, dialect); malformed == nil {
+			return unsupportedPattern{pattern, fmt.Errorf("%w: pattern '%.200s': %.200s", ErrInvalidSchema, pattern, err.Error())}, nil
+		}
+	}
+	return nil, err
+}
+
+// compileAsMeant prefers Go's engine, which takes linear time.
+func (b *budget) compileAsMeant(pattern string) (jsonschema.Regexp, error) {
 	java, onlyJava, err := fromJava(pattern)
 	if err != nil {
 		return nil, err
@@ -78,6 +99,16 @@ type linearPattern struct {
 }
 
 func (p linearPattern) String() string { return p.source }
+
+type unsupportedPattern struct {
+	source string
+	err    error
+}
+
+func (p unsupportedPattern) String() string { return p.source }
+
+// MatchString ends the validation, as that of a backtrackingPattern does if it cannot decide.
+func (p unsupportedPattern) MatchString(string) bool { panic(p) }
 
 type backtrackingPattern struct {
 	*regexp2.Regexp

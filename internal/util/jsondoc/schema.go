@@ -25,12 +25,18 @@ const (
 // ErrTooComplex is the error of a validation that has reached a limit.
 var ErrTooComplex = errors.New("checking it takes too long; simplify the schema's patterns or recursive alternatives")
 
+// ErrInvalidSchema marks an error for which the schema is at fault, and not the document.
+var ErrInvalidSchema = errors.New("the schema is invalid or unsupported")
+
 // Schema is a JSON Schema whose validations take bounded time. It is safe for concurrent use.
 //
 // The library cannot cancel a validation, and passes no context to patterns. Each concurrent
 // validation therefore uses its own compiled copy, whose hooks share a budget and panic when
 // that is spent.
 type Schema struct {
+	// Unsupported has the error of each pattern that cannot be applied, by its text.
+	Unsupported map[string]error
+
 	compile func() (*instance, error)
 	// first holds a copy that the garbage collector does not take, and others holds the rest.
 	first  atomic.Pointer[instance]
@@ -38,8 +44,18 @@ type Schema struct {
 }
 
 type instance struct {
-	schema *jsonschema.Schema
-	budget budget
+	schema      *jsonschema.Schema
+	budget      budget
+	unsupported map[string]error
+}
+
+// compilePattern notes the schema's unsupported patterns. Those that come later are from documents.
+func (in *instance) compilePattern(pattern string) (jsonschema.Regexp, error) {
+	re, err := in.budget.compilePattern(pattern)
+	if p, ok := re.(unsupportedPattern); ok && in.schema == nil {
+		in.unsupported[pattern] = p.err
+	}
+	return re, err
 }
 
 // Compile compiles the schema at a URL. It loads each document once. configure sets the options
@@ -47,10 +63,10 @@ type instance struct {
 func Compile(url string, loader jsonschema.URLLoader, configure func(*jsonschema.Compiler)) (*Schema, error) {
 	documents := &cachedLoader{next: loader}
 	s := &Schema{compile: func() (_ *instance, err error) {
-		in, compiler := new(instance), jsonschema.NewCompiler()
+		in, compiler := &instance{unsupported: map[string]error{}}, jsonschema.NewCompiler()
 		configure(compiler)
 		compiler.UseLoader(documents)
-		compiler.UseRegexpEngine(in.budget.compilePattern)
+		compiler.UseRegexpEngine(in.compilePattern)
 		if in.schema, err = compiler.Compile(url); err == nil {
 			in.budget.attach(reflect.ValueOf(in.schema), map[*jsonschema.Schema]bool{})
 		}
@@ -60,11 +76,13 @@ func Compile(url string, loader jsonschema.URLLoader, configure func(*jsonschema
 	if err != nil {
 		return nil, err
 	}
+	s.Unsupported = in.unsupported
 	s.first.Store(in)
 	return s, nil
 }
 
-// Validate returns a *jsonschema.ValidationError if the document does not match, or ErrTooComplex.
+// Validate returns a *jsonschema.ValidationError if the document does not match. It returns
+// ErrTooComplex, or an error that matches ErrInvalidSchema, if it cannot tell.
 func (s *Schema) Validate(doc any) (err error) {
 	in := s.first.Swap(nil)
 	if in == nil {
@@ -81,6 +99,8 @@ func (s *Schema) Validate(doc any) (err error) {
 		}
 		if cause := recover(); cause == ErrTooComplex {
 			err = ErrTooComplex
+		} else if p, ok := cause.(unsupportedPattern); ok {
+			err = p.err
 		} else if cause != nil {
 			panic(cause)
 		}
