@@ -15,6 +15,10 @@ startup_topics:
     configs: {retention.ms: 7d, cleanup.policy: "compact,delete"}
   audit: {}
   bare:
+  empty: {configs: {}}
+  commented:
+    configs:
+    # retention.ms: 1d
   prices: {name: shop.prices.v1, configs: [retention.bytes=1GiB]}
 `), []string{
 		"KAFKA_GATEWAY_STARTUP_TOPICS__ORDER_EVENTS__PARTITIONS=3",
@@ -23,7 +27,8 @@ startup_topics:
 	require.NoError(t, err)
 	require.Equal(t, StartupTopics{
 		"order-events": {Partitions: 3, Configs: []string{"retention.ms=7d", "cleanup.policy=compact,delete"}},
-		"audit":        {}, "bare": {}, "Flagged": {Partitions: 2},
+		"empty":        {}, "commented": {},
+		"audit": {}, "bare": {}, "Flagged": {Partitions: 2},
 		"prices": {Name: "shop.prices.v1", Configs: []string{"retention.bytes=1GiB"}},
 		"jobs":   {Configs: []string{"retention.ms=1h", "cleanup.policy=delete"}},
 	}, l.StartupTopics)

@@ -111,7 +111,9 @@ func (l loader) joinPairs(key string, oneText bool, settings []setting) (others 
 	joined := setting{key: key}
 	for _, s := range settings {
 		switch name, isEntry := strings.CutPrefix(s.key, key+"."); {
-		case s.key == key && s.empty: // all entries are commented out
+		case s.key == key && s.empty && oneText: // all entries are commented out
+		case s.key == key && s.empty: // the same, but this may be all that names the enclosing entry
+			others = append(others, setting{key: key, origin: s.origin, items: []string{}})
 		case !isEntry:
 			others = append(others, s)
 		case !oneText && (s.empty || s.items != nil):
