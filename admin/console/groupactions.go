@@ -77,6 +77,9 @@ func (c *Console) loadReset(ctx context.Context, r *http.Request, p *actionPage)
 // planReset computes each partition's new offset, within the partition's bounds.
 func (c *Console) planReset(ctx context.Context, chosen []offsetRow, to, value string) ([]resetRow, error) {
 	target, err := c.resetTarget(to, value)
+	if to == "shift" { // a partition without an offset has nothing to shift
+		chosen = slices.DeleteFunc(chosen, func(row offsetRow) bool { return row.Offset < 0 })
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -125,9 +128,6 @@ func (c *Console) resetTarget(to, value string) (func(context.Context, offsetRow
 	case "shift":
 		by, err := parse.Int(value, 64)
 		return func(_ context.Context, row offsetRow) (int64, error) {
-			if row.Offset < 0 {
-				return 0, errors.New("the group has no offset that could be shifted")
-			}
 			return row.Offset + min(by, math.MaxInt64-row.Offset), nil
 		}, err
 	}

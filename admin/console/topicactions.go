@@ -55,17 +55,20 @@ func (c *Console) loadConfigs(ctx context.Context, r *http.Request, p *actionPag
 
 // changedConfigs returns the fields that differ from what the form has shown, so that a change
 // that someone else has made meanwhile is not undone. An empty field deletes the override.
-func (p *actionPage) changedConfigs() (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+func (p *actionPage) changedConfigs() (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, err error) {
 	for _, row := range p.Configs {
 		switch value := strings.TrimSpace(p.Form.Get("set." + row.Name)); value {
 		case p.Form.Get("was." + row.Name):
 		case "":
 			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete})
 		default:
+			if value, err = parse.KafkaConfig(row.Name, value); err != nil {
+				return nil, fmt.Errorf("%s: %w", row.Name, err)
+			}
 			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
 		}
 	}
-	return changes
+	return changes, nil
 }
 
 // number parses a field that is not negative. An empty one is −1.
@@ -86,7 +89,11 @@ func (p *actionPage) createTopic(ctx context.Context, client kmsg.Requestor) (er
 	if t.NumPartitions, err = p.number("partitions"); err != nil {
 		return err
 	}
-	for _, change := range p.changedConfigs() {
+	changes, err := p.changedConfigs()
+	if err != nil {
+		return err
+	}
+	for _, change := range changes {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: change.Name, Value: change.Value})
 	}
 	resp, err := (&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: requestMillis, Topics: []kmsg.CreateTopicsRequestTopic{t}}).RequestWith(ctx, client)
@@ -98,7 +105,10 @@ func (p *actionPage) createTopic(ctx context.Context, client kmsg.Requestor) (er
 }
 
 func (p *actionPage) editConfigs(ctx context.Context, client kmsg.Requestor) error {
-	changes := p.changedConfigs()
+	changes, err := p.changedConfigs()
+	if err != nil {
+		return err
+	}
 	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.Name, Configs: changes},
 	}}).RequestWith(ctx, client)

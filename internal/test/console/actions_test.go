@@ -262,6 +262,8 @@ func TestInvalidFormsChangeNothing(t *testing.T) {
 		{"create-topic", "topic=a+b", "INVALID_TOPIC_EXCEPTION"},
 		{"create-topic", "topic=new&partitions=0", "INVALID_PARTITIONS"},
 		{"edit-configs?name=orders", "set.retention.ms=soon&set.segment.ms=60000", "INVALID_CONFIG"},
+		{"edit-configs?name=orders", "set.retention.ms=7x&set.segment.ms=60000", "retention.ms: "},
+		{"create-topic", "topic=new&set.retention.bytes=1x", "retention.bytes: "},
 		{"add-partitions?name=orders", "partitions=1", "INVALID_PARTITIONS"},
 		{"delete-topic?name=orders", "confirm=Orders", "nothing was deleted"},
 		{"delete-topic?name=orders&confirm=orders", "", "nothing was deleted"},
@@ -306,6 +308,14 @@ func TestEditingConfigsKeepsOtherChanges(t *testing.T) {
 	require.Equal(t, "orders partitions=1 end=0 mirror.source=source retention.ms=2000", g.state(t))
 }
 
+func TestConfigsTakeUnits(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.submit(t, "create-topic", "topic=orders&set.retention.ms=7d", http.StatusOK, "was created")
+	g.submit(t, "edit-configs?name=orders", "set.retention.bytes=1GiB", http.StatusOK, "1 config was changed")
+	require.Equal(t, "orders partitions=1 end=0 retention.bytes=1073741824 retention.ms=604800000", g.state(t))
+}
+
 func TestResetPreviews(t *testing.T) {
 	t.Parallel()
 	g := run(t, acting())
@@ -327,6 +337,7 @@ func TestResetPreviews(t *testing.T) {
 		"to=earliest": "orders 0 0\npayments 0 0\npayments 1 0\n", "topic=orders&to=latest": "orders 0 5\n",
 		"topic=orders&to=offset&value=2": "orders 0 2\n", "topic=orders&to=offset&value=1,000": "orders 0 5\n",
 		"topic=orders&to=shift&value=-2": "orders 0 1\n", "topic=orders&to=shift&value=-9": "orders 0 0\n",
+		"to=shift&value=1": "orders 0 4\npayments 0 0\n", // payments/1 has no offset
 		"topic=orders&to=shift&value=9223372036854775807": "orders 0 5\n",
 		"topic=orders&to=time&value=2100-01-03":           "orders 0 2\n", "topic=orders&to=time&value=2101-01-01": "orders 0 5\n",
 	} {
@@ -334,7 +345,7 @@ func TestResetPreviews(t *testing.T) {
 		require.Equal(t, []string{want}, matches(`name="offsets" value="([^"]*)"`, page), query)
 	}
 	for query, want := range map[string]string{
-		"to=shift&value=1": "payments/1: the group has no offset", "to=offset": "offset: ", "to=latest&value=3": "takes no value",
+		"to=offset": "offset: ", "to=latest&value=3": "takes no value",
 		"to=time&value=soon": "soon", "to=elsewhere": "not a position", "topic=other&to=latest": "no offsets to reset",
 	} {
 		status, page := preview(query)
