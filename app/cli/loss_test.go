@@ -125,6 +125,8 @@ func TestAcceptLossOfUnreadableRecords(t *testing.T) {
 	require.Equal(t, "b", run("", "consume orders -p 0 --offset 2:3"))
 	const lost = "served again: the records at offsets 1 to 1 cannot be read, and consumers skip them"
 	require.Equal(t, "orders/0 would be "+lost, run("", "topics accept-loss orders -p 0"))
+	requireHealth(t, "-b "+addr, "FAIL partitions orders/0: consumers wait before records that cannot be read")
 	require.Equal(t, "orders/0 is "+lost, run("", "topics accept-loss orders -p 0 --execute"))
+	requireHealth(t, "-b "+addr, "OK partitions 1 partition is served")
 	require.Equal(t, "a b", run("", "consume orders -p 0 --offset 0:end"))
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/damage"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -98,6 +99,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return nil, err
 	}
 	out.Topics = make([]kmsg.DescribeLogDirsResponseDirTopic, 0, len(entries))
+	damaged := d.damaged(req)
 	for i := range entries {
 		sizes, err := d.store.Sizes(ctx, entries[i].topic.ID)
 		if errors.Is(err, backend.ErrUnknownTopic) {
@@ -107,9 +109,22 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 			out.Topics = nil
 			return buildResponse(ctx, out, err)
 		}
-		out.Topics = append(out.Topics, topicResult(&entries[i], sizes))
+		out.Topics = append(out.Topics, topicResult(&entries[i], sizes, damaged))
 	}
 	return buildResponse(ctx, out, nil)
+}
+
+// damaged returns the partitions with unreadable records, if the request asks for them.
+func (d describer) damaged(req *kmsg.DescribeLogDirsRequest) map[backend.Partition]bool {
+	lister, ok := backend.As[damage.Lister](d.store)
+	if !ok || !damage.Marked(&req.UnknownTags) {
+		return nil
+	}
+	found := map[backend.Partition]bool{}
+	for _, p := range lister.DamagedPartitions() {
+		found[p] = true
+	}
+	return found
 }
 
 // entries returns the requested topics and partitions that exist.
@@ -168,12 +183,15 @@ func (d describer) ledLocally(entries []entry) []entry {
 
 // topicResult returns the result for one topic. It omits partitions that were added or removed
 // since the topic was looked up.
-func topicResult(e *entry, sizes []int64) kmsg.DescribeLogDirsResponseDirTopic {
+func topicResult(e *entry, sizes []int64, damaged map[backend.Partition]bool) kmsg.DescribeLogDirsResponseDirTopic {
 	out := kmsg.DescribeLogDirsResponseDirTopic{Topic: e.topic.Name}
 	out.Partitions = make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 0, e.count())
 	for i := range e.count() {
 		if index := e.index(i); int(index) < len(sizes) {
 			out.Partitions = append(out.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: index, Size: sizes[index]})
+			if damaged[backend.Partition{Topic: e.topic.ID, Index: index}] {
+				damage.Mark(&out.Partitions[len(out.Partitions)-1].UnknownTags)
+			}
 		}
 	}
 	return out

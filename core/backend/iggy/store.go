@@ -27,6 +27,7 @@ type Store struct {
 	// Start sets the parts. They may be used once state is not stateNew.
 	parts
 	mirrors
+	damageLister
 
 	state     atomic.Int32
 	closeOnce sync.Once
@@ -79,7 +80,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	if opts.ScaleOut != nil {
 		s.mode = newGateway(e)
 	}
-	s.mirrors = newMirrors(s)
+	s.mirrors, s.damageLister = newMirrors(s), damageLister{s}
 	return s
 }
 

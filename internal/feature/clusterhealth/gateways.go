@@ -9,6 +9,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/common/damage"
 )
 
 // checkGateways finds the gateways that are down. One that has just failed is still a broker, and
@@ -51,9 +53,11 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 func gatewayName(id int32) string { return fmt.Sprint("gateway ", id) }
 
 // listStored notes the topics that a gateway has. Metadata silently leaves out those that the user
-// may not describe, but DescribeLogDirs does not.
+// may not describe, but DescribeLogDirs does not. It also shows damage, which offsets do not.
 func (e *examination) listStored(ctx context.Context, id int32) {
-	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, e.gateway(id))
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	damage.Mark(&req.UnknownTags)
+	resp, err := req.RequestWith(ctx, e.gateway(id))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -69,10 +73,15 @@ func (e *examination) listStored(ctx context.Context, id int32) {
 		if err := kerr.ErrorForCode(dir.ErrorCode); err != nil {
 			e.add(partitions, Fail, gatewayName(id), "cannot use its storage: %s; see its log", brief(err))
 		}
-		e.mu.Lock()
 		for _, t := range dir.Topics {
+			e.mu.Lock()
 			e.stored[t.Topic] = true
+			e.mu.Unlock()
+			for _, p := range t.Partitions {
+				if damage.Marked(&p.UnknownTags) {
+					e.add(partitions, Fail, partition{t.Topic, p.Partition, id}.String(), "consumers wait before records that cannot be read; see topics accept-loss")
+				}
+			}
 		}
-		e.mu.Unlock()
 	}
 }

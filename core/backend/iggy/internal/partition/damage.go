@@ -31,11 +31,16 @@ func (l *Logs) Refused() (n int64) {
 }
 
 // Damaged returns the number of partitions that have a pending hole.
-func (l *Logs) Damaged() (n int64) {
+func (l *Logs) Damaged() int64 { return int64(len(l.DamagedIDs())) }
+
+// DamagedIDs returns those partitions.
+func (l *Logs) DamagedIDs() (ids []backend.Partition) {
 	for p := range l.all() {
-		n += min(int64(len(p.hidden.Holes.Pending())), 1)
+		if len(p.hidden.Holes.Pending()) > 0 {
+			ids = append(ids, p.ID)
+		}
 	}
-	return n
+	return ids
 }
 
 // PendingLoss implements backend.LossRecovery.

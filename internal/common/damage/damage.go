@@ -1,0 +1,31 @@
+// Package damage lets a client learn which partitions have records that cannot be read. Such a
+// partition returns its offsets as usual, while its consumers wait before those records.
+//
+// A request of DescribeLogDirs asks with a tagged field, which Kafka and earlier releases ignore.
+// The response then has the same field on each damaged partition.
+package damage
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Lister is an optional capability of a backend.
+type Lister interface {
+	// DamagedPartitions returns the partitions of this gateway in which a read has met such
+	// records. It does no I/O.
+	DamagedPartitions() []backend.Partition
+}
+
+// tag is the tagged field. Kafka numbers its own from 0.
+const tag = 20000
+
+// Mark adds the field to a request, or to a partition of its response.
+func Mark(tags *kmsg.Tags) { tags.Set(tag, []byte{0}) }
+
+// Marked reports whether the field is present.
+func Marked(tags *kmsg.Tags) (found bool) {
+	tags.Each(func(key uint32, _ []byte) { found = found || key == tag })
+	return found
+}
