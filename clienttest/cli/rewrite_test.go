@@ -176,7 +176,7 @@ func diskUsage(t *testing.T, server *iggytest.Process) (all, changelog int64) {
 	require.NoError(t, err)
 	topic, err := native.Topic("kafka", "app-counts-changelog")
 	require.NoError(t, err)
-	bases, err := native.Stream(fmt.Sprintf("kafka-gateway-bases-%d-%d", topic.Created, topic.Number))
+	bases, err := native.Stream(fmt.Sprintf("kafka-gateway-bases-%d-%d-batch", topic.Created, topic.Number))
 	require.NoError(t, err)
 	require.NotZero(t, bases, "the changelog is not rewritten")
 	size := func(dir string) (n int64) {

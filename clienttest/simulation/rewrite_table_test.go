@@ -68,7 +68,7 @@ func newTable(r *run, p rewritePlan) *table {
 	defer native.Close()
 	identity, err := native.Topic(r.stream(), t.name)
 	require.NoError(r.t, err)
-	t.baseStream = fmt.Sprintf("%s%d-%d", baseStreams, identity.Created, identity.Number)
+	t.baseStream = fmt.Sprintf("%s%d-%d-%s", baseStreams, identity.Created, identity.Number, p.Format)
 	return t
 }
 

@@ -118,7 +118,8 @@ func TestStreamOfBasesFollowsItsTopic(t *testing.T) {
 
 		require.NoError(t, native.RenameTopic(b.cfg.Stream, "t", "renamed"))
 		b.loseJournal()
-		p, _ = b.lookUp("renamed")
+		p, batches := b.lookUp("renamed")
+		require.True(t, batches, "no message shows the format")
 		require.True(t, topicconfig.Rewrites(b.cached(p).Info.Overrides))
 		require.True(t, b.endsRollback(), "older releases must refuse the new journal too")
 		require.Equal(t, streams[0], b.cached(p).BaseStream())

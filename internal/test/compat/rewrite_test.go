@@ -16,7 +16,7 @@ import (
 
 // baseStreams returns the names of the streams of rewritten topics.
 func baseStreams(t *testing.T, server iggytest.Server) []string {
-	return regexp.MustCompile(`kafka-gateway-bases-\d+-\d+`).FindAllString(string(dialIggy(t, server)(wiretest.GetStreams, nil)), -1)
+	return regexp.MustCompile(`kafka-gateway-bases-\d+-\d+-(batch|record)`).FindAllString(string(dialIggy(t, server)(wiretest.GetStreams, nil)), -1)
 }
 
 // recordIggyRewrite records a topic of each format whose older records are in a base.

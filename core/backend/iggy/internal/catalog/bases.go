@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,20 +19,35 @@ import (
 
 // Each rewritten topic has a stream for its bases. Permissions on the topic's own stream do not extend
 // to it, and its name follows from Iggy's identity of the topic, so it is found after a rename and without
-// the journal. Only the catalog creates and deletes it: a leader's late request cannot bring it back.
+// the journal. The name also has the topic's format, which a log without messages does not show.
+// Only the catalog creates and deletes it: a leader's late request cannot bring it back.
 
 const baseStreamPrefix = "kafka-gateway-bases-"
 
 // IsBaseStream reports whether a stream has such a name.
 func IsBaseStream(name string) bool { return strings.HasPrefix(name, baseStreamPrefix) }
 
-// BaseStreamOf returns the name for a topic's created_at and its number in its stream.
-func BaseStreamOf(created uint64, number uint32) string {
-	return fmt.Sprintf("%s%d-%d", baseStreamPrefix, created, number)
+// BaseStreamOf returns the name for a topic's created_at, its number in its stream, and its topicconfig.Format.
+func BaseStreamOf(created uint64, number uint32, format string) string {
+	return fmt.Sprintf("%s%d-%d-%s", baseStreamPrefix, created, number, cmp.Or(format, topicconfig.FormatRecord))
 }
 
 // BaseStream returns the name of the stream that holds the topic's bases.
-func (l Listing) BaseStream() string { return BaseStreamOf(l.created, l.Slot.Number) }
+func (t *Topic) BaseStream() string {
+	return BaseStreamOf(t.created, t.Slot.Number, topicconfig.FormatOf(t.Info.Overrides))
+}
+
+// hasBaseStream reports whether a topic of a survey has the stream for a format.
+func (c *Catalog) hasBaseStream(s *survey, l Listing, format string) (bool, error) {
+	if c.caps.Segments == nil {
+		return false, nil
+	}
+	names, err := s.streams()
+	if driver.Code(err) == ierror.UnauthorizedCode { // such a user cannot have created one
+		return false, nil
+	}
+	return slices.Contains(names, BaseStreamOf(l.created, l.Slot.Number, format)), err
+}
 
 // createBaseStreams creates the streams that are missing; admin is held. The next review tries again.
 func (c *Catalog) createBaseStreams(ctx context.Context) {
@@ -102,7 +118,8 @@ func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry)
 	if e.discarded || !topicconfig.Rewrites(overrides) {
 		return nil
 	}
-	name := BaseStreamOf(e.Created, slot.Number)
+	format, _ := metastore.ReadFormat(c.deps.Meta, e.ID)
+	name := BaseStreamOf(e.Created, slot.Number, format)
 	switch err := c.deps.Server.DeleteStream(ctx, name); {
 	case err == nil, driver.IsMissing(err):
 	case driver.Code(err) == 0:
@@ -115,22 +132,20 @@ func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry)
 
 // recoverRewrites turns rewriting on again for the topics that are about to be served and have bases, if the
 // journal has lost that config; admin is held.
-func (c *Catalog) recoverRewrites(ctx context.Context, topics []found) error {
-	existing := sync.OnceValues(func() ([]string, error) { return c.deps.Server.StreamNames(ctx) })
-	for _, f := range topics {
+func (c *Catalog) recoverRewrites(ctx context.Context, s *survey) error {
+	for _, f := range s.found {
 		id := c.entries[f.Slot].ID
-		if c.caps.Segments == nil || c.cache.get(id) != nil || metastore.PendingKey(f.At) == metastore.PendingKey(c.created) {
+		if c.cache.get(id) != nil || metastore.PendingKey(f.At) == metastore.PendingKey(c.created) {
 			continue
 		}
 		overrides, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
 		if err != nil || topicconfig.Rewrites(overrides) {
 			continue // describe reports the error
 		}
-		names, err := existing()
-		if err != nil && driver.Code(err) != ierror.UnauthorizedCode { // such a user cannot have created a stream
+		format, _ := metastore.ReadFormat(c.deps.Meta, id)
+		if rewritten, err := c.hasBaseStream(s, f.Listing, format); err != nil {
 			return err
-		}
-		if !slices.Contains(names, f.BaseStream()) {
+		} else if !rewritten {
 			continue
 		}
 		overrides = topicconfig.WithRewrite(overrides)

@@ -49,9 +49,12 @@ func (c *Catalog) NewTopicFormat(overrides map[string]string) (string, error) {
 // recoverFormat returns the changes that store the format of a new topic that CreateTopic has not
 // announced. It is usually a native client's, but the journal that had its format may also be lost,
 // or belong to another deployment. An error means that the topic cannot be served now.
-func (c *Catalog) recoverFormat(ctx context.Context, at driver.Topic, id uuid.UUID) ([]journal.Change, error) {
+func (c *Catalog) recoverFormat(ctx context.Context, s *survey, l Listing, id uuid.UUID) ([]journal.Change, error) {
 	if _, done := c.sampled[id]; !done {
-		batches, err := HoldsBatches(ctx, c.deps.Server, at)
+		batches, err := c.hasBaseStream(s, l, topicconfig.FormatBatch)
+		if err == nil && !batches {
+			batches, err = HoldsBatches(ctx, c.deps.Server, l.At)
+		}
 		if err != nil {
 			return nil, err
 		}

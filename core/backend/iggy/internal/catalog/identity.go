@@ -99,7 +99,7 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 				return err
 			}
 			if adopted == nil {
-				if adopted, err = c.recoverFormat(ctx, f.At, e.ID); err != nil {
+				if adopted, err = c.recoverFormat(ctx, s, f.Listing, e.ID); err != nil {
 					s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] = err // until a refresh succeeds
 					continue
 				}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -26,6 +27,8 @@ type survey struct {
 	found  []found                // the topics that Kafka clients see
 	hidden map[driver.Topic]error // why they do not see others
 	counts map[string]int         // of all topics, by stream
+	// streams returns the names of all streams. It sends at most one request.
+	streams func() ([]string, error)
 	// entries are those of the catalog once changes are stored.
 	entries map[metastore.Slot]entry
 	changes []journal.Change
@@ -55,7 +58,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		}
 	}
 	c.entries = s.entries
-	if err := c.recoverRewrites(ctx, s.found); err != nil {
+	if err := c.recoverRewrites(ctx, s); err != nil {
 		return err
 	}
 	c.warnOfHidden(s.hidden)
@@ -129,6 +132,7 @@ func (c *Catalog) survey(ctx context.Context) (*survey, error) {
 // list returns a survey without entries.
 func (c *Catalog) list(ctx context.Context) (*survey, error) {
 	s := &survey{counts: map[string]int{}, hidden: map[driver.Topic]error{}}
+	s.streams = sync.OnceValues(func() ([]string, error) { return c.deps.Server.StreamNames(ctx) })
 	for _, stream := range c.deps.Names.Streams() {
 		topics, err := c.deps.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {

@@ -23,14 +23,16 @@ const evictionReported = 24 * time.Hour
 // compactionSurvey holds what CheckTopics says about compaction.
 type compactionSurvey struct {
 	behind, overrun, evicting, hiding []string
-	// baseStreams has the name of each topic's stream of bases, whether or not that exists.
+	// baseStreams has the names that each topic's stream of bases can have.
 	baseStreams []string
 	// offByDefault is true if an earlier release has created the journal, and the operator has not decided.
 	offByDefault bool
 }
 
 func (s *compactionSurvey) add(view journal.View, t topic, info driver.TopicInfo) {
-	s.baseStreams = append(s.baseStreams, catalog.BaseStreamOf(info.CreatedAt, info.Id))
+	for _, format := range []string{topicconfig.FormatRecord, topicconfig.FormatBatch} { // the journal may not know the topic
+		s.baseStreams = append(s.baseStreams, catalog.BaseStreamOf(info.CreatedAt, info.Id, format))
+	}
 	overrides, _ := metastore.ReadOverrides(view, metastore.TopicKey(metastore.KeyConfigs, t.id))
 	compacted := strings.Contains(overrides["cleanup.policy"], "compact") || hasKeys(view, metastore.TopicKey(metastore.KeyCompacted, t.id))
 	if compacted && !topicconfig.Rewrites(overrides) {
