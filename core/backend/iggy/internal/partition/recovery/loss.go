@@ -159,8 +159,11 @@ func (r *Loss) padToCut(ctx context.Context, s stored.Shortfall) (stored.Shortfa
 	if r.Padder == nil || !r.AcceptTruncation && !HasConsent(ctx, r.Partition.ID) {
 		return s, nil
 	}
-	padded, err := r.Padder.pad(ctx, s, message.Position(r.Hidden.Compacted.Load().Base().Cut))
+	base := r.Hidden.Compacted.Load().Base()
+	padded, err := r.Padder.pad(ctx, s, message.Position(base.Cut))
 	if padded.From > s.From {
+		base.Cut = int64(padded.From) // the log may have no earlier message
+		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
 		r.Checkpoint.Observe(padded.From + 1) // so CheckLoss still finds a loss, and stores its end
 	}
 	return padded, err

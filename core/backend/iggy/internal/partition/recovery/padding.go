@@ -30,14 +30,17 @@ type Padder struct{ Stored *stored.Log }
 
 // pad returns the shortfall of a log that has been padded up to an offset. It changes nothing if that is
 // too far, or if other messages have taken the lost offsets. Their writers expect them to be served.
+// A server that skips offsets after a crash can begin the padding above the cut, and From is then there.
 func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Position) (_ stored.Shortfall, err error) {
 	if cut <= s.From || cut-s.From > maxPadding {
 		return s, nil
 	}
 	if s.From < s.End {
-		if began, err := p.begins(ctx, s.From); !began {
+		first, began, err := p.begins(ctx, s.From)
+		if !began {
 			return s, err
 		}
+		cut = max(cut, first)
 	}
 	log, end := p.Stored, s.End
 	layout := log.Server.Capabilities().Layout
@@ -57,18 +60,19 @@ func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Positi
 		} else if err != nil {
 			return s, part.NotSent(err)
 		}
-		end = max(end, message.Position(receipt.BaseOffset)) + message.Position(len(run.Entries)) // #nosec G115 -- drivers check offsets
+		first := max(end, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
+		cut, end = max(cut, first), first+message.Position(len(run.Entries))
 	}
 	return stored.Shortfall{From: cut, End: end}, nil
 }
 
-// begins reports whether an earlier attempt has written the first message from a position on.
-func (p *Padder) begins(ctx context.Context, at message.Position) (bool, error) {
+// begins reports whether an earlier attempt has written the first message from a position on, and where that is.
+func (p *Padder) begins(ctx context.Context, at message.Position) (first message.Position, began bool, _ error) {
 	polled, err := p.Stored.Peek(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 1) // #nosec G115 -- not negative
 	defer polled.Release()
 	if len(polled.Messages) == 0 {
-		return false, err
+		return 0, false, err
 	}
 	b, ok := message.Transactional(&polled.Messages[0])
-	return ok && b.ProducerID == paddingProducer, nil
+	return message.PositionOf(&polled.Messages[0]), ok && b.ProducerID == paddingProducer, nil
 }
