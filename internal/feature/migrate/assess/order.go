@@ -35,20 +35,22 @@ func (r *reconciler) order(acls []aclSetting) {
 			missing = append(missing, s.Item())
 		}
 	}
+	// With AllowIfNoACL, a resource's first ACL closes it to everyone, and the removal of its last opens it.
+	affectsAll := func(s aclSetting) bool { return r.Replica.AllowIfNoACL && !lasting[patternOf(s.Item())] }
+	due := slices.Clone(r.ACLs)
 	r.ACLs = slices.DeleteFunc(r.ACLs, func(s aclSetting) bool {
-		a := s.Item()
-		// A resource that loses its last ACL is open to everyone.
-		opens := s.Source == nil && r.Replica.AllowIfNoACL && !lasting[patternOf(a)] && slices.ContainsFunc(missing, func(b observe.ACL) bool { return shareResources(a, b) })
+		a, mayOpen := s.Item(), s.Source == nil && affectsAll(s)
+		opens := mayOpen && slices.ContainsFunc(missing, func(b observe.ACL) bool { return shareResources(a, b) })
 		// An added ALLOW needs the source's DENYs. A DENY also holds back the ALLOWs that the source lacks.
 		overtakes := widens(s) && slices.ContainsFunc(narrowing, func(b observe.ACL) bool {
 			return (a.Denies() || b.Denies()) && shareResources(a, b) && sharePrincipals(a.Principal, b.Principal)
 		})
-		oldPassword := widens(s) && slices.ContainsFunc(r.Users, func(u userSetting) bool { return u.Target != nil && covers(a, u) })
+		oldPassword := slices.ContainsFunc(r.Users, func(u userSetting) bool { return u.Target != nil && (mayOpen || widens(s) && covers(a, u)) })
 		return opens || overtakes || oldPassword
 	})
 	var users []userSetting
 	for _, u := range r.Users {
-		if slices.ContainsFunc(r.ACLs, func(s aclSetting) bool { return !widens(s) && covers(s.Item(), u) }) {
+		if slices.ContainsFunc(due, func(s aclSetting) bool { return s.Source != nil && affectsAll(s) || !widens(s) && covers(s.Item(), u) }) {
 			u.Source = nil // the new password waits, but the old one ends now
 		}
 		if u.Source != nil || u.Target != nil {

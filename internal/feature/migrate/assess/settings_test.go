@@ -112,10 +112,8 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 		check := func() {
 			for _, user := range []string{"x", "y"} {
 				for _, topic := range []string{"a", "ab", "abc", "b", "c"} {
-					// Where any ACL can close a resource, the order of passwords is not exact.
 					allows := func(m accessModel) bool {
-						open := rules.Replica.AllowIfNoACL
-						return m.allows(user, topic, open) && (open || len(local) > 0 || m.passwords[user] > 0 && m.passwords[user] == now.passwords[user])
+						return m.allows(user, topic, rules.Replica.AllowIfNoACL) && (len(local) > 0 || m.passwords[user] > 0 && m.passwords[user] == now.passwords[user])
 					}
 					if allows(now) && !allows(old) && !allows(source) {
 						t.Fatalf("seed %d: %s may read %s\nold: %v\nnow: %v\nsource: %v", seed, user, topic, old, now, source)
