@@ -51,3 +51,16 @@ func (a withSuperUsers) Authorize(ctx context.Context, who security.Requester, o
 func (a withSuperUsers) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
 	return a.users[who.Principal] || a.Authorizer.AuthorizeAny(ctx, who, op, on)
 }
+
+// withReplicaState lets only those who have ALTER on the cluster write to a replica's state topic.
+// Its records can stop the replica, and make it delete users and ACLs, which WRITE on * must not allow.
+type withReplicaState struct {
+	topic security.Resource
+	security.Authorizer
+}
+
+// Authorize implements security.Authorizer.
+func (a withReplicaState) Authorize(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on security.Resource) bool {
+	return a.Authorizer.Authorize(ctx, who, op, on) &&
+		(op != kmsg.ACLOperationWrite || on != a.topic || a.Authorizer.Authorize(ctx, who, kmsg.ACLOperationAlter, security.Cluster))
+}

@@ -1,6 +1,7 @@
 package authorizer
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/security"
@@ -23,7 +24,8 @@ var Module = fx.Module("authorizer", fx.Provide(provide, validValues, credential
 type params struct {
 	fx.In
 	Config     Config
-	Candidates []Candidate `group:"gateway.authorizers"`
+	Candidates []Candidate       `group:"gateway.authorizers"`
+	StateTopic mirror.StateTopic `optional:"true"`
 }
 
 type results struct {
@@ -57,5 +59,8 @@ func provide(p params) (results, error) {
 		return results{}, err
 	}
 	acls, _ := selected.(security.ACLs)
+	if p.StateTopic != "" {
+		selected = withReplicaState{security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: string(p.StateTopic)}, selected}
+	}
 	return results{Authorizer: withSuperUsers{superUsers, selected}, ACLs: acls}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/roles"
@@ -39,7 +40,9 @@ func Options(settings Settings, several bool) fx.Option {
 		s.follower.phase.Store(&phase{})
 		return s, s
 	})
-	if settings.Source == "" && !several {
+	if settings.Source != "" {
+		provide = fx.Options(provide, fx.Supply(mirror.StateTopic(settings.Options.StateTopic)))
+	} else if !several {
 		return provide
 	}
 	return fx.Options(provide, fx.Invoke(attach))
