@@ -36,6 +36,10 @@ type Status struct {
 	SourceID string `json:"source_cluster_id"`
 	// Commits is when the source had only the commits that the replica has. It is zero if that is unknown.
 	Commits time.Time `json:"commits_as_of,omitzero"`
+	// Compared is when the last comparison of ACLs, quotas, users and configs began. It is zero while nothing is copied.
+	Compared time.Time `json:"settings_compared_at,omitzero"`
+	// Time is that of the clock which the other times come from.
+	Time    time.Time `json:"time,omitzero"`
 	Mirrors []Mirror  `json:"mirrors"`
 	// Problems begin with the errors. Their messages include the remedies.
 	Problems []Problem `json:"problems"`

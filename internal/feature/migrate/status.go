@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/util/backoff"
@@ -65,6 +66,12 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	var findings assess.Findings
 	findings.Put(v.Findings...)
 	assess.ReportStreams(s, &findings)
+	if p.State().Claim.ByGateway() {
+		replica, err := replicastatus.Ask(ctx, p.Target.Client)
+		if assess.ReportReplica(replica, &findings); err != nil {
+			findings.Add(assess.Warning, assess.UserSubject, "the replica does not say whether they differ: %v", err)
+		}
+	}
 	status := &Status{Safe: v.Safe(), Topics: v.Topics, Groups: v.Groups, Findings: findings.Sorted(), Offsets: p.Offsets(), Diverged: v.Has(assess.Diverged), verdict: v}
 	for _, t := range s.Source.Topics {
 		if scope.Omits(t) {

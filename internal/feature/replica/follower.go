@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -186,9 +187,12 @@ func (f *follower) publish(findings ...assess.Finding) {
 	}
 }
 
+// flagsAsKeys rewrites the remedies that the engine has worded for the command line.
+var flagsAsKeys = strings.NewReplacer("--skip-", "replica.skip_", "--exclude-", "replica.exclude_", "--groups", "replica.groups")
+
 // logFinding logs even an error as a warning, because the gateway itself works.
 func (f *follower) logFinding(found assess.Finding) {
-	f.log.Warn(found.Subject+": "+found.Message, zap.String("severity", string(found.Severity)))
+	f.log.Warn(found.Subject+": "+flagsAsKeys.Replace(found.Message), zap.String("severity", string(found.Severity)))
 }
 
 func (f *follower) noteOutage(err error) {

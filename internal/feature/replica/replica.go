@@ -95,7 +95,7 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	if v == nil {
 		return status
 	}
-	status.Commits = v.Commits
+	status.Commits, status.Compared, status.Time = v.Commits, v.Compared, time.Now()
 	for _, t := range v.Topics {
 		if !t.Finished {
 			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.Complete})
@@ -107,7 +107,7 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	}
 	for _, found := range v.Findings {
 		status.Problems = append(status.Problems, replicastatus.Problem{
-			Error: found.Severity == assess.Error, Subject: found.Subject, Message: found.Message, Sensitive: sensitive(found.Subject),
+			Error: found.Severity == assess.Error, Subject: found.Subject, Message: flagsAsKeys.Replace(found.Message), Sensitive: sensitive(found.Subject),
 		})
 	}
 	if o := f.outage.Load(); o != nil && o.at.After(v.Time) && time.Since(o.at) < assess.MaxLag {

@@ -82,10 +82,7 @@ func TestImportsNeedNoCredentialsButAreAuditedAndGuarded(t *testing.T) {
 
 func TestOnlyAuthorizedClientsSeeWhichACLsDiffer(t *testing.T) {
 	embedded(t, func(t *testing.T, s *scene) {
-		for _, g := range []*sim.Gateway{s.source, s.replica} {
-			g.Config.Authorization.Authorizer, g.Config.Authorization.AllowIfNoACL = "acls", true
-			s.restart(g)
-		}
+		s.authorize()
 		s.must(s.replica, "acls create --allow-principal mallory --operation read --topic secrets")
 		s.awaitStatus(s.replica, "the difference", func(status replicastatus.Status) bool {
 			return status.Healthy() && slices.ContainsFunc(status.Problems, func(p replicastatus.Problem) bool { return p.Subject == "ACLs" })

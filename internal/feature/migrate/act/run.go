@@ -250,7 +250,7 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	}
 	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
 		Following: r.Follow, Finishing: r.Finishing, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.groups.gate.mark, Wait: r.Wait,
-		Differences: r.settings.differences,
+		Differences: r.settings.differences, Compared: r.settingsAt,
 	}})
 }
 

@@ -47,8 +47,9 @@ type Run struct {
 	Following, Finishing bool
 	// Findings are about the run's own actions.
 	Findings []Finding
-	// Differences are those that [Reconcile] has found last.
+	// Differences are those that [Reconcile] has found last, in a comparison that began at Compared.
 	Differences []Problem
+	Compared    time.Time
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
 	UnknownTimeout time.Duration
 	// Gate, unless nil, is the mark that commits wait for.
@@ -65,6 +66,8 @@ type Verdict struct {
 	Groups []Group
 	// Commits is when the source had only the commits that the target has. It is zero if that is unknown.
 	Commits time.Time
+	// Compared is when a run last began to compare the settings.
+	Compared time.Time
 	// Problems are those of all topics and groups, and those that belong to none.
 	Problems []Problem
 	// Findings are the problems that have a severity, and the findings of the run, errors first.
@@ -103,7 +106,7 @@ func Assess(in Input) *Verdict {
 	for i, t := range a.Previous.Topics {
 		a.previous[t.Name] = &a.Previous.Topics[i]
 	}
-	v := &Verdict{Time: in.Began, Topics: make([]Topic, len(in.Topics)), Groups: []Group{}}
+	v := &Verdict{Time: in.Began, Compared: a.run.Compared, Topics: make([]Topic, len(in.Topics)), Groups: []Group{}}
 	for i, t := range in.Topics {
 		a.topics[t.Name] = &v.Topics[i]
 		v.Topics[i] = Topic{Name: t.Name, Finished: t.Finished(), copy: t.State}

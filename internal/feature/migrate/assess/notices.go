@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 )
@@ -110,6 +111,18 @@ func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.F
 	}
 	if !quotas.Known() {
 		ReportQuotas(quotas, f)
+	}
+}
+
+// ReportReplica adds the differences in users and configs, which only a replica inside the target can find. status may be nil.
+func ReportReplica(status *replicastatus.Status, f *Findings) {
+	if status == nil {
+		return
+	}
+	for _, p := range status.Problems {
+		if p.Subject == UserSubject || p.Subject == ConfigSubject {
+			f.Put(Finding{Warning, p.Subject, p.Message})
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"context"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -9,12 +10,36 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // isReplica reports whether the target is known to have a replica.source.
 func isReplica(ctx context.Context, p *pair.Pair) bool {
 	status, _ := replicastatus.Ask(ctx, p.Target.Client)
 	return status != nil
+}
+
+// awaitSettings waits until a gateway that follows has compared the ACLs, quotas, users and configs once
+// more. No command removes any or copies users, so the source's last changes would be lost.
+func awaitSettings(ctx context.Context, p *pair.Pair, f *assess.Findings) error {
+	var asked time.Time // by the gateway's clock
+	for began := time.Now(); time.Since(began) < assess.MaxLag; {
+		switch status, err := replicastatus.Ask(ctx, p.Target.Client); {
+		case err != nil:
+		case status == nil || status.State == replicastatus.Promoted:
+			return nil
+		case asked.IsZero():
+			asked = status.Time
+		case status.Compared.After(asked):
+			assess.ReportReplica(status, f)
+			return nil
+		}
+		if err := backoff.Sleep(ctx, minRound); err != nil {
+			return err
+		}
+	}
+	f.Add(assess.Warning, "run", "the gateway has not compared its ACLs, quotas, users and configs with the source's for a minute, so it may lack their last changes")
+	return nil
 }
 
 // conclude is the last step of a command that promotes mirrors. If none is left, it stores the end

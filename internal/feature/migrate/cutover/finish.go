@@ -70,6 +70,11 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	}
 	o.Follow, o.Finishing = false, true
 	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, previous: p.State().Claim, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
+	if f.previous.ByGateway() {
+		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.Log.Refresh(ctx)); err != nil {
+			return nil, err
+		}
+	}
 	scope, generation := p.RunsScope(), p.State().Generation()
 	if o.Wait {
 		if err := f.measureGaps(ctx, scope); err != nil {
