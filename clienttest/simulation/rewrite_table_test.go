@@ -227,10 +227,13 @@ func (t *table) verify() {
 	require.Zero(t.t, t.start(), "lost: the start of %s has moved", t.name)
 	latest, previous := map[string]*version{}, int64(-1)
 	for _, r := range records {
-		versions := t.versions[string(r.Key)]
-		i := slices.IndexFunc(versions, func(v *version) bool { return v.offset == r.Offset && v.value == string(r.Value) })
-		require.True(t.t, i >= 0 && r.Offset > previous, "conflict: %s=%.20q at offset %d, after %d", r.Key, r.Value, r.Offset, previous)
-		v := versions[i]
+		var v *version
+		for _, candidate := range t.versions[string(r.Key)] { // the last one, because an accepted loss reuses offsets
+			if candidate.offset == r.Offset && candidate.value == string(r.Value) {
+				v = candidate
+			}
+		}
+		require.True(t.t, v != nil && r.Offset > previous, "conflict: %s=%.20q at offset %d, after %d", r.Key, r.Value, r.Offset, previous)
 		if v.epoch == nil || v.anyEpoch {
 			v.epoch = &r.LeaderEpoch
 		}
