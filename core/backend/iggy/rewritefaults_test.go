@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -210,7 +211,12 @@ func TestBaseOutlastsTheEndOfTheLog(t *testing.T) {
 				// Without a checkpoint or a batch, the log continues after a gap instead.
 				if guessed := journalToo && sends > 2 && format == "batch"; guessed {
 					require.Equal(t, "first@0 hot@27 last@28", b.keys(p))
-					require.Equal(t, b.see(p, 0, 1<<20).bounds.End, b.base(p).Cut)
+					gap, bounds, err := b.read(p, 29, 100)
+					require.NoError(t, err)
+					require.Equal(t, bounds.End, b.base(p).Cut)
+					empty, _, err := record.Parse(gap)
+					require.NoError(t, err)
+					require.Equal(t, bounds.End-1, empty.LastOffset(), "one read passes the gap")
 					next := b.produce(p, recordtest.New(recordtest.Record{Key: []byte("next")}))
 					require.Greater(t, next, int64(29))
 					b.churn(p)
