@@ -17,6 +17,9 @@ const (
 	// as much, or if there are more than maxSpans.
 	spanBytes = 2 << 20
 	maxSpans  = 32
+	// wideGap is a number of positions that no span grows across, because most of its bytes would seem to
+	// lie there. Iggy 0.9.0 skips up to twice as many after a crash.
+	wideGap = 1 << 15
 	// profileVersion is the first byte of a stored profile. Each span follows as three varints.
 	profileVersion = 1
 )
@@ -85,7 +88,7 @@ func (p *Profile) Fill(read Span) {
 
 // insert puts a span before the one at an index. mu is held.
 func (p *Profile) insert(i int, s Span) {
-	if i > 0 && p.spans[i-1].Bytes < spanBytes {
+	if i > 0 && p.spans[i-1].Bytes < spanBytes && s.First-p.spans[i-1].Next < wideGap {
 		i--
 		p.spans[i] = p.spans[i].join(s)
 	} else {

@@ -103,3 +103,12 @@ func TestProfileIsFilledByReads(t *testing.T) {
 	require.EqualValues(t, spanBytes+107, size)
 	require.Equal(t, Extent{30, 40}, gap)
 }
+
+func TestSpanDoesNotGrowAcrossSkippedPositions(t *testing.T) {
+	const resumed = 1 << 16
+	var p Profile
+	p.Add(Span{First: 0, Next: 1, Bytes: 100}, 0)
+	p.Add(Span{First: resumed, Next: resumed + 10, Bytes: 1 << 20}, 0)
+	size, _ := p.Bytes(resumed, resumed+10)
+	require.EqualValues(t, 1<<20, size)
+}
