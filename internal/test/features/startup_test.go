@@ -62,7 +62,7 @@ func TestNoStartWithoutTheStartupTopics(t *testing.T) {
 	require.NoError(t, first.Stop(t.Context()))
 	for want, topic := range map[string]app.StartupTopic{
 		"startup_topics.t: cannot create topic a.b: it collides with the existing topic a_b": {Name: "a.b"},
-		"startup_topics.t.partitions: 10001 is out of range":                                       {Partitions: 10_001},
+		"startup_topics.t.partitions: 10001 is out of range":                                 {Partitions: 10_001},
 	} {
 		c.StartupTopics = app.StartupTopics{"t": topic}
 		require.ErrorContains(t, app.Serve(t.Context(), c, zap.NewNop(), gateway.Plugins()), want)
