@@ -21,7 +21,7 @@ type Sample struct {
 }
 
 // ErrBlocked means that the server has accepted a deletion, and not executed it.
-var ErrBlocked = errors.New("Iggy keeps segments that are no longer needed; a native consumer's stored offset may hold them")
+var ErrBlocked = errors.New("the Iggy server keeps segments that are no longer needed; a native consumer's stored offset may hold them")
 
 // segmentsPerRound keeps one partition from delaying the others for long.
 const segmentsPerRound = 16
