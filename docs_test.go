@@ -246,7 +246,8 @@ func checkCommandsExist(t *testing.T, binary string) {
 		words := strings.Fields(command)
 		out, err := exec.CommandContext(t.Context(), binary, append(words, "--help")...).CombinedOutput()
 		require.NoError(t, err, "%s names the command %q: %s", page, command, out)
-		if len(words) > 1 { // an unknown subcommand gets the help of its parent
+		// An unknown subcommand gets the help of its parent. After any other command, the word is an argument.
+		if len(words) > 1 && strings.Contains(string(out), "Available Commands:") {
 			require.Contains(t, string(out), "kafka-gateway "+command, "%s names the command %q", page, command)
 		}
 	}
