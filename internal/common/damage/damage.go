@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/tagged"
 )
 
 // Lister is an optional capability of a backend.
@@ -25,7 +26,7 @@ const tag = 20000
 func Mark(tags *kmsg.Tags) { tags.Set(tag, []byte{0}) }
 
 // Marked reports whether the field is present.
-func Marked(tags *kmsg.Tags) (found bool) {
-	tags.Each(func(key uint32, _ []byte) { found = found || key == tag })
+func Marked(tags *kmsg.Tags) bool {
+	_, found := tagged.Field(tags, tag)
 	return found
 }

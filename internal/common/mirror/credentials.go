@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/util/tagged"
 )
 
 // CredentialPolicy says whom a gateway gives its users' credentials, and what it tells them beside those.
@@ -49,7 +50,7 @@ func AskForExport(req *kmsg.DescribeUserSCRAMCredentialsRequest) { req.UnknownTa
 
 // AsksForExport reports whether a request for all users has been through [AskForExport].
 func AsksForExport(req *kmsg.DescribeUserSCRAMCredentialsRequest) bool {
-	_, asks := tagged(&req.UnknownTags, exportTag)
+	_, asks := tagged.Field(&req.UnknownTags, exportTag)
 	return asks && len(req.Users) == 0
 }
 
@@ -63,7 +64,7 @@ func (e Export) AddTo(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (size int
 
 // ExportOf returns the export in a response.
 func ExportOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (e Export, _ error) {
-	value, exists := tagged(&resp.UnknownTags, exportTag)
+	value, exists := tagged.Field(&resp.UnknownTags, exportTag)
 	if !exists {
 		return Export{Refusal: "only a gateway of a release after 0.5.0 does"}, nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/util/tagged"
 )
 
 // SourceConfig is the topic config that makes a new topic a mirror.
@@ -66,17 +67,8 @@ func Mark(tags *kmsg.Tags, source string) {
 
 // Marked returns the source that [Mark] has set, or "".
 func Marked(tags *kmsg.Tags) (source string) {
-	value, _ := tagged(tags, sourceTag)
+	value, _ := tagged.Field(tags, sourceTag)
 	return string(value)
-}
-
-func tagged(tags *kmsg.Tags, wanted uint32) (value []byte, exists bool) {
-	tags.Each(func(tag uint32, v []byte) {
-		if tag == wanted {
-			value, exists = v, true
-		}
-	})
-	return value, exists
 }
 
 // KeepSource returns the change that makes a topic's other changes conditional on the topic being

@@ -15,6 +15,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/util/tagged"
 )
 
 // State says whether a replica follows its source.
@@ -103,18 +105,9 @@ func (s *Status) Redact() {
 // tag is the tagged field that asks for the status, and that has it in the response. Kafka numbers its own from 0.
 const tag = 20000
 
-func tagged(tags *kmsg.Tags) (value []byte, found bool) {
-	tags.Each(func(key uint32, v []byte) {
-		if key == tag {
-			value, found = v, true
-		}
-	})
-	return value, found
-}
-
 // Asked reports whether a request comes from [Ask].
 func Asked(req *kmsg.DescribeClusterRequest) bool {
-	_, found := tagged(&req.UnknownTags)
+	_, found := tagged.Field(&req.UnknownTags, tag)
 	return found
 }
 
@@ -133,7 +126,7 @@ func Ask(ctx context.Context, cluster kmsg.Requestor) (s *Status, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if value, found := tagged(&resp.UnknownTags); found {
+	if value, found := tagged.Field(&resp.UnknownTags, tag); found {
 		err = json.Unmarshal(value, &s)
 		return s, err
 	}
