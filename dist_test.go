@@ -37,9 +37,9 @@ func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
 		if _, err := exec.LookPath("dpkg-deb"); err != nil {
 			t.Skip("no dpkg-deb on PATH")
 		}
-		run(t, "dpkg-deb", "--extract", dir+"/kafka-gateway_1.2.3_amd64.deb", dir+"/root")
-		checkManual(t, dir+"/root/usr/share/doc/kafka-gateway")
-		require.FileExists(t, dir+"/root/usr/share/kafka-gateway/deploy/production/pair.yaml")
+		run(t, "dpkg-deb", "--extract", dir+"/kafka-gateway_1.2.3_amd64.deb", dir+"/extracted")
+		checkManual(t, dir+"/extracted/usr/share/doc/kafka-gateway")
+		require.FileExists(t, dir+"/extracted/usr/share/kafka-gateway/deploy/production/pair.yaml")
 	})
 }
 
