@@ -50,6 +50,9 @@ func checkManual(t *testing.T, root string) {
 		}
 		return err
 	}))
+	for _, page := range manualPages(t) {
+		require.FileExists(t, root+"/"+page)
+	}
 	require.Equal(t, read(t, "docs/deployment.md"), read(t, root+"/docs/deployment.md"), "a page without links to code is unchanged")
 	require.Contains(t, read(t, root+"/docs/architecture.md"), "modules. plugins.go lists them")
 	require.Contains(t, read(t, root+"/docs/production.md"), "](../deploy/production/pair.yaml)")

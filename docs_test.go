@@ -24,9 +24,10 @@ var (
 	code        = regexp.MustCompile("(?s)```.*?```|`[^`]*`") // f[int](x) is no link
 	linkTarget  = regexp.MustCompile(`\]\(([^)#]*)(#[^)]*)?\)`)
 	heading     = regexp.MustCompile("(?m)^#+ (.*)$")
+	namedAnchor = regexp.MustCompile(`<a id="([^"]+)"></a>`)
 	noAnchor    = regexp.MustCompile("[^a-z0-9 _-]")
 	codeBlock   = regexp.MustCompile("(?s)```go\n(.*?)```")
-	makeCommand = regexp.MustCompile("(?m)(?:`|^    )make ([a-z][a-z-]*)")
+	makeCommand = regexp.MustCompile("(?m)(?:`|^ {4,})make ([a-z][a-z-]*)")
 )
 
 func TestLinksLeadSomewhere(t *testing.T) {
@@ -53,11 +54,14 @@ func checkLinks(t *testing.T, page string) {
 	}
 }
 
-// anchors returns what a link to a part of a page may name.
+// anchors returns what a link to a part of a page may name: its headings and its <a id> elements.
 func anchors(page string) []string {
 	var all []string
-	for _, found := range heading.FindAllStringSubmatch(page, -1) {
+	for _, found := range heading.FindAllStringSubmatch(namedAnchor.ReplaceAllString(page, ""), -1) {
 		all = append(all, strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(found[1]), ""), " ", "-"))
+	}
+	for _, found := range namedAnchor.FindAllStringSubmatch(page, -1) {
+		all = append(all, found[1])
 	}
 	return all
 }
@@ -173,17 +177,15 @@ func indentedLines(text string) []string {
 }
 
 var (
-	commandLine = regexp.MustCompile("(?m)(?:`|^    )kafka-gateway (-*[a-z]+)(?: ([a-z][a-z-]*))?")
+	commandLine = regexp.MustCompile("(?m)(?:`|^ *\\$ |^ {4,}|\\| )kafka-gateway (-*[a-z]+)(?: ([a-z][a-z-]*))?")
 	// configBlock is an indented or fenced block that begins with a section.
-	configBlock = regexp.MustCompile(`(?m)^( *)(?:storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit|plugins):\n(?:(?:[ ]+[^\n]*|)\n)+`)
+	configBlock = regexp.MustCompile(`(?m)^( *)(?:storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit|plugins|startup_topics):\n(?:(?:[ ]+[^\n]*|)\n)+`)
 )
 
 // operatorPages are those that tell what to type and what to configure.
 func operatorPages(t *testing.T) []string {
 	t.Helper()
-	pages, err := filepath.Glob("docs/*.md")
-	require.NoError(t, err)
-	return append(pages, "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md",
+	return append(manualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md",
 		"bench/measurements.md", "clienttest/cli/README.md", "admin/console/README.md", "security/README.md",
 		"core/backend/iggy/README.md", "core/backend/embedded/README.md", "core/server/README.md", "coordinator/transaction/README.md",
 		"internal/common/format/README.md", "internal/feature/migrate/README.md", "internal/feature/offsetsview/README.md")
@@ -274,11 +276,25 @@ func checkConfigurations(t *testing.T, binary string) {
 		for _, block := range configBlock.FindAllStringSubmatch(read(t, page), -1) {
 			shown++
 			file := filepath.Join(t.TempDir(), "gateway.yaml")
-			text := strings.ReplaceAll("\n"+block[0], "\n"+block[1], "\n")
+			text := outdent(block[0], block[1])
 			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 			out, err := exec.CommandContext(t.Context(), binary, "config", "--config", file).CombinedOutput()
 			require.NoError(t, err, "%s: %s: %s", page, text, out)
 		}
 	}
 	require.NotZero(t, shown)
+}
+
+// outdent returns a block without its indentation. In a numbered step, the text after the block is
+// indented too, so the block ends at a fence or at a line that is indented less.
+func outdent(block, indentation string) string {
+	var text strings.Builder
+	for line := range strings.Lines(block) {
+		rest, inBlock := strings.CutPrefix(line, indentation)
+		if strings.HasPrefix(rest, "```") || !inBlock && line != "\n" {
+			break
+		}
+		text.WriteString(rest)
+	}
+	return text.String()
 }
