@@ -16,7 +16,7 @@ func manualPages(t *testing.T) []string {
 
 // Bookmarks, and the logs and alerts of released gateways, name these pages and anchors.
 func TestPublishedLinksStillResolve(t *testing.T) {
-	for line := range strings.Lines(read(t, "testdata/published-links.txt")) {
+	for line := range strings.Lines(read(t, "internal/test/compat/published-links.txt")) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
