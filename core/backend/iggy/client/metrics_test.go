@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 )
 
@@ -77,6 +78,9 @@ func TestMetricsOfThePool(t *testing.T) {
 			require.Greater(t, h.GetSampleSum(), 0.0)
 			require.LessOrEqual(t, h.GetSampleSum(), time.Since(began).Seconds(), "the unit is seconds")
 		}
+		require.NoError(t, c.Send(driver.WithCause(t.Context(), driver.CauseWrite), topic, 0, messages(1)))
+		require.EqualValues(t, 1, family(t, reg, "requests_total", "cause")["write"].GetCounter().GetValue())
+		require.EqualValues(t, 1, family(t, reg, "requests_total", "operation")["create_topic"].GetCounter().GetValue())
 		require.Eventually(t, func() bool {
 			return family(t, reg, "connections_busy", "lane")["send"].GetGauge().GetValue() == 0
 		}, soon, tick)

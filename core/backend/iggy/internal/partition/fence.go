@@ -86,7 +86,7 @@ func (f *fencer) commit(ctx context.Context) error {
 // planFence chooses the next fence, and stops the log end offset there. Until the fence is
 // stored, nobody can tell whether a later message is void.
 func (f *fencer) planFence(ctx context.Context) error {
-	if err := f.findEnd(ctx); err != nil {
+	if err := f.findEnd(driver.WithCause(ctx, driver.CauseFence)); err != nil {
 		return err
 	}
 	list, epoch := f.hidden.FenceList(), f.term.First()

@@ -55,7 +55,7 @@ type Metrics struct {
 	inFlight          prometheus.Gauge
 	durations         *prometheus.HistogramVec
 	connections, busy *prometheus.GaugeVec
-	redials           *prometheus.CounterVec
+	requests, redials *prometheus.CounterVec
 }
 
 type laneMetrics struct {
@@ -76,6 +76,7 @@ func NewMetrics(up func() bool, names ...Name) *Metrics {
 	for _, name := range slices.Concat(commonNames, names) {
 		m.durations.WithLabelValues(string(name))
 	}
+	m.requests = m.Counters("iggy_requests_total", "Requests to the Iggy server, by operation and by why the gateway sent them. Pings and logins are not counted.", "operation", "cause")
 	m.connections = m.Gauges("iggy_connections", "Authenticated connections to the Iggy server.", "lane")
 	m.busy = m.Gauges("iggy_connections_busy", "Connections to the Iggy server with a request in flight.", "lane")
 	m.redials = m.Counters("iggy_redials_total", "Attempts to reconnect to the Iggy server.", "lane")

@@ -77,6 +77,7 @@ func (e *LostError) Unwrap() error { return e.Cause }
 // call is a request on its way to a connection.
 type call struct {
 	Request
+	cause    driver.Cause
 	response Response
 	done     chan error
 }
@@ -85,7 +86,10 @@ type call struct {
 // *LostError, the context's error, or wraps backend.ErrUnavailable. Once a write has a
 // connection, only the request timeout limits it.
 func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
-	c := &call{Request: r, done: make(chan error, 1)}
+	c := &call{Request: r, cause: driver.CauseJournal, done: make(chan error, 1)}
+	if r.Lane != Priority {
+		c.cause = driver.CauseOf(ctx)
+	}
 	for attempt := 1; ; attempt++ {
 		err := p.try(ctx, c)
 		if err == nil {

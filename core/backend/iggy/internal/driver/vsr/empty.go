@@ -44,6 +44,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	if ok && size.current == polled.Current && size.explains(from, count, polled.Current) {
 		return polled, nil
 	}
+	ctx = driver.WithCause(ctx, driver.CauseEmptyCheck)
 	topic, size, err := d.describePartition(ctx, p)
 	if err != nil {
 		return driver.Polled{}, err

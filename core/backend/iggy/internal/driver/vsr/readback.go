@@ -21,7 +21,7 @@ func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error
 	if readable.Load() == generation {
 		return nil
 	}
-	_, err := d.Poll(context.WithoutCancel(ctx), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)
+	_, err := d.Poll(driver.WithCause(context.WithoutCancel(ctx), driver.CauseReadBack), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)
 	if err == nil {
 		readable.Store(generation)
 		return nil

@@ -94,7 +94,7 @@ func (s *search) between(ctx context.Context, low, high message.Mark) (message.M
 // probe returns the marks around the first batch that counts between two positions.
 func (s *search) probe(ctx context.Context, from, until message.Position) (before, after message.Mark, found bool, err error) {
 	var native int64
-	s.probed = nil
+	ctx, s.probed = driver.WithCause(ctx, driver.CauseSearch), nil
 	for count := message.Position(1); from < until; {
 		if h, ok := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.Next > from }); ok && h.First <= from {
 			from, s.probed = h.Next, append(s.probed, h)

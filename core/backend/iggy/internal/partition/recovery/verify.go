@@ -152,6 +152,7 @@ type verifiedSend struct {
 // check finds out what the log has of the batch.
 func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered) (found readBack, err error) {
 	var misses gaps.Misses
+	ctx = driver.WithCause(ctx, driver.CauseReadBack)
 	err = v.s.resolve(ctx, unanswered, func() (err error) {
 		found, err = v.s.readBack(ctx, v.from, v.messages)
 		if err != nil || !found.omitted || unanswered != nil {

@@ -114,6 +114,7 @@ func (w *Writer) Close(cause error) { w.queue.close(cause) }
 
 // run works through the queue.
 func (w *Writer) run(ctx context.Context) {
+	ctx = driver.WithCause(ctx, driver.CauseWrite)
 	for {
 		batches, queries := w.queue.take()
 		if batches == nil && queries == nil {
