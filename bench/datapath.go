@@ -25,7 +25,9 @@ type dataPath struct {
 	kafka             *target // nil: none
 	only              []string
 	networkBytes      int64
+	wide              int // partitions of newPartitions
 	delay             time.Duration
+	login             cli.Connection // to Kafka
 
 	// These belong to the current Iggy server.
 	iggy  *localServer
@@ -101,7 +103,7 @@ func runDataPath(ctx context.Context, args []string, out io.Writer) error {
 }
 
 func (d *dataPath) warmUpKafka(ctx context.Context, address string, rows []dataPathRow) (err error) {
-	if d.kafka, err = newTarget(kafkaName, address, "", cli.Connection{}); err != nil {
+	if d.kafka, err = newTarget(kafkaName, address, "", d.login); err != nil {
 		return err
 	}
 	d.kafka.find()
@@ -169,6 +171,7 @@ func (d dataPath) compare(ctx context.Context, rows []dataPathRow, iggy string, 
 func (d dataPath) runRounds(ctx context.Context, rows []dataPathRow, targets []*target, rep *report) error {
 	light := d
 	light.bytes, light.networkBytes, light.evict, light.duration = d.bytes/8, d.networkBytes/8, d.evict/8, d.duration/8
+	light.wide = (d.wide + 7) / 8
 	err := light.round(ctx, "warm-up", rows, targets, 0, discard)
 	for i := 0; i < d.rounds && err == nil; i++ {
 		err = d.round(ctx, fmt.Sprint("round ", i+1), rows, targets, i, rep.sink)
@@ -180,6 +183,9 @@ func (d dataPath) runRounds(ctx context.Context, rows []dataPathRow, targets []*
 func (d dataPath) round(ctx context.Context, label string, rows []dataPathRow, targets []*target, number int, sinkFor func(*target) sink) error {
 	for _, row := range rows {
 		targets := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.iggy != nil && !row.native })
+		if len(targets) == 0 {
+			continue
+		}
 		for _, t := range inTurn(targets, number) {
 			begin := time.Now()
 			if err := row.run(d, ctx, t, sinkFor(t)); err != nil {

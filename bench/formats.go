@@ -12,40 +12,64 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 const formatsCommand = "formats"
 
-// The names of its targets, besides baselineName and kafkaName.
-const batchName, recordName, embeddedName = "batch", "record", "embedded"
+// The names of its targets, besides baselineName, relayedName and kafkaName.
+const batchName, recordName, baselineBatchName, embeddedName = "batch", "record", "baseline-batch", "embedded"
+
+// formatServers are the values of -servers, in the order of the table.
+var formatServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName, relayedName}
 
 // smallRecord is the size of an uncompressed record's value.
 const smallRecord = 100
 
 var formatRows = []dataPathRow{
 	{name: "zstd-1m", run: zstdBatches("zstd 1 MB", defaults().batch)},
-	{name: "zstd-16k", run: zstdBatches("zstd 16 KiB", networkBatch)},
-	{name: "100b", run: dataPath.smallRecords},
+	{name: "zstd-16k", run: zstdBatches("zstd 16 KiB", networkBatch), native: true},
+	{name: "100b", run: uncompressed(smallRecord)},
+	{name: "1k", run: uncompressed(dataPathRecord)},
+	{name: "partitions", run: dataPath.newPartitions, native: true},
+	{name: "latency", run: withOptions(latency)},
+	{name: "transactions", run: withOptions(transactions)},
 }
 
-// runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build and Kafka.
+// formatsRun is the servers that the command formats starts.
+type formatsRun struct {
+	dataPath
+	servers    []string
+	production production
+}
+
+// runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build, a native client and Kafka.
 func runFormats(ctx context.Context, args []string, out io.Writer) error {
-	d := dataPath{options: defaults()}
+	d := formatsRun{dataPath: dataPath{options: defaults()}, servers: formatServers}
 	d.partition = 4
-	names := map[string]bool{}
+	names, servers := map[string]bool{}, map[string]bool{}
 	for _, row := range formatRows {
 		names[row.name] = true
+	}
+	for _, name := range formatServers {
+		servers[name] = true
 	}
 	flags := flag.NewFlagSet("bench "+formatsCommand, flag.ContinueOnError)
 	server := flags.String("iggy", "", "iggy-server binary, 0.9")
 	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
-	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare the record format with")
+	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
 	kafka := flags.String("kafka", "", "address of a Kafka broker on this machine")
-	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b (default all)", oneOrMore(&d.only, names))
+	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, partitions, latency, transactions (default all)", oneOrMore(&d.only, names))
+	flags.Func("servers", "comma-separated servers: "+strings.Join(formatServers, ", ")+" (default all)", oneOrMore(&d.servers, servers))
 	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
-	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row")
+	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row but partitions")
+	flags.IntVar(&d.wide, "partitions", 1000, "number of partitions that get 200 kB each, for partitions")
 	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming zstd")
+	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
+	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of latency and transactions")
+	d.production.addFlags(flags)
 	limit := flags.Duration("limit", 15*time.Minute, "time after which bench stops and prints the figures that it has")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
@@ -54,13 +78,16 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	case *server == "" || d.gateway == "" || flags.NArg() > 0:
 		return errors.New("formats requires -iggy and -gateway, and takes no addresses")
-	case d.rounds < 1 || d.bytes < 1:
-		return errors.New("-rounds and -bytes must be positive")
+	case d.rounds < 1 || d.bytes < 1 || d.wide < 1:
+		return errors.New("-rounds, -bytes and -partitions must be positive")
+	}
+	var err error
+	if d.login, err = d.production.login(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, *limit)
 	defer cancel()
 	rows := slices.DeleteFunc(slices.Clone(formatRows), func(row dataPathRow) bool { return d.only != nil && !slices.Contains(d.only, row.name) })
-	var err error
 	if d.iggy, err = startIggy(ctx, *server); err != nil {
 		return err
 	}
@@ -72,32 +99,20 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 			return err
 		}
 	}
-	return d.compareFormats(ctx, rows, rep)
+	return d.compare(ctx, rows, rep)
 }
 
-func (d dataPath) compareFormats(ctx context.Context, rows []dataPathRow, rep *report) error {
+func (d formatsRun) compare(ctx context.Context, rows []dataPathRow, rep *report) error {
 	var targets []*target
-	for _, g := range []struct {
-		name, binary string
-		flags        []string
-	}{
-		{batchName, d.gateway, []string{"--iggy.format=batch"}},
-		{recordName, d.gateway, nil},
-		{baselineName, d.baseline, nil},
-		{embeddedName, d.gateway, []string{"--storage.backend=embedded", "--storage.dir=data"}},
-	} {
-		if g.binary == "" {
-			continue
-		}
-		s, err := startGateway(ctx, g.name, g.binary, d.iggy.addr, g.flags...)
+	for _, name := range d.servers {
+		s, err := d.start(ctx, name)
 		if err != nil {
 			return err
 		}
-		defer s.stop()
-		if s.data = s.dir; g.name != embeddedName {
-			s.data, s.iggyPID = d.iggy.dir, d.iggy.pid
+		if s != nil {
+			defer s.stop()
+			targets = append(targets, s.target)
 		}
-		targets = append(targets, s.target)
 	}
 	if d.kafka != nil {
 		targets = append(targets, d.kafka)
@@ -105,15 +120,56 @@ func (d dataPath) compareFormats(ctx context.Context, rows []dataPathRow, rep *r
 	return d.runRounds(ctx, rows, targets, rep)
 }
 
+// start starts one of formatServers. It returns nil for one that this run cannot have.
+func (d formatsRun) start(ctx context.Context, name string) (*localServer, error) {
+	binary := d.gateway
+	if name == baselineName || name == baselineBatchName {
+		binary = d.baseline
+	}
+	switch {
+	case binary == "", name == relayedName && d.production.enabled:
+		return nil, nil
+	case name == relayedName:
+		return startCopyRelay(ctx, d.iggy)
+	}
+	admin, err := porttest.Reserve()
+	if err != nil {
+		return nil, err
+	}
+	s, err := newLocalServer(name, binary)
+	if err != nil {
+		admin.Release()
+		return nil, err
+	}
+	s.admin, s.cmd.Args = admin, append(s.cmd.Args, "--admin.listen", admin.Address)
+	if name == batchName || name == baselineBatchName {
+		s.cmd.Args = append(s.cmd.Args, "--iggy.format=batch")
+	}
+	if name == embeddedName {
+		s.data, s.cmd.Args = s.dir, append(s.cmd.Args, "--storage.backend=embedded", "--storage.dir=data")
+	} else {
+		s.data, s.iggyPID, s.metrics = d.iggy.dir, d.iggy.pid, "http://"+admin.Address+"/metrics"
+	}
+	if err := d.production.apply(ctx, s); err != nil {
+		s.stop()
+		return nil, err
+	}
+	return s, s.runGateway(ctx, d.iggy.addr, newTopicName())
+}
+
 // zstdBatches produces JSON records, measures their files, and has one consumer read them when they are not cached.
 func zstdBatches(label string, batch int) func(dataPath, context.Context, *target, sink) error {
 	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+		events, bytes := jsonEvents(d.bytes, d.records)
+		if t.iggy != nil {
+			size, batches := compressedBatches(events, batch)
+			return d.nativeLimit(ctx, t, size, batches, bytes, "produce "+label, "read uncached "+label, put)
+		}
 		topic, err := freshTopic(ctx, t, d.partition)
 		if err != nil {
 			return err
 		}
 		defer topic.drop(ctx)
-		events, bytes := jsonEvents(d.bytes, d.records)
 		w := zstdWorkload(topic.name, batch, events)
 		t.awaitIdle(ctx)
 		before := fileSizesIn(t.data)
@@ -141,9 +197,17 @@ func zstdBatches(label string, batch int) func(dataPath, context.Context, *targe
 	}
 }
 
-func (d dataPath) smallRecords(ctx context.Context, t *target, put sink) error {
-	d.kinds, d.sizes, d.acks = []string{libraryClient}, []int{smallRecord}, []string{"all"}
-	return throughput(ctx, t, d.options, put)
+func uncompressed(size int) func(dataPath, context.Context, *target, sink) error {
+	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+		d.kinds, d.sizes, d.acks = []string{libraryClient}, []int{size}, []string{"all"}
+		return throughput(ctx, t, d.options, put)
+	}
+}
+
+func withOptions(measure func(context.Context, *target, options, sink) error) func(dataPath, context.Context, *target, sink) error {
+	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+		return measure(ctx, t, d.options, put)
+	}
 }
 
 // fileSizes has the size of each file, by path.
@@ -179,13 +243,22 @@ func (d dataPath) printFormats(out io.Writer, rep *report) {
 	fmt.Fprintf(out, "\n%s, medians of %d round(s)\n\n", d.iggy.shown, d.rounds)
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer tab.Flush()
-	targets := []string{batchName, recordName, baselineName, embeddedName, kafkaName}
-	pairs := [][2]string{{batchName, recordName}, {batchName, embeddedName}, {batchName, kafkaName}, {recordName, baselineName}}
+	absent := func(name string) bool {
+		return !slices.ContainsFunc(rows, func(r row) bool { return r.Values[name] != nil })
+	}
+	targets := slices.DeleteFunc(append(slices.Clone(formatServers), kafkaName), absent)
+	pairs := slices.DeleteFunc([][2]string{
+		{batchName, recordName}, {batchName, baselineBatchName}, {batchName, embeddedName}, {batchName, relayedName}, {batchName, kafkaName},
+		{recordName, baselineName}, {recordName, kafkaName}, {baselineBatchName, kafkaName}, {embeddedName, kafkaName},
+	}, func(pair [2]string) bool { return absent(pair[0]) || absent(pair[1]) })
 	fmt.Fprintf(tab, "figure\tunit\t%s", strings.Join(targets, "\t"))
 	for _, pair := range pairs {
 		fmt.Fprintf(tab, "\t%s/%s", pair[0], pair[1])
 	}
 	for _, r := range rows {
+		if r.Unit == requestsUnit {
+			continue
+		}
 		fmt.Fprintf(tab, "\n%s\t%s", r.Figure, r.Unit)
 		r.printMedians(tab, targets)
 		for _, pair := range pairs {
@@ -193,4 +266,5 @@ func (d dataPath) printFormats(out io.Writer, rep *report) {
 		}
 	}
 	fmt.Fprintln(tab)
+	printIggyRequests(tab, rows, d.rounds)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,14 +16,14 @@ import (
 // The rows work on little load, with the embedded store as their only target.
 func TestFormatRows(t *testing.T) {
 	d := dataPath{options: defaults()}
-	d.partition, d.bytes, d.evict = 4, 256<<10, 1
+	d.partition, d.wide, d.bytes, d.evict, d.duration = 4, 5, 256<<10, 1, 10*time.Millisecond
 	on := &target{name: embeddedName, data: t.TempDir()}
 	on.addr = gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Storage.Backend, c.Storage.Dir = "embedded", on.data }))
 	got := map[string]float64{}
 	for _, row := range formatRows {
 		require.NoError(t, row.run(d, t.Context(), on, func(figure, _ string, v float64) { got[figure] = v }), row.name)
 	}
-	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all"} {
+	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all", "consume from 5 partitions", "transaction p50"} {
 		require.Positive(t, got[figure], figure)
 	}
 	require.InDelta(t, 0.2, got["disk for zstd 1 MB"], 0.15, "the records are stored compressed")
@@ -49,7 +50,7 @@ func TestFormatRatios(t *testing.T) {
 	}
 	var out bytes.Buffer
 	dataPath{iggy: &localServer{target: &target{}}}.printFormats(&out, rep)
-	require.Regexp(t, `read +MB/s +60.00 +20.00 +25.00 +– +120 +3.00 +– +0.50 +0.80`, out.String())
+	require.Regexp(t, `read +MB/s +60.00 +20.00 +25.00 +120 +3.00 +0.50 +0.80 +0.17`, out.String())
 }
 
 func TestFormatsArguments(t *testing.T) {
@@ -57,6 +58,7 @@ func TestFormatsArguments(t *testing.T) {
 		"requires -iggy": {"-gateway", "g"},
 		"be positive":    {"-gateway", "g", "-iggy", "i", "-rounds", "0"},
 		"is not one of":  {"-only", "nonsense"},
+		"requires -cert": {"-gateway", "g", "-iggy", "i", "-production"},
 	} {
 		require.ErrorContains(t, run(t.Context(), append([]string{formatsCommand}, args...)), want)
 	}

@@ -8,10 +8,11 @@ import (
 
 // usage is what a part of a measurement took.
 type usage struct {
-	elapsed time.Duration
-	client  time.Duration            // CPU time of this program
-	servers map[string]time.Duration // CPU time of the target's local processes, by role
-	wire    int64                    // TCP payload between clients and the target, in both directions; 0 if unknown
+	elapsed  time.Duration
+	client   time.Duration            // CPU time of this program
+	servers  map[string]time.Duration // CPU time of the target's local processes, by role
+	wire     int64                    // TCP payload between clients and the target, in both directions; 0 if unknown
+	requests iggyRequestCounts
 }
 
 // The roles of a target's processes, as figures name them.
@@ -19,12 +20,13 @@ const serverRole, iggyRole = "server", "Iggy"
 
 // meter measures usage from its start.
 type meter struct {
-	target  *target
-	start   time.Time
-	client  time.Duration
-	servers map[string]time.Duration
-	before  traffic
-	ignored traffic
+	target   *target
+	start    time.Time
+	client   time.Duration
+	servers  map[string]time.Duration
+	before   traffic
+	ignored  traffic
+	requests iggyRequestCounts
 }
 
 // traffic is the number of bytes that each open connection has sent and received, by socket cookie.
@@ -32,7 +34,7 @@ type traffic map[uint64]int64
 
 // startMeter starts a meter that does not count the traffic of the ignored connections.
 func (t *target) startMeter(ignored traffic) meter {
-	return meter{target: t, ignored: ignored, before: trafficTo(t.port()), servers: t.cpuByRole(), client: ownCPU(), start: time.Now()}
+	return meter{target: t, ignored: ignored, requests: t.countIggyRequests(), before: trafficTo(t.port()), servers: t.cpuByRole(), client: ownCPU(), start: time.Now()}
 }
 
 // read returns the usage so far. Call it before the clients close their connections.
@@ -46,6 +48,7 @@ func (m meter) read() usage {
 			u.wire += bytes - m.before[socket]
 		}
 	}
+	u.requests = m.target.countIggyRequests().since(m.requests)
 	return u
 }
 
@@ -65,6 +68,7 @@ func (u usage) putPerMB(label string, bytes int64, put sink) {
 	put(label, "MB/s", mb/u.elapsed.Seconds())
 	u.putServerCPU(label, "ms/MB", 1e3/mb, put)
 	put(label+" client CPU", "ms/MB", u.client.Seconds()*1e3/mb)
+	u.requests.put(label, 1, put)
 }
 
 // cpu returns the CPU time that the server has used so far.

@@ -25,6 +25,7 @@ type localServer struct {
 	cmd    *exec.Cmd
 	dir    string
 	port   *porttest.Port
+	admin  *porttest.Port // of a gateway; nil: none
 	exited chan struct{}
 	log    io.Writer // gets a copy of the output, unless it is nil
 	// detached keeps run from waiting for the server.
@@ -88,6 +89,9 @@ func (s *localServer) stop() {
 		<-s.exited
 	}
 	s.port.Release()
+	if s.admin != nil {
+		s.admin.Release()
+	}
 	_ = os.RemoveAll(s.dir)
 }
 

@@ -22,6 +22,7 @@ type target struct {
 	iggyPID int         // of the Iggy server behind a gateway; 0 if there is none on this machine
 	iggy    *iggyServer // set when it is an Iggy server, under its own SDK
 	data    string      // directory with its records; "": unknown
+	metrics string      // URL from which the requests to Iggy are counted; "": none
 	scrape  string      // URL of metrics that are read meanwhile; "": none
 }
 

@@ -95,6 +95,7 @@ func iggyThroughput(ctx context.Context, t *target, o options, kind clientKind, 
 	t.awaitIdle(ctx)
 	shares := assign(spread(n, o.partition), o.clients)
 	if produced, err = (phase{setup: kind.iggy.producer, shares: shares}).measure(ctx, t, w); err == nil {
+		w.batch = max(w.batch, w.poll)
 		consumed, err = phase{setup: kind.iggy.consumer, shares: shares}.measure(ctx, t, w)
 	}
 	return produced, consumed, err

@@ -60,6 +60,7 @@ func transactions(ctx context.Context, t *target, o options, put sink) error {
 	put("transaction p50", "ms", percentile(ms, 0.5))
 	put("transaction p99", "ms", percentile(ms, 0.99))
 	used.putServerCPU("transaction", "µs", 1e6/float64(len(ms)), put)
+	used.requests.put("each transaction", float64(len(ms)), put)
 	return nil
 }
 

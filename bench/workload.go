@@ -16,6 +16,7 @@ type workload struct {
 	size  int // bytes of a value
 	batch int // maximum bytes of a batch
 	acks  int16
+	poll  int // bytes that a native client polls at a time, if that is more than batch
 
 	// Only franz-go supports these.
 	codec       kgo.CompressionCodec
@@ -70,6 +71,9 @@ func totalRecords(shares []share) (n int64) {
 	return n
 }
 
+// recordOverhead is the most bytes that a record without key and headers has besides its value.
+const recordOverhead = 15
+
 // span is the part of a share that one batch holds.
 type span struct {
 	partition int32
@@ -79,7 +83,6 @@ type span struct {
 
 // spans cuts shares into batches, and orders them so that the partitions take turns.
 func (w workload) spans(shares []share) []span {
-	const recordOverhead = 15 // at most, for a record without key and headers
 	perBatch := int64(max(1, (w.batch-record.HeaderSize)/(w.size+recordOverhead)))
 	var spans []span
 	for offset, more := int64(0), true; more; offset += perBatch {
