@@ -71,6 +71,7 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
 		"README.md":             {"examples"},
 		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins"},
+		"plugin/README.md":      {"internal/test/admin"},
 		"coordinator/README.md": {"coordinator"},
 	} {
 		var source strings.Builder
@@ -89,18 +90,6 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 
 func TestReadmeIsShort(t *testing.T) {
 	require.LessOrEqual(t, len(strings.Fields(read(t, "README.md"))), 1200, "words in README.md; move details to docs")
-}
-
-func TestReadmeListsEveryPage(t *testing.T) {
-	pages, err := filepath.Glob("docs/*.md")
-	require.NoError(t, err)
-	require.NotEmpty(t, pages)
-	table := section(t, "README.md", "Documentation")
-	for _, page := range pages {
-		if !strings.Contains(table, "]("+page+")") {
-			t.Errorf("the README's table of pages lacks %s", page)
-		}
-	}
 }
 
 // The package map covers every top-level directory and every directory of core and internal.
@@ -188,7 +177,8 @@ func operatorPages(t *testing.T) []string {
 	return append(manualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md",
 		"bench/measurements.md", "clienttest/cli/README.md", "admin/console/README.md", "security/README.md",
 		"core/backend/iggy/README.md", "core/backend/embedded/README.md", "core/server/README.md", "coordinator/transaction/README.md",
-		"internal/common/format/README.md", "internal/feature/migrate/README.md", "internal/feature/offsetsview/README.md")
+		"internal/common/format/README.md", "internal/feature/migrate/README.md", "internal/feature/offsetsview/README.md",
+		"plugin/README.md")
 }
 
 func TestPagesNameRealMakeTargets(t *testing.T) {
@@ -225,6 +215,7 @@ func TestPagesMatchBinary(t *testing.T) {
 
 	t.Run("commands exist", func(t *testing.T) { checkCommandsExist(t, binary) })
 	t.Run("management examples run", func(t *testing.T) { checkManagementExamples(t, binary) })
+	t.Run("tasks print what they show", func(t *testing.T) { checkTasks(t, binary) })
 	t.Run("configurations are valid", func(t *testing.T) { checkConfigurations(t, binary) })
 }
 

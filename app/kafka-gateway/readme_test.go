@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/pagetest"
 )
 
 func TestReadmeRoundTrip(t *testing.T) {
@@ -55,4 +56,5 @@ func roundTrip(t *testing.T, start string, flags, commands []string) {
 	out, err := shell.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, "orders  created\nProduced to partition 0 at offset 0.\nhello\n", string(out))
+	require.Contains(t, pagetest.Read(t, "../../README.md").Blocks(), "    "+strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", "\n    ")+"\n")
 }

@@ -41,7 +41,7 @@ const (
 	End         Step = "end"
 )
 
-// Reason is why a transaction may fail. docs/applications.md lists the same reasons.
+// Reason is why a transaction may fail. docs/reference/groups.md lists the same reasons.
 type Reason string
 
 // The reasons.
