@@ -65,7 +65,7 @@ func (s *sharedServer) start(binary string, v Version) (err error) {
 	if err = s.process.start(); err != nil {
 		return err
 	}
-	s.token, err = createToken(s.process.Address(), v, "shared", time.Minute)
+	s.token, err = createToken(s.process.Address(), s.process.options, "shared", time.Minute)
 	return err
 }
 

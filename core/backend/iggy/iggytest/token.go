@@ -19,9 +19,9 @@ import (
 // no such hash.
 func Token(t testing.TB, target Addressed) (token string) {
 	t.Helper()
-	create := func(address string, v Version, timeout time.Duration) (err error) {
+	create := func(address string, timeout time.Duration) (err error) {
 		// Each attempt needs a new name: one that timed out may have created its token.
-		token, err = createToken(address, v, uuid.NewString()[:8], timeout)
+		token, err = createToken(address, target.(configured).settings(), uuid.NewString()[:8], timeout)
 		return err
 	}
 	switch target := target.(type) {
@@ -29,18 +29,18 @@ func Token(t testing.TB, target Addressed) (token string) {
 		return target.token // a user has at most 100 tokens
 	case Cluster:
 		roster{t: t}.await("creates no token", func() error {
-			return create(target.Nodes()[target.Leader()].Address(), VersionOf(target), probeTimeout)
+			return create(target.Nodes()[target.Leader()].Address(), probeTimeout)
 		})
 	default:
-		if err := create(target.Address(), VersionOf(target), time.Minute); err != nil {
+		if err := create(target.Address(), time.Minute); err != nil {
 			t.Fatalf("create a token: %v", err)
 		}
 	}
 	return token
 }
 
-func createToken(address string, v Version, name string, timeout time.Duration) (string, error) {
-	socket, err := wiretest.Dial(address, nil, timeout)
+func createToken(address string, o options, name string, timeout time.Duration) (string, error) {
+	socket, err := wiretest.Dial(address, o.client(), timeout)
 	if err != nil {
 		return "", err
 	}
@@ -50,12 +50,12 @@ func createToken(address string, v Version, name string, timeout time.Duration) 
 	}
 	request := binary.LittleEndian.AppendUint64(wiretest.String8(nil, name), math.MaxUint64)
 	var reply vsrtest.Reply
-	if v == V08 {
+	if o.version == V08 {
 		if reply.Status, err = socket.Login(Username, Password); err == nil && reply.Status == 0 {
 			reply.Status, reply.Body, err = socket.Call(wiretest.CreateToken, request)
 		}
 	} else {
-		conn := v.newConn(socket)
+		conn := o.version.newConn(socket)
 		if err = conn.Login(Username, Password); err == nil {
 			reply, err = conn.Call(wiretest.CreateToken, request)
 		}
