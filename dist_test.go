@@ -53,9 +53,9 @@ func checkManual(t *testing.T, root string) {
 	for _, page := range manualPages(t) {
 		require.FileExists(t, root+"/"+page)
 	}
-	require.Equal(t, read(t, "docs/deployment.md"), read(t, root+"/docs/deployment.md"), "a page without links to code is unchanged")
+	require.Equal(t, read(t, "docs/tasks/install.md"), read(t, root+"/docs/tasks/install.md"), "a page without links to code is unchanged")
 	require.Contains(t, read(t, root+"/docs/architecture.md"), "modules. plugins.go lists them")
-	require.Contains(t, read(t, root+"/docs/production.md"), "](../deploy/production/pair.yaml)")
+	require.Contains(t, read(t, root+"/docs/tasks/replica.md"), "](../../deploy/production/pair.yaml)")
 	require.FileExists(t, root+"/handlers/produce/README.md")
 	script, err := os.Stat(root + "/deploy/production/credentials.sh")
 	require.NoError(t, err)

@@ -64,27 +64,56 @@ func TestImageConfiguration(t *testing.T) {
 	require.Contains(t, deployFile(t, "Dockerfile"), "\nVOLUME "+strings.TrimSuffix(l.Storage.Dir, "/data")+"\n")
 }
 
+// requireIggyStarts checks the variables in which the versions of Iggy differ.
+func requireIggyStarts(t *testing.T, version, variables string) {
+	t.Helper()
+	if strings.HasPrefix(version, "0.8") {
+		for _, durable := range []string{"PARTITION_MESSAGES_REQUIRED_TO_SAVE=1", "PARTITION_ENFORCE_FSYNC=true", "STATE_ENFORCE_FSYNC=true"} {
+			require.Contains(t, variables, "IGGY_SYSTEM_"+durable)
+		}
+		return
+	}
+	require.NotContains(t, variables, "IGGY_SYSTEM_", "Iggy %s refuses these", version)
+	require.Contains(t, variables, "IGGY_NODE_ADVERTISED_ADDRESS=", "Iggy %s needs it to listen on all interfaces", version)
+}
+
+func TestIggyEnvironments(t *testing.T) {
+	for version, page := range map[string]string{"0.8": "reference/iggy.md", "0.9": "tasks/run-on-iggy.md"} {
+		requireIggyStarts(t, version, deployFile(t, "production/iggy-"+version+".env"))
+		command := regexp.MustCompile(`(?s)docker run .*? apache/iggy:` + regexp.QuoteMeta(version)).FindString(manualPage(t, page))
+		requireIggyStarts(t, version, command)
+		require.Contains(t, command, " -v iggy-"+version+":", "Iggy 0.9 destroys the data of 0.8")
+	}
+}
+
 func TestComposeConfiguration(t *testing.T) {
-	var compose struct {
-		Services map[string]struct {
-			Image       string
-			Environment map[string]string
+	type service struct {
+		Image       string
+		Environment map[string]string
+		Volumes     []string
+	}
+	environ := func(s service) (variables []string) {
+		for name, value := range s.Environment {
+			variables = append(variables, name+"="+value)
 		}
+		return variables
 	}
-	require.NoError(t, yaml.Unmarshal([]byte(deployFile(t, "compose.yaml")), &compose))
-	server := compose.Services["iggy"]
-	for name := range server.Environment {
-		if strings.HasPrefix(name, "IGGY_SYSTEM_") {
-			require.Contains(t, server.Image, ":0.8.", "later servers refuse %s", name)
-		}
+	// Earlier releases have stored the data of Iggy 0.8, which 0.9 destroys, in the volume "iggy".
+	for file, want := range map[string]struct{ version, volume, durability string }{
+		"compose.yaml":     {"0.9.0", "iggy-0.9:/app/local_data", "fsync"},
+		"compose-0.8.yaml": {"0.8.0", "iggy:/var/lib/iggy", "write"},
+	} {
+		var compose struct{ Services map[string]service }
+		require.NoError(t, yaml.Unmarshal([]byte(deployFile(t, file)), &compose))
+		server := compose.Services["iggy"]
+		require.Equal(t, "apache/iggy:"+want.version, server.Image)
+		require.Equal(t, []string{want.volume}, server.Volumes)
+		requireIggyStarts(t, want.version, strings.Join(environ(server), " "))
+		l := loadDeployed(t, deployFile(t, "container.yaml"), environ(compose.Services["gateway"]))
+		require.Equal(t, "iggy", l.Storage.Backend)
+		require.EqualValues(t, want.durability, l.Iggy.Durability)
+		require.Empty(t, l.otherBackendSettings())
 	}
-	var environ []string
-	for name, value := range compose.Services["gateway"].Environment {
-		environ = append(environ, name+"="+value)
-	}
-	l := loadDeployed(t, deployFile(t, "container.yaml"), environ)
-	require.Equal(t, "iggy", l.Storage.Backend)
-	require.Empty(t, l.otherBackendSettings())
 }
 
 func TestHelmConfiguration(t *testing.T) {

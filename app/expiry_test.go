@@ -17,6 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/common/expiry"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
@@ -56,7 +57,7 @@ func TestIggysCertificateIsWatched(t *testing.T) {
 	issued := s.ca.Issue(t, ssltest.Server(), ssltest.Until(tomorrow))
 	s.write("tls.crt", string(issued.Certificate))
 	s.write("tls.key", string(issued.Key))
-	server := s.startIggy()
+	server := s.useIggy(iggytest.StandIn(t, iggytest.At(iggytest.V08), s.iggyTLS()))
 	name := "the certificate of " + server[len("--iggy.address="):]
 	var flags []string
 	for range 2 { // the second is a standby

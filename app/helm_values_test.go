@@ -49,7 +49,7 @@ func mustRender(t *testing.T, values string) []byte {
 
 // helmGuideValues returns the values for outside clients that the manual shows.
 func helmGuideValues(t *testing.T) string {
-	return regexp.MustCompile("(?s)```yaml\n(secrets: .*?)```").FindStringSubmatch(deployFile(t, "../docs/deployment.md"))[1]
+	return regexp.MustCompile("(?s)```yaml\n(secrets: .*?)```").FindStringSubmatch(manualPage(t, "tasks/kubernetes.md"))[1]
 }
 
 func TestHelmEmbeddedStore(t *testing.T) {
@@ -73,7 +73,7 @@ func TestHelmEmbeddedStore(t *testing.T) {
 
 func TestHelmReplica(t *testing.T) {
 	t.Parallel()
-	objects := renderObjects(t, regexp.MustCompile("(?s)```yaml\n(embedded: .*?)```").FindStringSubmatch(deployFile(t, "../docs/deployment.md"))[1])
+	objects := renderObjects(t, regexp.MustCompile("(?s)```yaml\n(embedded: .*?)```").FindStringSubmatch(manualPage(t, "tasks/kubernetes.md"))[1])
 	// The files exist only where the pod mounts a Secret.
 	s, config := newSite(t), objects["ConfigMap"].Data["config.yaml"]
 	s.write("password", "secret")

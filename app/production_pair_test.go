@@ -22,7 +22,7 @@ type pairMachine struct {
 	stop      func()
 }
 
-// operator runs the commands of docs/production.md as they are written.
+// operator runs the commands of docs/tasks/replica.md and fail-over.md as they are written.
 type operator struct {
 	site
 	machines  map[string]*pairMachine // by host name
@@ -49,13 +49,21 @@ func (o *operator) configure(host, source string) {
 
 func (o *operator) machine(variable string) *pairMachine { return o.machines[o.variables[variable]] }
 
-// follow runs the commands below a heading, and returns what they have printed.
-func (o *operator) follow(heading string) (output string) {
-	_, section, found := strings.Cut(productionPage(o.t), "# "+heading+"\n")
+// section returns the text below a heading of the two pages.
+func (o *operator) section(heading string) string {
+	_, section, found := strings.Cut(manualPage(o.t, "tasks/replica.md")+manualPage(o.t, "tasks/fail-over.md"), "# "+heading+"\n")
 	require.True(o.t, found, heading)
 	section, _, _ = strings.Cut(section, "\n#")
-	commands := regexp.MustCompile(`(?m)^    (\S.*)`).FindAllStringSubmatch(section, -1)
-	require.NotEmpty(o.t, commands, heading)
+	return section
+}
+
+// follow runs the commands below a heading, and returns what they have printed.
+func (o *operator) follow(heading string) (output string) { return o.followSteps(o.section(heading)) }
+
+// followSteps runs the commands of numbered steps. Their sample output is indented less.
+func (o *operator) followSteps(steps string) (output string) {
+	commands := regexp.MustCompile(`(?m)^ {4,}(\S.*)`).FindAllStringSubmatch(steps, -1)
+	require.NotEmpty(o.t, commands, steps)
 	for _, command := range commands {
 		o.t.Log(command[1])
 		output += o.execute(command[1])
@@ -147,12 +155,13 @@ func TestProductionWithAReplica(t *testing.T) {
 	first, second := o.machines["kafka-1.example.com"], o.machines["kafka-2.example.com"]
 	o.configure("kafka-2.example.com", first.address)
 	second.stop, first.stop = second.start(), first.start()
-	o.follow("Embedded store with a replica")
+	_, afterTheStart, _ := strings.Cut(o.section("Set up a replica"), "sudo systemctl restart kafka-gateway\n")
+	o.followSteps(afterTheStart)
 	first.serveAlice()
 	first.must("admin", "", "acls create --allow-principal alice --operation read --group billing")
 	o.requireRedundant("hello")
 	for range 2 {
-		require.Regexp(t, "(?s)before.*after", o.follow("Drill"))
+		require.Regexp(t, "(?s)before.*after", o.follow("Run a drill"))
 	}
 	o.requireRedundant("hello")
 
@@ -163,7 +172,7 @@ func TestProductionWithAReplica(t *testing.T) {
 	got := o.run("", "doctor", "--profile", o.variables["replica"])
 	require.Equal(t, exitFailed, got.code)
 	require.Regexp(t, `(?s)mirrors, which refuse producers: orders.*FAIL +replica`, got.out)
-	require.Regexp(t, `orders +1\n`, o.follow("Disaster"))
+	require.Regexp(t, `orders +1\n`, o.follow("After a disaster"))
 	second.must("alice", "second\n", "produce orders")
 	o.follow("Regain redundancy")
 	require.Same(t, first, o.machine("replica"))
@@ -171,7 +180,7 @@ func TestProductionWithAReplica(t *testing.T) {
 
 	second.must("alice", "last\n", "produce orders")
 	second.must("alice", "", "consume orders --group billing --num 4")
-	o.follow("Planned switch")
+	require.Contains(t, o.follow("Switch as planned"), "It is safe to switch all clients.")
 	first.must("alice", "third\n", "produce orders")
 	require.Equal(t, "third\n", first.as("alice", "", "consume orders --group billing --num 1 -f %v\\n").out)
 	o.follow("Regain redundancy")

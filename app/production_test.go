@@ -3,12 +3,10 @@ package app
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -27,7 +25,6 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/internal/common/peer/peertest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
@@ -85,19 +82,22 @@ func (s site) background(args ...string) (stop func()) {
 	return stop
 }
 
-// startIggy starts an Iggy server with TLS, and returns the flag for its address.
-func (s site) startIggy() string {
-	server := iggytest.StandIn(s.t, iggytest.At(iggytest.V08), iggytest.TLS(s.path("tls.crt"), s.path("tls.key")))
-	conn, err := wiretest.Dial(server.Address(), &tls.Config{RootCAs: s.ca.Pool(), ServerName: "localhost", MinVersion: tls.VersionTLS12}, time.Minute)
-	require.NoError(s.t, err)
-	defer func() { _ = conn.Close() }()
-	_, err = conn.Login(iggytest.Username, iggytest.Password)
-	require.NoError(s.t, err)
-	status, token, err := conn.Call(wiretest.CreateToken, binary.LittleEndian.AppendUint64(wiretest.String8(nil, "gateway"), math.MaxUint64))
-	require.NoError(s.t, err)
-	require.Zero(s.t, status)
-	s.write("iggy.token", string(token[1:])+"\n") // after its length
+func (s site) iggyTLS() iggytest.Option { return iggytest.TLS(s.path("tls.crt"), s.path("tls.key")) }
+
+// useIggy writes a token for a server, and returns the flag for its address.
+func (s site) useIggy(server iggytest.Server) string {
+	s.write("iggy.token", iggytest.Token(s.t, server)+"\n")
 	return "--iggy.address=" + server.Address()
+}
+
+// onEachIggy runs a test on the Iggy versions that have a file in deploy/production, with the fake
+// and the real server. The test gets the flag for the server's address.
+func onEachIggy(t *testing.T, test func(s site, server string)) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		t.Parallel()
+		s := newSite(t)
+		test(s, s.useIggy(start(t, s.iggyTLS())))
+	})
 }
 
 // shippedGateway is a gateway with a shipped configuration.
@@ -181,29 +181,29 @@ func (g shippedGateway) passesChecklist() {
 
 func TestProductionWithAStandby(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	server := s.startIggy()
-	active, standby := s.configure("standby.yaml", server), s.configure("standby.yaml", server)
-	stop := active.start()
-	s.background(standby.flags...)
-	active.serveAlice()
-	active.passesChecklist()
-	stop()
-	standby.await("alice", "consume orders -o :end", "hello")
+	onEachIggy(t, func(s site, server string) {
+		active, standby := s.configure("standby.yaml", server), s.configure("standby.yaml", server)
+		stop := active.start()
+		s.background(standby.flags...)
+		active.serveAlice()
+		active.passesChecklist()
+		stop()
+		standby.await("alice", "consume orders -o :end", "hello")
+	})
 }
 
 func TestProductionWithSeveralGateways(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	server := s.startIggy()
-	first := s.configure("scale-out.yaml", server, "--scale_out.listen=127.0.0.1:0")
-	second := s.configure("scale-out.yaml", server, "--scale_out.listen=127.0.0.1:0", "--node_id=2")
-	stop := first.start()
-	first.serveAlice()
-	second.start()
-	second.passesChecklist()
-	stop()
-	second.await("alice", "consume orders -o :end", "hello")
+	onEachIggy(t, func(s site, server string) {
+		first := s.configure("scale-out.yaml", server, "--scale_out.listen=127.0.0.1:0")
+		second := s.configure("scale-out.yaml", server, "--scale_out.listen=127.0.0.1:0", "--node_id=2")
+		stop := first.start()
+		first.serveAlice()
+		second.start()
+		second.passesChecklist()
+		stop()
+		second.await("alice", "consume orders -o :end", "hello")
+	})
 }
 
 // The checks of the source's certificate begin while a gateway still waits for Iggy.
@@ -219,11 +219,7 @@ func TestReplicaWithSeveralGatewaysWatchesItsSourceFromTheStart(t *testing.T) {
 	awaitExpiry(t, admin, "replica", "the certificate of "+source.address, pair.Leaf.NotAfter)
 }
 
-func productionPage(t *testing.T) string {
-	page, err := os.ReadFile("../docs/production.md")
-	require.NoError(t, err)
-	return string(page)
-}
+func manualPage(t *testing.T, name string) string { return deployFile(t, "../docs/"+name) }
 
 func TestDefaultGatewayFailsTheChecklist(t *testing.T) {
 	t.Parallel()
@@ -294,7 +290,7 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		items[f.Check] = f
 	}
 	var listed []string
-	for _, row := range regexp.MustCompile("(?m)^- `([a-z ]+)`:").FindAllStringSubmatch(productionPage(t), -1) {
+	for _, row := range regexp.MustCompile("(?m)^- `([a-z ]+)`:").FindAllStringSubmatch(manualPage(t, "production.md"), -1) {
 		listed = append(listed, row[1])
 	}
 	require.ElementsMatch(t, listed, slices.Collect(maps.Keys(items)))
@@ -302,7 +298,7 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		require.Equal(t, doctor.Note, items[name].Status, name)
 		require.Contains(t, items[name].Text, "not checked")
 	}
-	require.LessOrEqual(t, len(strings.Fields(productionPage(t))), 1650, "words in docs/production.md")
+	require.LessOrEqual(t, len(strings.Fields(manualPage(t, "production.md"))), 1650, "words in docs/production.md")
 }
 
 func TestIggyTokenFileMistakes(t *testing.T) {

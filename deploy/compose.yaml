@@ -5,22 +5,19 @@ name: kafka-gateway
 
 services:
   iggy:
-    # These settings are for Iggy 0.8 only. Later versions refuse them, and destroy the data of 0.8.
-    # See "Getting a server" in docs/iggy.md.
-    image: apache/iggy:0.8.0
+    # Iggy 0.9 destroys the data of 0.8, so never give it the volume of compose-0.8.yaml.
+    # See docs/tasks/run-on-iggy.md.
+    image: apache/iggy:0.9.0
     restart: unless-stopped
     environment:
       IGGY_ROOT_USERNAME: iggy
       IGGY_ROOT_PASSWORD: ${IGGY_PASSWORD:?choose a password for Iggy's root user}
       IGGY_TCP_ADDRESS: 0.0.0.0:8090
+      IGGY_NODE_ADVERTISED_ADDRESS: iggy
       IGGY_HTTP_ENABLED: "false"
       IGGY_QUIC_ENABLED: "false"
       IGGY_WEBSOCKET_ENABLED: "false"
-      IGGY_SYSTEM_PATH: /var/lib/iggy
-      # Without these three, a crash or a power failure loses acknowledged data.
-      IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE: "1"
-      IGGY_SYSTEM_PARTITION_ENFORCE_FSYNC: "true"
-      IGGY_SYSTEM_STATE_ENFORCE_FSYNC: "true"
+      IGGY_SHARDING_CPU_ALLOCATION: all # the default fails on Docker Desktop
       IGGY_DATA_MAINTENANCE_MESSAGES_CLEANER_ENABLED: "true"
     # Iggy uses io_uring, locks memory and pins its threads to cores.
     security_opt: [seccomp:unconfined]
@@ -28,7 +25,7 @@ services:
     ulimits:
       memlock: -1
     ports: ["127.0.0.1:8090:8090"]
-    volumes: [iggy:/var/lib/iggy]
+    volumes: [iggy-0.9:/app/local_data]
 
   gateway:
     build:
@@ -41,6 +38,7 @@ services:
       KAFKA_GATEWAY_STORAGE__DIR: "" # the image sets it for the embedded store
       KAFKA_GATEWAY_IGGY__ADDRESS: iggy:8090
       KAFKA_GATEWAY_IGGY__PASSWORD: ${IGGY_PASSWORD}
+      KAFKA_GATEWAY_IGGY__DURABILITY: fsync # survive a power failure
     read_only: true
     cap_drop: [ALL]
     security_opt: [no-new-privileges:true]
@@ -48,4 +46,4 @@ services:
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
 
 volumes:
-  iggy:
+  iggy-0.9:

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
-// These tests back the table of clients in docs/deployment.md. They share their
+// These tests back the table of clients in docs/reference/deployment.md. They share their
 // installations with clienttest/cli and clienttest/python.
 
 func TestLibrdkafka(t *testing.T) { testRelay(t, false, []string{python(t), "relay.py"}) }

@@ -1,4 +1,4 @@
-# A primary and its replica, with the embedded store. See docs/production.md.
+# A primary and its replica, with the embedded store. See docs/tasks/replica.md.
 # The two machines differ only in advertise and replica.source.
 listen: 0.0.0.0:9093
 advertise: kafka-1.example.com

@@ -1,4 +1,4 @@
-# One of several active gateways on Iggy. See docs/production.md.
+# One of several active gateways on Iggy. See docs/tasks/scale-out.md.
 node_id: 1                        # differs on each gateway
 listen: 0.0.0.0:9093
 advertise: kafka-1.example.com    # differs on each gateway
@@ -33,7 +33,7 @@ iggy:
   tls:
     enabled: true
     ca_file: /etc/kafka-gateway/ca.crt
-  durability: fsync               # for Iggy 0.9; iggy-0.8.env has the settings for 0.8
+  durability: fsync               # survive a power failure; on Iggy 0.8, iggy-0.8.env does that
 scale_out:
   enabled: true
   secret_file: /etc/kafka-gateway/gateways.secret

@@ -1,4 +1,4 @@
-# An active gateway or a standby on Iggy: all use this file unchanged. See docs/production.md.
+# An active gateway or a standby on Iggy: all use this file unchanged. See docs/tasks/standby.md.
 listen: 0.0.0.0:9093
 advertise: kafka.example.com      # resolves to all gateways, or to a load balancer
 protocol: SASL_SSL
@@ -32,5 +32,5 @@ iggy:
   tls:
     enabled: true
     ca_file: /etc/kafka-gateway/ca.crt
-  durability: fsync               # for Iggy 0.9; iggy-0.8.env has the settings for 0.8
+  durability: fsync               # survive a power failure; on Iggy 0.8, iggy-0.8.env does that
   standby: true

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -181,14 +180,14 @@ func TestListIsBounded(t *testing.T) {
 	require.Contains(t, text, "authorization.max_acls")
 }
 
-// The table in docs/iggy.md matches the mapping in the code.
+// The table in README.md matches the mapping in the code.
 func TestTableInTheDocs(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "iggy.md"))
+	page, err := os.ReadFile("README.md")
 	require.NoError(t, err)
 	want := table()
 	if !strings.Contains(string(page), want) {
-		t.Fatalf("docs/iggy.md does not have this table:\n%s", want)
+		t.Fatalf("README.md does not have this table:\n%s", want)
 	}
 }
 

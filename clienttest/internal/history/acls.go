@@ -15,7 +15,7 @@ import (
 // WrongAccess is a decision of the authorizer that contradicts an acknowledged change of the ACLs.
 const WrongAccess Kind = "wrong access"
 
-// aclDelay is when a change applies on every gateway, by docs/deployment.md.
+// aclDelay is when a change applies on every gateway, by docs/reference/deployment.md.
 const aclDelay = 10 * time.Second
 
 // StartACLs starts a client that denies access to a series of topics, and allows every other one

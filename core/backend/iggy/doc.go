@@ -56,7 +56,7 @@
 // # Guarantees
 //
 // An acknowledged record is in the Iggy server. Whether it survives a crash of that server
-// depends on settings that the start checks (docs/iggy.md). A batch of an idempotent
+// depends on settings that the start checks (docs/reference/iggy.md). A batch of an idempotent
 // producer is stored once, however often it is sent and whichever side restarts, because
 // the ids of the messages identify it. A batch that a kill of the server makes unreadable
 // is sent again.

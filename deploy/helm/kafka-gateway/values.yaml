@@ -30,7 +30,7 @@ iggy:
   # The Iggy server as host:port, or a list of the nodes of a cluster. Required, unless embedded is enabled.
   address: ""
   # Set one of these: a Secret with a personal access token in the key "token" (see
-  # docs/deployment.md), or a Secret with the keys "username" and "password".
+  # docs/tasks/run-on-iggy.md), or a Secret with the keys "username" and "password".
   tokenSecret: ""
   credentialsSecret: ""
 

@@ -3,6 +3,6 @@
 // one package because each binary with a whole gateway is slow to link.
 //
 // A test acts through Kafka requests, the backend that handlers see, the fake Iggy, the network and
-// the calls between gateways. Times are the upper bounds in docs/deployment.md. Tests that start
+// the calls between gateways. Times are the upper bounds in docs/reference/deployment.md. Tests that start
 // with eachServer also run against real Iggy servers, in real time.
 package deploymenttest

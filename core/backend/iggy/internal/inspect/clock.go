@@ -24,7 +24,7 @@ func (i Inspector) CheckClock(ctx context.Context) {
 		direction = " behind"
 	}
 	if skew.Abs() > maxSkew {
-		i.warn("the clock of the Iggy server is "+skew.Abs().String()+direction+" the gateway's; the gateway allows for that, but setting Iggy's clock forward makes records expire early, so read docs/iggy.md and then synchronize both clocks",
+		i.warn("the clock of the Iggy server is "+skew.Abs().String()+direction+" the gateway's; the gateway allows for that, but setting Iggy's clock forward makes records expire early, so read docs/reference/iggy.md and then synchronize both clocks",
 			zap.String("skew", skew.String()), zap.String("measured_at", w.Sent.UTC().Format(time.RFC3339)))
 	}
 }

@@ -41,7 +41,7 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 	i.warnOfDamage(found)
 	i.noteUnmanaged(found.unmanaged)
 	if found.hidden != nil {
-		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy.md says when they are deleted",
+		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/reference/iggy.md says when they are deleted",
 			zap.String("hidden", strings.Join(found.hidden, ", ")))
 	}
 	if found.native != nil {
@@ -53,7 +53,7 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 			list("topics_with_batches", found.misread))
 	}
 	if found.enveloped != nil {
-		i.note("native Iggy clients get a binary envelope instead of the value of some records, which had an empty or long key, or an empty, long or repeated header; Kafka clients are not affected, and docs/iggy.md tells native clients how to decode it",
+		i.note("native Iggy clients get a binary envelope instead of the value of some records, which had an empty or long key, or an empty, long or repeated header; Kafka clients are not affected, and docs/tasks/native-clients.md tells native clients how to decode it",
 			zap.String("topics_with_envelopes", strings.Join(found.enveloped, ", ")))
 	}
 }
