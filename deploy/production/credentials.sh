@@ -1,19 +1,26 @@
 #!/bin/sh
 # Creates the certificates, first users and secrets of a deployment in the current directory:
 #
+#   credentials.sh kafka.example.com
 #   credentials.sh kafka.example.com iggy.example.com kafka-1.example.com kafka-2.example.com
+#   credentials.sh --client alice
 #
-# The arguments are the name that all gateways share, the Iggy server's name, and each gateway's
-# own name. Each host gets a directory with its files. Existing files are kept, so run it again to
-# add a gateway, or after you delete a host's tls.crt or ca.crt to renew it. A renewed CA keeps its
-# key, so the hosts' certificates stay valid. It needs kafka-gateway and openssl.
+# The first form is for a single gateway. The second takes the name that all gateways share, the
+# Iggy server's name, and each gateway's own name. The third adds a client certificate from the same
+# CA. Each host or client gets a directory with its files. Existing files are kept, so run it again
+# to add a gateway, or after you delete a tls.crt or ca.crt to renew it. A renewed CA keeps its key,
+# so the other certificates stay valid. It needs kafka-gateway and openssl.
 set -euf
-[ $# -ge 3 ] || { echo "usage: $0 SHARED_NAME IGGY_HOST GATEWAY_HOST..." >&2; exit 2; }
+case $#:${1-} in
+2:--client) ;;
+0: | 2:* | *:-*)
+	echo "usage: $0 GATEWAY_HOST | SHARED_NAME IGGY_HOST GATEWAY_HOST... | --client USER" >&2
+	exit 2
+	;;
+esac
 for program in kafka-gateway openssl; do
 	command -v $program >/dev/null || { echo "$0: $program is not on PATH" >&2; exit 1; }
 done
-shared=$1 iggy=$2
-shift 2
 umask 077
 
 # sign KEY NAME EXTENSIONS OPTION... prints a certificate for a key, which it creates if it is missing.
@@ -27,8 +34,8 @@ sign() {
 	rm tls.ext tls.csr
 }
 
-# certificate HOST NAMES issues a server certificate that is valid for a year. The CA's follows it in
-# the file, so that the gateway watches the expiry of both.
+# certificate NAME EXTENSIONS issues a certificate that is valid for a year. The CA's follows it in the
+# file, so that a gateway watches the expiry of both.
 certificate() {
 	mkdir -p "$1"
 	if [ -s "$1/tls.crt" ]; then
@@ -36,16 +43,24 @@ certificate() {
 	else
 		[ -s ca.key ] || { echo "$0: ca.key is needed to issue $1/tls.crt" >&2; exit 1; }
 		rm -f "$1/tls.key"
-		sign "$1/tls.key" "$1" "subjectAltName=$2 authorityKeyIdentifier=keyid keyUsage=critical,digitalSignature extendedKeyUsage=serverAuth" \
+		sign "$1/tls.key" "$1" "$2 authorityKeyIdentifier=keyid keyUsage=critical,digitalSignature" \
 			-CA ca.crt -CAkey ca.key -CAcreateserial -days 365 >tls.new
 	fi
 	cat ca.crt >>tls.new
 	mv tls.new "$1/tls.crt"
 }
 
+if [ "$1" = --client ]; then
+	[ -s ca.crt ] || { echo "$0: ca.crt is missing; run this in the directory that has the CA" >&2; exit 1; }
+	certificate "$2" extendedKeyUsage=clientAuth
+	exit
+fi
+shared=$1 iggy=${2-}
+[ $# = 1 ] || shift 2
+
 # Strict clients, such as Python from 3.13 on, reject a CA without these extensions.
 if [ ! -s ca.crt ]; then
-	for host in "$iggy" "$@"; do
+	for host in $iggy "$@"; do
 		[ -s ca.key ] || [ ! -s "$host/tls.crt" ] || { echo "$0: ca.key is needed to renew the CA of $host/tls.crt" >&2; exit 1; }
 	done
 	sign ca.key "Kafka gateway CA" "basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign,cRLSign" -signkey ca.key -days 3650 >ca.crt
@@ -59,8 +74,9 @@ if [ ! -s users ]; then
 	mv users.new users
 fi
 
-certificate "$iggy" "DNS:$iggy"
+server=extendedKeyUsage=serverAuth
+[ -z "$iggy" ] || certificate "$iggy" "$server subjectAltName=DNS:$iggy"
 for host; do
-	certificate "$host" "DNS:$host,DNS:$shared"
+	certificate "$host" "$server subjectAltName=DNS:$host,DNS:$shared"
 	cp ca.crt users gateways.secret "$host"
 done
