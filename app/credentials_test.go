@@ -58,10 +58,35 @@ func TestCredentialsPassStrictClientsAndCanBeRenewed(t *testing.T) {
 	}
 }
 
-func TestSecurityGuideCertificatePassesStrictClients(t *testing.T) {
+// The page's certificates pass strict clients, and so do the renewed ones.
+func TestCertificatesPagePassesStrictClients(t *testing.T) {
 	t.Parallel()
-	step := regexp.MustCompile(`(?s)### 1\. Create a certificate.*?###`).FindString(deployFile(t, "../docs/security.md"))
-	commands := regexp.MustCompile(`(?m)^    .*\n`).FindAllString(step, -1)
-	output, err := shell(t)(strings.Join(commands, "") + verifyStrictly + "ca.crt tls.crt")
+	run := shell(t)
+	commands := regexp.MustCompile(`(?m)^ {4,}((?:\./credentials\.sh|rm) .*)$`).FindAllStringSubmatch(deployFile(t, "../docs/tasks/certificates.md"), -1)
+	require.Len(t, commands, 6)
+	for _, command := range commands {
+		script := strings.Replace(command[1], "./", "sh ", 1)
+		if script != command[1] {
+			script += ";" + verifyStrictly + "ca.crt -verify_hostname kafka.example.com kafka.example.com/tls.crt"
+		}
+		output, err := run(script)
+		require.NoError(t, err, "%s\n%s", script, output)
+	}
+	output, err := run("openssl verify -x509_strict -purpose sslclient -CAfile ca.crt alice/tls.crt")
 	require.NoError(t, err, output)
+	_, err = run(verifyStrictly + "ca.crt alice/tls.crt")
+	require.Error(t, err, "a client's certificate must not serve as a server's")
+}
+
+func TestCredentialsRejectBadArguments(t *testing.T) {
+	t.Parallel()
+	run := shell(t)
+	for arguments, want := range map[string]string{
+		"": "usage:", "--help": "usage:", "kafka.test iggy.test": "usage:", "--client": "usage:", "--client a b": "usage:",
+		"--client alice": "ca.crt is missing",
+	} {
+		output, err := run("sh credentials.sh " + arguments)
+		require.Error(t, err, arguments)
+		require.Contains(t, output, want, arguments)
+	}
 }

@@ -47,7 +47,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 	for content, want := range map[string]string{
 		"storage:\n\tdir: x\n":                         "line 2: is indented with a tab",
 		"listen: [::1]:9092\n":                         "line 1: write an IPv6 address in quotes",
-		"listeners=PLAINTEXT://:9092\nlog.dirs=data\n": "is not YAML but has lines of the form key=value; config.example.yaml shows the format, and docs/migration.md",
+		"listeners=PLAINTEXT://:9092\nlog.dirs=data\n": "is not YAML but has lines of the form key=value; config.example.yaml shows the format, and docs/reference/migration.md",
 		"storage:\n  dir: ${DATA_DIR}\n":               `storage.dir: "${DATA_DIR}" needs the environment variable DATA_DIR, which is not set`,
 		"listen: SSL://localhost:9092":                 "listen: remove SSL:// and set the security protocol in protocol, which is now PLAINTEXT",
 		"listen: tcp://u:hunter2@localhost:9092":       "listen: an address must not contain a user name or password",

@@ -16,7 +16,7 @@ has cc      || need gcc libc6-dev         # confluent-kafka-go, which links libr
 has kcat    || need kcat
 has haproxy || need haproxy               # deploy/haproxy
 ls /usr/lib/*/libnss_wrapper.so >/dev/null 2>&1 || need libnss-wrapper  # host names for that test
-has openssl || need openssl               # the commands in docs/security.md
+has openssl || need openssl               # the commands in docs/tasks/certificates.md
 has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client and Streams
 has mvn     || need maven
 has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-core

@@ -29,8 +29,8 @@ type guide struct {
 	tools  func() *tools
 }
 
-// Every command of the pages works, from the certificate to a client, and so does the
-// certificate of a client.
+// Every command of the pages works, from the certificate to a client, and so do a client's
+// certificate, the renewals and the removal of a user.
 func TestSecurityPages(t *testing.T) {
 	t.Parallel()
 	clienttest.NeedCommand(t, "openssl")
@@ -42,40 +42,42 @@ func TestSecurityPages(t *testing.T) {
 		}
 		return running
 	}
-	steps := section(t, "../../docs/security.md", "## Secure a gateway", "## Threat model")
-	clients := section(t, "../../docs/security.md", "### Issue a client certificate", "### Principal mapping")
-	config := block(t, steps, "yaml")
-	mutual := strings.TrimPrefix(block(t, clients, "yaml"), "listeners:\n")
-	services, mapping, found := strings.Cut(mutual, "tls:\n")
-	require.True(t, found)
-	config = strings.Replace(config, "listeners:\n", "listeners:\n"+services, 1)
-	config = strings.Replace(config, "tls:\n", "tls:\n"+mapping, 1)
-	g.write("gateway.yaml", local(config)+"storage:\n  dir: data\nadmin:\n  listen: \"\"\n")
-	done := 0
-	for _, command := range append(commands(steps), commands(clients)...) {
-		g.do(command, steps)
-		done++
-	}
-	require.Greater(t, done, 15)
-}
+	create, rest, _ := strings.Cut(task(t, "certificates"), "## Issue a client certificate")
+	mutual, renew, _ := strings.Cut(rest, "## Renew a certificate")
+	secure := task(t, "secure")
+	grant, revoke, _ := strings.Cut(task(t, "users-and-acls"), "## Revoke access")
 
-// section returns a part of a page.
-func section(t *testing.T, page, begin, end string) string {
-	text, err := os.ReadFile(page)
+	script, err := os.ReadFile("../../deploy/production/credentials.sh")
 	require.NoError(t, err)
-	_, rest, found := strings.Cut(string(text), begin)
-	require.True(t, found, begin)
-	part, _, found := strings.Cut(rest, end)
-	require.True(t, found, end)
-	return part
+	g.write("credentials.sh", string(script))
+	services, mapping, found := strings.Cut(block(t, mutual, "yaml"), "tls:\n")
+	require.True(t, found)
+	config := strings.Replace(block(t, secure, "yaml"), "tls:\n", services+"tls:\n"+mapping, 1)
+	g.write("gateway.yaml", local(config)+"storage:\n  dir: data\nadmin:\n  listen: \"\"\n")
+	g.write("alice.properties", strings.Replace(block(t, grant, "properties"), "ca.crt", filepath.Join(g.folder, "ca.crt"), 1))
+	steps := commands(create + secure + grant + mutual + renew + revoke)
+	require.Greater(t, len(steps), 15)
+	for _, command := range steps {
+		out := g.do(command)
+		if strings.Contains(command, "--list") || strings.Contains(command, "topics list") {
+			require.Contains(t, out, "orders", "alice does not see her topic: %s", command)
+		}
+	}
 }
 
-// block returns the fenced block of a language.
+// task returns the text of a page in docs/tasks.
+func task(t *testing.T, name string) string {
+	text, err := os.ReadFile("../../docs/tasks/" + name + ".md")
+	require.NoError(t, err)
+	return string(text)
+}
+
+// block returns the fenced block of a language, without the indentation of its step.
 func block(t *testing.T, part, language string) string {
-	_, rest, found := strings.Cut(part, "```"+language+"\n")
+	_, rest, found := strings.Cut(part, "```"+language)
 	require.True(t, found, language)
 	text, _, _ := strings.Cut(rest, "```")
-	return text
+	return strings.ReplaceAll(text, "\n   ", "\n")[1:]
 }
 
 var fenced = regexp.MustCompile("(?s)```.*?```")
@@ -93,7 +95,7 @@ func commands(part string) (lines []string) {
 var (
 	listenPort  = regexp.MustCompile(`(listen: )(?:127\.0\.0\.1|0\.0\.0\.0):\d+`)
 	examplePort = regexp.MustCompile(`localhost:(\d+)`)
-	readyPort   = regexp.MustCompile(`(external|services|default) \S+ \S+:(\d+)`)
+	readyPort   = regexp.MustCompile(`(services|default) \S+ \S+:(\d+)`)
 )
 
 // local is a text of the pages for one machine, with free ports.
@@ -105,41 +107,39 @@ func (g *guide) write(name, text string) {
 	require.NoError(g.t, os.WriteFile(filepath.Join(g.folder, name), []byte(text), 0o600))
 }
 
-// do runs one command.
-func (g *guide) do(command, steps string) {
+// do runs one command, and returns its output.
+func (g *guide) do(command string) string {
 	if command == "kafka-gateway --config gateway.yaml" {
 		g.start()
-		password, err := os.ReadFile(filepath.Join(g.folder, "admin.password"))
-		require.NoError(g.t, err)
-		properties := strings.Replace(block(g.t, steps, "properties"), `password="..."`, `password="`+strings.TrimSpace(string(password))+`"`, 1)
-		g.write("admin.properties", strings.Replace(properties, "ca.crt", filepath.Join(g.folder, "ca.crt"), 1))
-		return
+		return ""
 	}
+	command = strings.Replace(command, "./credentials.sh", "sh credentials.sh", 1)
 	command = examplePort.ReplaceAllStringFunc(strings.ReplaceAll(command, "kafka.example.com", "localhost"), func(address string) string {
 		host, port, _ := strings.Cut(address, ":")
 		return host + ":" + g.ports[port]
 	})
 	if tool, isTool := strings.CutPrefix(command, "kafka-"); isTool && !strings.HasPrefix(tool, "gateway") {
-		words := strings.Fields(strings.NewReplacer("'", "", "admin.properties", filepath.Join(g.folder, "admin.properties")).Replace(command))
+		words := strings.Fields(strings.NewReplacer("'", "", "alice.properties", filepath.Join(g.folder, "alice.properties")).Replace(command))
 		words[0] = strings.TrimSuffix(words[0], ".sh")
 		out := g.tools().run("", words...)
 		require.Zero(g.t, out.code, "%s: %s%s", command, out.stdout, out.stderr)
-		return
+		return out.stdout
 	}
 	if strings.Contains(command, "| kcat ") {
 		if _, err := exec.LookPath("kcat"); err != nil {
 			g.t.Logf("this machine has no kcat: %s", command)
-			return
+			return ""
 		}
 	}
 	shell := exec.CommandContext(g.t.Context(), "sh", "-c", command)
 	shell.Dir = g.folder
-	shell.Env = append(processtest.Environ(g.t), "PATH="+g.path+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	shell.Env = append(processtest.Environ(g.t), "PATH="+g.path+string(filepath.ListSeparator)+os.Getenv("PATH"), "XDG_CONFIG_HOME="+g.folder)
 	out, err := shell.CombinedOutput()
 	require.NoError(g.t, err, "%s: %s", command, out)
 	if strings.Contains(command, "doctor") {
 		require.NotContains(g.t, string(out), "FAIL", command)
 	}
+	return string(out)
 }
 
 // start starts the gateway, and has its configuration name the ports that it got.
@@ -161,12 +161,12 @@ func (g *guide) start() {
 	require.NoError(g.t, err)
 	text := string(config)
 	for _, found := range readyPort.FindAllStringSubmatch(line, -1) {
-		port := map[string]string{"default": "9092", "external": "9093", "services": "9094"}[found[1]]
+		port := map[string]string{"default": "9093", "services": "9094"}[found[1]]
 		g.ports[port] = found[2]
 	}
-	require.Len(g.t, g.ports, 3, line)
+	require.Len(g.t, g.ports, 2, line)
 	// The order of the listeners in the file.
-	for _, port := range []string{"9092", "9094", "9093"} {
+	for _, port := range []string{"9093", "9094"} {
 		text = strings.Replace(text, "listen: 127.0.0.1:0", fmt.Sprintf("listen: 127.0.0.1:%s", g.ports[port]), 1)
 	}
 	g.write("gateway.yaml", text)

@@ -25,7 +25,7 @@ const (
 )
 
 // Remedy is what an operator does about a credential that expires.
-const Remedy = `renew it; see "Renewal" in docs/security.md`
+const Remedy = "renew it; see docs/tasks/certificates.md"
 
 // Times holds the expiry times of credentials, by names such as "the certificate of iggy:8090".
 type Times map[string]time.Time

@@ -42,7 +42,7 @@ func parseYAML(content []byte, isSecret func(key string) bool) ([]setting, error
 		return nil, nil
 	case (err != nil || top.Kind != yaml.MappingNode) && property.Match(content):
 		return nil, errors.New("is not YAML but has lines of the form key=value; config.example.yaml shows the format, " +
-			"and docs/migration.md lists the equivalents of Kafka's properties")
+			"and docs/reference/migration.md lists the equivalents of Kafka's properties")
 	case err != nil:
 		return nil, explain(err, content)
 	case top.Kind != yaml.MappingNode:

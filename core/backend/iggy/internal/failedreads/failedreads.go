@@ -47,7 +47,7 @@ func (r *Recorder) Record(t driver.Topic, id uint32) {
 	if !r.due(partition{t, id}) {
 		return
 	}
-	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/operations.md",
+	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/troubleshooting/recovery.md",
 		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id))
 }
 

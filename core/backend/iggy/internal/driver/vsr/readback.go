@@ -27,7 +27,7 @@ func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error
 		return nil
 	}
 	if errors.Is(err, driver.ErrFailedRead) {
-		d.log.Error("the Iggy server cannot read what it has just stored, so the gateway does not acknowledge it; see \"Repairing Iggy 0.9\" in docs/operations.md",
+		d.log.Error("the Iggy server cannot read what it has just stored, so the gateway does not acknowledge it; see \"Repair Iggy 0.9\" in docs/troubleshooting/recovery.md",
 			zap.String("stream", p.topic.Stream), zap.String("topic", p.topic.Name), zap.Uint32("partition", p.id), zap.Uint64("offset", offset))
 	}
 	// The cause is not wrapped, because it would say that the request had no effect.

@@ -100,7 +100,7 @@ func (t *tornWrites) findsLastMessage(ctx context.Context, last message.Position
 func (t *tornWrites) markMisindexed(offset message.Position) error {
 	t.misindexed = errMisindexed
 	t.s.Partition.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
-		"the partition rejects writes; repair the segment as docs/operations.md describes, or copy the readable records and recreate the topic",
+		"the partition rejects writes; repair the segment as docs/troubleshooting/recovery.md describes, or copy the readable records and recreate the topic",
 		zap.Int64("offset", int64(offset)))
 	return errMisindexed
 }
