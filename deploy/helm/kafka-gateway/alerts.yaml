@@ -1,4 +1,5 @@
-# Alerts for Prometheus; each summary explains its alert. Scrape the gateways of a deployment as the
+# Alerts for Prometheus. Each summary explains its alert, and each runbook names the entry in the
+# gateway's manual that says what to do. Scrape the gateways of a deployment as the
 # job kafka-gateway, and any separate `migrate run --admin-listen` as kafka-gateway-replica.
 # Deployments that share a Prometheus must differ in the label namespace or service.
 groups:
@@ -10,12 +11,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The gateway does not respond to scrapes. Check its process and its log."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaydown
       - alert: KafkaGatewayNoneActive
         expr: max by (job, namespace, service) (min without (component) (kafka_gateway_ready)) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No gateway serves clients. /readyz gives the reason."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaynoneactive
       - alert: KafkaGatewayNotReady
         expr: >-
           kafka_gateway_ready == 0
@@ -24,195 +27,230 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The gateway is no standby, and its {{ $labels.component }} is not ready. /readyz gives the reason."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaynotready
       - alert: KafkaGatewayIggyDown
         expr: kafka_gateway_iggy_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The gateway cannot reach Iggy. Restarting the gateway does not help."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayiggydown
       - alert: KafkaGatewayIggySlow
         expr: kafka_gateway_iggy_slow_write_seconds > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A write to Iggy takes {{ $value | humanizeDuration }}. Check Iggy's disk."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayiggyslow
       - alert: KafkaGatewayNoController
         expr: sum by (job, namespace, service) (kafka_gateway_scale_out_controller) != 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The gateways do not have exactly one controller."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaynocontroller
       - alert: KafkaGatewayLeaderlessPartitions
         expr: kafka_gateway_scale_out_leaderless_partitions > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayleaderlesspartitions
       - alert: KafkaGatewayDiskFull
         expr: kafka_gateway_log_dir_usable_bytes / kafka_gateway_log_dir_bytes < 0.1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Only {{ $value | humanizePercentage }} of the disk is free."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaydiskfull
       - alert: KafkaGatewayBackendFailing
         expr: sum without (cause, operation) (rate(kafka_gateway_backend_operation_errors_total{cause=~"unavailable|outcome_unknown|storage|other"}[2m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Storage operations keep failing. The log has the cause."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaybackendfailing
       - alert: KafkaGatewayRecordsLost
         expr: kafka_gateway_iggy_refused_partitions > 0
         labels: {severity: critical}
         annotations:
           summary: "Iggy has lost records of {{ $value }} partitions. Restore a backup, or run topics accept-loss."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayrecordslost
       - alert: KafkaGatewayRecordsUnreadable
         expr: increase(kafka_gateway_iggy_failed_reads_total[10m]) > 0 or increase(kafka_gateway_iggy_unreadable_messages_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "Iggy cannot read stored records. Its log has the cause."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayrecordsunreadable
       - alert: KafkaGatewaySegmentsOverrun
         expr: kafka_gateway_iggy_overrun_partitions > 0
         labels: {severity: critical}
         annotations:
           summary: "Iggy has deleted segments of {{ $labels.topic }} that were still needed. Restore a backup, or produce the records again."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaysegmentsoverrun
       - alert: KafkaGatewayCompactionBehind
         expr: kafka_gateway_iggy_compaction_behind_seconds > 1800
         labels: {severity: warning}
         annotations:
           summary: "The compaction of {{ $labels.topic }} is stopped or behind, so it grows and erases nothing. doctor has the cause."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaycompactionbehind
       - alert: KafkaGatewayKeysEvicted
         expr: increase(kafka_gateway_iggy_evicted_keys_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "retention.bytes removes live keys of {{ $labels.topic }}. Set iggy.rewrite on it, or raise the limit."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaykeysevicted
       - alert: KafkaGatewayReplicaLagging
         expr: max without (topic) (kafka_gateway_migrate_lag_seconds) > 60 or kafka_gateway_migrate_commit_lag_seconds > 60
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "The replica is more than a minute behind its source. If the source is lost, run migrate promote."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicalagging
       - alert: KafkaGatewayReplicaFailing
         expr: kafka_gateway_migrate_errors > 0 or up{job="kafka-gateway-replica"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "Replication has stopped, or cannot copy something. Its log, and doctor or the /readyz of a separate run, give the reason."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicafailing
       - alert: KafkaGatewayReplicaIdle
         expr: group by (job, namespace, service) (kafka_gateway_replica_state) unless group by (job, namespace, service) (kafka_gateway_replica_state{state!="standby"})
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "No gateway follows replica.source. Give the active gateway or the controller that setting too."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicaidle
       - alert: KafkaGatewayReplicaStale
         expr: kafka_gateway_migrate_stale_topics > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "The replica keeps keys that its source has deleted. Delete the topics that migrate status calls stale on the replica, so that they are copied again."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicastale
       - alert: KafkaGatewayReplicaUnknown
         expr: kafka_gateway_migrate_unknown_topics + kafka_gateway_migrate_unknown_groups > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The replica cannot tell whether some topics or groups are copied. Its log, and doctor or the /readyz of a separate run, name them and the reason."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicaunknown
       - alert: KafkaGatewayReplicaTopicVanished
         expr: kafka_gateway_migrate_vanished_topics > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "The source has deleted a topic that the replica keeps. If that was intended, run migrate discard."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicatopicvanished
       - alert: KafkaGatewayReplicaDiffers
         expr: kafka_gateway_migrate_differences > kafka_gateway_migrate_vanished_topics
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "The replica's ACLs, quotas, users or configs differ from its source's. Its log names them, and what to do."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicadiffers
       - alert: KafkaGatewayReplicaSkipsGroups
         expr: kafka_gateway_migrate_skipped_groups > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "The commits of some groups are not copied, usually because they have consumed from the replica. The replica's log names them."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayreplicaskipsgroups
       - alert: KafkaGatewayRequestsSlow
         expr: histogram_quantile(0.99, rate(kafka_gateway_request_processing_seconds_bucket{api=~"Produce|Fetch|OffsetCommit"}[5m])) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "One in a hundred {{ $labels.api }} requests takes over half a second. Check the disk and the CPU."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayrequestsslow
       - alert: KafkaGatewayMemoryExhausted
         expr: rate(kafka_gateway_memory_budget_refusals_total[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "Connections are closed because memory_budget is exhausted."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaymemoryexhausted
       - alert: KafkaGatewayConnectionsRejected
         expr: rate(kafka_gateway_connections_refused_total[2m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "New connections are rejected because of a limit ({{ $labels.reason }})."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayconnectionsrejected
       - alert: KafkaGatewayFileDescriptorsLow
         expr: process_open_fds{job="kafka-gateway"} / process_max_fds > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The gateway is running out of file descriptors."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayfiledescriptorslow
       - alert: KafkaGatewayAuthenticationUnavailable
         expr: rate(kafka_gateway_logins_total{result="unavailable"}[5m]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Credentials for {{ $labels.mechanism }} cannot be checked."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayauthenticationunavailable
       - alert: KafkaGatewayCertificateExpiring
         expr: kafka_gateway_tls_certificate_expires_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warning}
         annotations:
           summary: "The certificate {{ $labels.certificate }} expires within a week."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaycertificateexpiring
       - alert: KafkaGatewayClientCAExpiring
         expr: kafka_gateway_tls_client_ca_expires_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warning}
         annotations:
           summary: "A CA in {{ $labels.client_ca }} expires within a week. Clients with its certificates are rejected then."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayclientcaexpiring
       - alert: KafkaGatewayCredentialExpiring
         expr: kafka_gateway_credential_expires_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "For {{ $labels.key }}, {{ $labels.name }} expires within a week. See Renewal in docs/security.md."
+          summary: "For {{ $labels.key }}, {{ $labels.name }} expires within a week. See docs/tasks/certificates.md."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaycredentialexpiring
       - alert: KafkaGatewayCredentialUnchecked
         expr: kafka_gateway_credential_check_failing == 1
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "The certificates or tokens for {{ $labels.key }} are rejected or cannot be checked. The log has the cause."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaycredentialunchecked
       - alert: KafkaGatewayHandlerPanicked
         expr: increase(kafka_gateway_handler_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "A request handler has panicked. Report the stack trace in the log."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayhandlerpanicked
       - alert: KafkaGatewayConsumerLagging
         expr: sum without (partition) (kafka_gateway_consumer_lag_records) > 100000
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The group {{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayconsumerlagging
       - alert: KafkaGatewayLagIncomplete
         expr: kafka_gateway_consumer_lag_omitted_groups > 0
         for: 10m
         labels: {severity: info}
         annotations:
           summary: "The lag of {{ $value }} groups is omitted. Delete unused groups, or raise metrics.lag_series_max."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaylagincomplete
       - alert: KafkaGatewayRebalanceStuck
         expr: kafka_gateway_groups{state="PreparingRebalance"} > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Groups have been rebalancing for ten minutes."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayrebalancestuck
       - alert: KafkaGatewayTransactionStuck
         expr: kafka_gateway_transaction_oldest_age_seconds > 960
         labels: {severity: warning}
         annotations:
           summary: "A transaction is older than the default transactions.max_timeout, and blocks read_committed consumers."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaytransactionstuck
       - alert: KafkaGatewayAbortedTransactionsHigh
         expr: kafka_gateway_iggy_aborted_transactions > 800000
         labels: {severity: warning}
         annotations:
           summary: "New transactions are rejected at 1,000,000 aborted ones. Lower the retention of their topics."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayabortedtransactionshigh
