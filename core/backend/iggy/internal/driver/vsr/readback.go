@@ -13,7 +13,8 @@ import (
 
 // Server 0.9.0-edge.5 keeps a partly written batch at the end of a segment when it starts.
 // It then acknowledges sends to that partition that nobody can ever read. So after each
-// new connection, the first send to a partition counts only if it can be read back.
+// new connection, the first send to a partition counts only if it can be read back. A topic
+// that was created since the last new connection has seen no such start.
 
 // readBack checks a send that the server has confirmed at an offset.
 func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error {
@@ -21,8 +22,9 @@ func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error
 	if readable.Load() == generation {
 		return nil
 	}
-	_, err := d.Poll(driver.WithCause(context.WithoutCancel(ctx), driver.CauseReadBack), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)
+	polled, err := d.Poll(driver.WithCause(context.WithoutCancel(ctx), driver.CauseReadBack), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)
 	if err == nil {
+		polled.Release()
 		readable.Store(generation)
 		return nil
 	}

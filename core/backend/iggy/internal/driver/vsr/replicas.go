@@ -11,7 +11,7 @@ import (
 
 // replicatedLog is what the driver knows about a partition. All but readable serves barriers and clusters.
 type replicatedLog struct {
-	// readable is the generation in which a send was last read back.
+	// readable is the generation in which a send was last read back, or the topic was created.
 	readable atomic.Uint64
 	route    cluster.Route
 	// barrier holds a token while a barrier is in progress.
@@ -55,8 +55,9 @@ type replicatedLogs struct {
 }
 
 type replicatedTopic struct {
-	created time.Time
-	logs    map[uint32]*replicatedLog
+	created    time.Time
+	generation uint64 // of the driver at that time
+	logs       map[uint32]*replicatedLog
 }
 
 func (r *replicatedLogs) get(p partition) *replicatedLog {
@@ -69,15 +70,16 @@ func (r *replicatedLogs) get(p partition) *replicatedLog {
 	}
 	if t.logs[p.id] == nil {
 		t.logs[p.id] = &replicatedLog{barrier: make(chan struct{}, 1), created: t.created}
+		t.logs[p.id].readable.Store(t.generation)
 	}
 	return t.logs[p.id]
 }
 
-// created starts afresh for a topic that did not exist at the given time.
-func (r *replicatedLogs) created(t driver.Topic, at time.Time) {
+// created starts afresh for a topic that did not exist at the given time and generation.
+func (r *replicatedLogs) created(t driver.Topic, at time.Time, generation uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.topics[t] = replicatedTopic{created: at}
+	r.topics[t] = replicatedTopic{created: at, generation: generation}
 }
 
 // forget drops a topic that no longer exists.
@@ -85,4 +87,5 @@ func (r *replicatedLogs) forget(t driver.Topic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.topics, t)
+	delete(r.topics, driver.Topic{Stream: t.Stream, Name: t.Name}) // as it was named at its creation
 }

@@ -149,14 +149,12 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	if d.dialect == codec.V010 { // without the option, the server's default could be fewer than all
 		options = options.Uint32(codec.OptionReplicas, uint32(cmp.Or(max(int(s.Replicas), 0), len(d.nodes.Nodes()))))
 	}
-	first, began := min(s.Partitions, partitionsPerRequest), time.Now()
+	first, began, generation := min(s.Partitions, partitionsPerRequest), time.Now(), d.Generation()
 	err = d.change(ctx, pool.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
 	if err != nil {
 		return err
 	}
-	if d.nodes.Replicated() {
-		d.logs.created(t, began)
-	}
+	d.logs.created(t, began, generation)
 	if err = d.grow(ctx, t, first, s.Partitions); err == nil {
 		err = d.version.awaitReplaced(ctx, t, 0, s.Partitions)
 	}
