@@ -47,6 +47,9 @@ type appendState struct {
 	// request since it was read.
 	next   message.Mark
 	synced bool
+	// used is true once next has been synced, and storedAt is when a send was last acknowledged.
+	used     bool
+	storedAt time.Time
 	// foreign is true if another client has written since our messages were last read back.
 	foreign bool
 
@@ -75,7 +78,7 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 	}
 	s.foreign = s.foreign || end.Position > s.next.Position
 	if !s.synced || s.format.Conditional() && end.Offset != s.next.Offset {
-		s.synced, s.next = true, end
+		s.synced, s.used, s.next = true, true, end
 	}
 	s.advance(end) // only native clients, which have no producer state, can have written
 }
