@@ -11,7 +11,11 @@
 // crash could remove a tombstone and keep the record that it deletes.
 package compaction
 
-import "crypto/sha256"
+import (
+	"crypto/sha256"
+	"iter"
+	"maps"
+)
 
 // BytesPerKey is the most memory that a pass uses for one key: 24 bytes in a map
 // that has just grown.
@@ -83,6 +87,10 @@ func (p *Pass) End() int64 { return p.end }
 
 // Keys returns the number of keys in the index.
 func (p *Pass) Keys() int { return len(p.latest) }
+
+// Latest returns the offset of each indexed key's latest record, in no order. Of the other records that
+// Index has accepted, only those without a key can get another verdict than Remove.
+func (p *Pass) Latest() iter.Seq[int64] { return maps.Values(p.latest) }
 
 // Index adds a record to the key index. It reports false if the pass ends at or
 // before this record: the index is full, or the record is undecided.

@@ -111,6 +111,7 @@ type pass struct {
 	keys     *compaction.Pass
 	throttle *compaction.Throttle
 
+	indexed         stretches
 	hidden          *builder
 	kept, keptBytes int64
 	newTombstones   bool
@@ -119,15 +120,35 @@ type pass struct {
 
 // index reads the keys of the dirty records, as far as they fit in memory.
 func (p *pass) index(ctx context.Context) error {
-	return scan(ctx, p.log, p.throttle, p.from, p.keys.End(), func(r Record) bool { return p.keys.Index(r.Record) })
+	return scan(ctx, p.log, p.throttle, p.from, p.keys.End(), func(r Record) bool {
+		if !p.keys.Index(r.Record) {
+			return false
+		}
+		p.indexed.add(r)
+		return true
+	})
 }
 
 // sweep judges every visible record. It hides only what it has read, so an offset
 // that the server cannot read now is not lost if it becomes readable again.
 func (p *pass) sweep(ctx context.Context) error {
-	end, old := p.keys.End(), p.old.Cursor(p.extent.Start)
+	at := p.extent.Start
 	maxHidden := max(MaxHidden(p.extent.MeanSize), searchMessages*(p.extent.PerMessage-1))
-	for at := p.extent.Start; at < end; {
+	for _, removed := range p.indexed.without(p.keys.Latest()) {
+		if removed.next-removed.first <= maxHidden {
+			continue
+		}
+		if err := p.sweepRange(ctx, at, removed.first, maxHidden); err != nil {
+			return err
+		}
+		p.hidden.hide(removed.first, removed.next)
+		at = removed.next
+	}
+	return p.sweepRange(ctx, at, p.keys.End(), maxHidden)
+}
+
+func (p *pass) sweepRange(ctx context.Context, at, end, maxHidden int64) error {
+	for old := p.old.Cursor(at); at < end; {
 		first, next := p.old.Span(at, end, maxHidden)
 		if first == next {
 			break

@@ -1,0 +1,58 @@
+package cleaner
+
+import (
+	"iter"
+	"sort"
+
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+)
+
+// stretchBytes is the size of a stretch's records, and about that of one poll.
+const stretchBytes = 1 << 20
+
+// stretch is a range of offsets.
+type stretch struct{ first, next int64 }
+
+// stretches spare a pass its second read of the dirty records, where those are all removed. In a busy
+// topic most are, and reading limits how many updates compaction keeps up with.
+//
+// Invariant: every offset of a stretch is that of an indexed record which has a key or is aborted.
+type stretches struct {
+	full  []stretch
+	last  stretch
+	bytes int64 // of last
+}
+
+// add notes a record that has been indexed. Offsets must ascend.
+func (s *stretches) add(r Record) {
+	if r.Key == nil && r.Outcome != compaction.Aborted {
+		return
+	}
+	if r.Offset != s.last.next {
+		s.last.first, s.bytes = r.Offset, 0
+	}
+	if s.last.next, s.bytes = r.Offset+1, s.bytes+r.Size; s.bytes >= stretchBytes {
+		s.full = append(s.full, s.last)
+		s.last.first, s.bytes = s.last.next, 0
+	}
+}
+
+// without returns the stretches that have none of some offsets, in order. It joins adjacent ones.
+func (s *stretches) without(offsets iter.Seq[int64]) (left []stretch) {
+	has := make([]bool, len(s.full))
+	for offset := range offsets {
+		if i := sort.Search(len(s.full), func(i int) bool { return s.full[i].next > offset }); i < len(s.full) && s.full[i].first <= offset {
+			has[i] = true
+		}
+	}
+	for i, one := range s.full {
+		switch last := len(left) - 1; {
+		case has[i]:
+		case last >= 0 && left[last].next == one.first:
+			left[last].next = one.next
+		default:
+			left = append(left, one)
+		}
+	}
+	return left
+}
