@@ -142,6 +142,7 @@ type Cleaner struct {
 	opts     Options
 	notes    map[backend.Partition]*notes
 	failures rate.Sometimes
+	slow     bool // the last round took slowRound or longer
 }
 
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
@@ -165,7 +166,7 @@ func New(opts Options) *Cleaner {
 // Round does the work that is due in the partitions. A failure in one partition is
 // logged and does not stop the others.
 func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
-	free := c.opts.MaxStateBytes
+	free, began := c.opts.MaxStateBytes, time.Now()
 	for _, p := range partitions {
 		free -= stateSize(p.Log.State())
 	}
@@ -185,9 +186,11 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 			n = &notes{log: p.Log}
 		}
 		c.notes[p.ID] = n
-		c.report(ctx, p, n, c.clean(ctx, p, n, free+stateSize(before)))
+		err := c.clean(ctx, p, n, free+stateSize(before))
+		c.report(ctx, p, n, c.slow && p.Log.State().Clean() > before.Clean(), err)
 		free -= stateSize(p.Log.State()) - stateSize(before)
 	}
+	c.slow = time.Since(began) >= slowRound
 }
 
 func stateSize(s *State) int64 { return int64(len(s.Bytes())) }

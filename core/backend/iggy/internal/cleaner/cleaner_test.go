@@ -279,3 +279,24 @@ func checkLatest(r *rig, l *fakeLog) {
 			got, want, gotKeyless, wantKeyless, l.start(), l.deleted)
 	}
 }
+
+func TestCompactionThatDoesNotKeepUpIsReported(t *testing.T) {
+	bubble(t, 0, func(r *rig) {
+		r.opts.Rate = recordSize
+		r.restart()
+		rounds := func(records int) {
+			for range 1 + troubledRounds {
+				for range records {
+					r.send(value("a"))
+				}
+				r.after(time.Second)
+			}
+		}
+		rounds(10)
+		require.Empty(r, r.problem)
+		rounds(100)
+		require.Equal(r, Backlog, r.problem)
+		r.after(time.Second)
+		require.Empty(r, r.problem, "it has caught up")
+	})
+}

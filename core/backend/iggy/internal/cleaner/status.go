@@ -3,6 +3,7 @@ package cleaner
 import (
 	"context"
 	"errors"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -16,7 +17,8 @@ type Problem string
 const (
 	// ListFull means that the hidden offsets exceed their memory limit.
 	ListFull Problem = "list_full"
-	// Backlog means that passes do not reach the end of the log, because its keys do not fit in memory.
+	// Backlog means that passes do not reach the end of the log, because its keys do not fit in memory,
+	// or that one is due in every round although the rounds are slow.
 	Backlog Problem = "backlog"
 	// Blocked means that the server does not delete segments.
 	Blocked Problem = "blocked"
@@ -27,10 +29,18 @@ const (
 // troubledRounds is how many rounds in a row must have a problem before operators learn of it.
 const troubledRounds = 3
 
-var errBacklog = errors.New("new keys arrive faster than passes cover them; raise iggy.compaction.memory")
+// slowRound is how long a round may take while passes wait. If records arrive faster than the cleaner
+// reads them, each round takes longer than the one before.
+const slowRound = time.Minute
 
-// report logs the error of a partition's round, and stores its status.
-func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, err error) {
+var (
+	errBacklog = errors.New("new keys arrive faster than passes cover them; raise iggy.compaction.memory")
+	errSlow    = errors.New("compaction does not keep up with the records of this gateway's partitions; raise iggy.compaction.rate_bytes, or add gateways")
+)
+
+// report logs the error of a partition's round, and stores its status. waited is true if the round
+// has compacted new records, and the one before was slow.
+func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, waited bool, err error) {
 	if err != nil {
 		c.logFailure(ctx, p, err)
 	}
@@ -43,6 +53,8 @@ func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, err error) 
 	case err != nil:
 	case n.backlog:
 		problem, err = Backlog, errBacklog
+	case waited:
+		problem, err = Backlog, errSlow
 	default:
 		n.troubled = 0
 		p.Log.Report(ctx, "", nil)
