@@ -28,6 +28,8 @@ type Rewriter interface {
 	// Oldest returns when the first message in the log's segments was appended, in ms since the epoch.
 	// It is 0 if there is none.
 	Oldest(ctx context.Context) (ms int64, err error)
+	// CheckSpace returns an error if Iggy's disk is known to be too full for so many bytes.
+	CheckSpace(ctx context.Context, bytes int64) error
 	// Trim moves the log start offset, unless state is no longer current.
 	Trim(ctx context.Context, state *State, before int64) error
 }
@@ -46,7 +48,7 @@ var ErrMiscounted = errors.New("the copy is discarded, because it does not have 
 const (
 	// stepsPerRound keeps one partition from delaying the others for long.
 	stepsPerRound = 32
-	// copyBackoff follows a copy or a deletion that Iggy has rejected, as it does if its disk is full.
+	// copyBackoff follows a roll, a copy or a deletion that Iggy has rejected, as it does if its disk is full.
 	copyBackoff = time.Minute
 )
 
@@ -57,7 +59,8 @@ type rewriting struct {
 	measured, collected bool
 	miscounted          bool
 	maxKeys             int // of a pass, if the usual number has made the list too long
-	copying, deleting   failure
+
+	rolling, copying, deleting failure
 
 	// These spare an idle partition all requests.
 	oldest    cached[int64, int64]
@@ -135,9 +138,9 @@ func (r *rewriteRound) run(ctx context.Context) error {
 		}
 		step := rewrite.Next(facts)
 		if step == rewrite.Wait {
-			return errors.Join(failed, r.deleting.pending(r.opts.Now()), r.rest(ctx, facts))
+			return errors.Join(failed, r.rolling.pending(r.opts.Now()), r.deleting.pending(r.opts.Now()), r.rest(ctx, facts))
 		}
-		if err := r.do(ctx, step); err != nil {
+		if err := r.do(ctx, step, facts); err != nil {
 			return errors.Join(failed, err)
 		}
 	}
@@ -173,7 +176,7 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 	}
 	settings, e, now := r.p.Settings(), r.extent, r.opts.Now()
 	f = rewrite.Facts{
-		Enabled: r.enabled(), CanRoll: settings.Config.BatchFormat, SegmentSize: settings.SegmentSize,
+		Enabled: r.enabled(), CanRoll: settings.Config.BatchFormat && r.rolling.pending(now) == nil, SegmentSize: settings.SegmentSize,
 		Base: r.state.Base(), Start: e.Start, Stored: e.Stored, Clean: max(r.state.Clean(), e.Start), Hidden: r.state.HiddenEnd(),
 		Counted: r.state.Start() == e.Start && !r.miscounted, Crowded: r.crowded(),
 		Blocked: r.deleting.pending(now) != nil, Measured: r.measured, Collected: r.collected,
@@ -222,22 +225,19 @@ func (r *rewriteRound) estimate(ctx context.Context, end int64) (sizes, error) {
 
 func (r *rewriteRound) throttle() *compaction.Throttle { return compaction.NewThrottle(r.opts.Rate) }
 
-func (r *rewriteRound) do(ctx context.Context, step rewrite.Step) (err error) {
+func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Facts) (err error) {
 	switch step {
 	case rewrite.Roll:
-		if err = r.copying.pending(r.opts.Now()); err == nil {
-			err = r.keep(r.p.Rewriter.Roll(ctx, r.p.Settings().SegmentSize, r.throttle()))
-			r.copying.note(err, r.opts.Now())
+		err = r.write(ctx, &r.rolling, f.SegmentSize, func() error { return r.keep(r.p.Rewriter.Roll(ctx, f.SegmentSize, r.throttle())) })
+		if r.rolling.err != nil {
+			return nil // a copy may need less space, and free some
 		}
 	case rewrite.Measure:
 		err = r.keep(r.p.Rewriter.Measure(ctx))
 	case rewrite.Pass:
 		err = r.pass(ctx, true)
 	case rewrite.Copy:
-		if err = r.copying.pending(r.opts.Now()); err == nil {
-			err = r.copy(ctx)
-			r.copying.note(err, r.opts.Now())
-		}
+		err = r.write(ctx, &r.copying, cmp.Or(f.Live, r.n.keptBytes, f.Base.Bytes), func() error { return r.copy(ctx) })
 	case rewrite.Delete:
 		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
 		if r.deleting.note(err, r.opts.Now()); err == nil || errors.Is(err, ErrStale) {
@@ -252,6 +252,20 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step) (err error) {
 		r.collected = false
 		err = r.save(ctx, r.state.On(r.state.Base().Dropped()))
 	}
+	return err
+}
+
+// write does a step that takes about so many bytes of disk, unless it has just failed. A full disk would
+// stop all topics, and Iggy 0.9 until it is restarted.
+func (r *rewriteRound) write(ctx context.Context, last *failure, bytes int64, step func() error) error {
+	err := last.pending(r.opts.Now())
+	if err != nil {
+		return err
+	}
+	if err = r.p.Rewriter.CheckSpace(ctx, bytes); err == nil {
+		err = step()
+	}
+	last.note(err, r.opts.Now())
 	return err
 }
 

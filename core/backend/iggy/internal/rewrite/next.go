@@ -25,7 +25,7 @@ type Segments struct {
 
 // Facts are what is known of a partition. Sizes are in bytes.
 type Facts struct {
-	// Enabled is true if the topic is rewritten, and CanRoll if its format has filler.
+	// Enabled is true if the topic is rewritten, and CanRoll if its format has filler and that can be written.
 	Enabled, CanRoll bool
 	SegmentSize      int64
 
