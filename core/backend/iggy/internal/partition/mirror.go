@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
@@ -173,6 +174,11 @@ func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored boo
 	for _, id := range ids {
 		workers.Go(func() error {
 			p, err := l.Get(ctx, id)
+			if _, refused := errors.AsType[recovery.LossError](err); refused {
+				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // the refusal holds up no transition
+					err = nil
+				}
+			}
 			if err == nil && p.bounds.History.Importing() != mirrored {
 				return fmt.Errorf("%w: the change has not reached the leader of partition %d", backend.ErrUnavailable, id.Index)
 			}
