@@ -28,6 +28,8 @@ type Loss struct {
 	// served. Accepting the loss makes readers skip the offsets, which are never reused. To is then
 	// the offset after them, or UnknownEnd.
 	Unreadable bool
+	// Note is what else accepting the loss does, as a clause for the operator. It may be empty.
+	Note string
 }
 
 // UnknownEnd is Loss.To if the unreadable records may be the last ones.

@@ -123,6 +123,13 @@ func (e elector) acceptLoss(ctx context.Context, call handler.Call, p backend.Pa
 }
 
 func describe(loss backend.Loss) string {
+	if loss.Note != "" {
+		return describeOffsets(loss) + "; " + loss.Note
+	}
+	return describeOffsets(loss)
+}
+
+func describeOffsets(loss backend.Loss) string {
 	switch {
 	case loss.Unreadable && loss.To == backend.UnknownEnd:
 		return fmt.Sprintf("the records from offset %d on cannot be read; consumers skip them, and new records get higher offsets", loss.From)

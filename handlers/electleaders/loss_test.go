@@ -25,7 +25,7 @@ func (l *lossyTopics) PendingLoss(_ context.Context, p backend.Partition) (backe
 	if p.Index != 0 || len(l.acceptedBy) > 0 || l.err != nil {
 		return backend.Loss{}, l.err
 	}
-	return backend.Loss{From: 3, To: 5}, nil
+	return backend.Loss{From: 3, To: 5, Note: "others stay"}, nil
 }
 
 func (l *lossyTopics) AcceptLoss(ctx context.Context, p backend.Partition, principal string) (backend.Loss, error) {
@@ -53,7 +53,7 @@ func TestOnlyANamedUncleanElectionAcceptsALoss(t *testing.T) {
 		require.NoError(t, err)
 		return resp.(*kmsg.ElectLeadersResponse)
 	}
-	const lost = "the records at offsets 3 to 4 are lost, and new records get offsets from 3 on"
+	const lost = "the records at offsets 3 to 4 are lost, and new records get offsets from 3 on; others stay"
 	notNeeded, pending := kerr.ElectionNotNeeded.Code, kerr.PreferredLeaderNotAvailable.Code
 
 	resp := elect(call, 2, preferred, 0, 1)

@@ -2,19 +2,23 @@ package inspect
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // addDamage adds the partitions of a topic in which a gateway has found records lost or unreadable.
-func (s *survey) addDamage(view journal.View, t topic, partitions uint32) {
+// It also adds those whose base is gone, which a gateway finds out only when it reads there.
+func (s *survey) addDamage(view journal.View, t topic, partitions uint32, bases func() ([]driver.TopicInfo, error)) {
 	for index := range int32(partitions) { // #nosec G115 -- Iggy allows 100,000
 		p := backend.Partition{Topic: t.id, Index: index}
 		// The gateway ignores corrupt values too.
-		if lineage, _ := bounds.ReadLineage(view, p); lineage.Lost {
+		if lineage, _ := bounds.ReadLineage(view, p); lineage.Lost || lacksBase(view, p, bases) {
 			s.lost = append(s.lost, fmt.Sprintf("%s/%d", t.name, index))
 		}
 		holes, _ := metastore.LoadHoles(view, p)
@@ -24,6 +28,19 @@ func (s *survey) addDamage(view journal.View, t topic, partitions uint32) {
 			}
 		}
 	}
+}
+
+// lacksBase reports whether Iggy has neither a partition's base nor one that may have replaced it meanwhile.
+func lacksBase(view journal.View, p backend.Partition, bases func() ([]driver.TopicInfo, error)) bool {
+	base, _ := metastore.LoadBase(view, p)
+	if !base.Exists() {
+		return false
+	}
+	listed, err := bases()
+	return (err == nil || driver.IsMissing(err)) && !slices.ContainsFunc(listed, func(t driver.TopicInfo) bool {
+		name, ok := rewrite.ParseName(t.Name)
+		return ok && name.Partition == p.Index && name.Generation >= base.Name.Generation
+	})
 }
 
 func (i Inspector) warnOfDamage(found survey) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
@@ -91,7 +92,10 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 			}
 			// A topic without an entry has the zero id, under which nothing is stored.
 			id := entries[metastore.Slot{Stream: stream, Number: t.Id}].ID
-			found.addDamage(view, topic{name, at, id}, t.PartitionsCount)
+			found.addDamage(view, topic{name, at, id}, t.PartitionsCount, sync.OnceValues(func() ([]driver.TopicInfo, error) {
+				format, _ := metastore.ReadFormat(view, id) // surveyTopic returns the error
+				return i.Server.Topics(ctx, catalog.BaseStreamOf(t.CreatedAt, t.Id, format))
+			}))
 			found.compaction.add(view, topic{name, at, id}, t)
 			if err := i.surveyTopic(ctx, view, &found, topic{name, at, id}); err != nil {
 				return survey{}, err

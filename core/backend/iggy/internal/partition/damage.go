@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"go.uber.org/zap"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 )
 
 // This file is what an operator sees and decides when a partition has lost records, or has a
@@ -45,12 +47,16 @@ func (l *Logs) DamagedIDs() (ids []backend.Partition) {
 
 // PendingLoss implements backend.LossRecovery.
 func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
+	known, base := l.rereadBase(ctx, id)
 	p, err := l.Get(ctx, id)
 	if err == nil {
 		_, err = p.Bounds(ctx)
 	}
 	if refused, ok := errors.AsType[recovery.LossError](err); ok {
-		return refused.Loss, nil
+		if base.Exists() {
+			refused.Loss = known.loss.AfterPadding(ctx, refused.Loss)
+		}
+		return withBase(refused.Loss, base), nil
 	}
 	if err == nil {
 		if loss, err := p.baseChecker.damage(ctx); err != nil || !loss.Empty() {
@@ -63,6 +69,7 @@ func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.L
 // AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
 // since the loss was seen are kept.
 func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
+	_, base := l.rereadBase(ctx, id)
 	consenting, accepted := recovery.WithConsent(ctx, id, principal)
 	p, err := l.Get(consenting, id) // the poll for a first fence may already use the consent
 	if err == nil {
@@ -78,9 +85,33 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 		if err != nil && !stored.AtHole(err) {
 			return backend.Loss{}, err
 		}
-		return *accepted, nil
+		return withBase(*accepted, base), nil
 	}
 	return l.withFirstHole(ctx, id, err, func(p *Partition, h bounds.Hole) error { return p.loss.AcceptHole(ctx, h, principal) })
+}
+
+// rereadBase returns a partition and its base, if any. If Iggy no longer has that, the partition's next use
+// finds out, although no consumer has asked for those records.
+func (l *Logs) rereadBase(ctx context.Context, id backend.Partition) (p *Partition, b rewrite.Base) {
+	if p = l.find(id); p != nil {
+		b = p.hidden.Compacted.Load().Base()
+	}
+	if b.Exists() {
+		_, _ = p.bases.Describe(ctx, b.Name)
+	}
+	return p, b
+}
+
+// withBase adds what the loss of a log's end means for the records of its base.
+func withBase(loss backend.Loss, b rewrite.Base) backend.Loss {
+	switch {
+	case !b.Exists() || loss.Unreadable:
+	case loss.From < b.Cut:
+		loss.Note = fmt.Sprintf("a key whose latest record is lost and was before offset %d has no value any more, because compaction has erased its earlier ones", b.Cut)
+	default:
+		loss.Note = fmt.Sprintf("the compacted records before offset %d stay, even after a purge (to remove them, delete the topic)", b.Cut)
+	}
+	return loss
 }
 
 // withFirstHole measures the first pending hole of a partition, calls do, and returns its loss. used
