@@ -37,21 +37,30 @@ func TestLinksLeadSomewhere(t *testing.T) {
 }
 
 func checkLinks(t *testing.T, page string) {
-	for _, link := range linkTarget.FindAllStringSubmatch(code.ReplaceAllString(read(t, page), ""), -1) {
-		target := link[1]
-		if strings.Contains(target, "://") {
-			continue
-		}
-		if target = path.Join(path.Dir(page), target); link[1] == "" {
-			target = page
-		}
-		anchor, hasAnchor := strings.CutPrefix(link[2], "#")
-		if _, err := os.Stat(target); err != nil {
+	for _, link := range links(t, page) {
+		if _, err := os.Stat(link.page); err != nil {
 			t.Errorf("%s has a broken link: %v", page, err)
-		} else if hasAnchor && !slices.Contains(anchors(read(t, target)), anchor) {
-			t.Errorf("%s has a broken link: %s has no heading #%s", page, target, anchor)
+		} else if link.anchor != "" && !slices.Contains(anchors(read(t, link.page)), link.anchor) {
+			t.Errorf("%s has a broken link: %s has no heading #%s", page, link.page, link.anchor)
 		}
 	}
+}
+
+// link is the target of a link within the repository. The anchor may be empty.
+type link struct{ page, anchor string }
+
+func links(t *testing.T, page string) []link {
+	var all []link
+	for _, found := range linkTarget.FindAllStringSubmatch(code.ReplaceAllString(read(t, page), ""), -1) {
+		target := path.Join(path.Dir(page), found[1])
+		if found[1] == "" {
+			target = page
+		}
+		if !strings.Contains(found[1], "://") {
+			all = append(all, link{target, strings.TrimPrefix(found[2], "#")})
+		}
+	}
+	return all
 }
 
 // anchors returns what a link to a part of a page may name: its headings and its <a id> elements.

@@ -4,7 +4,7 @@ package simulation
 
 import "time"
 
-// promise is when all partitions accept writes again, by the table in docs/deployment.md.
+// promise is when all partitions accept writes again, by the table in docs/reference/deployment.md.
 type promise struct {
 	// tenths of iggy.lease_time, which are seconds at its default.
 	tenths time.Duration
