@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
@@ -123,5 +124,5 @@ func (s *Store) retain(ctx context.Context, e *retention.Enforcer) {
 		}
 		topics = append(topics, topic)
 	}
-	e.Round(ctx, topics)
+	e.Round(driver.WithCause(ctx, driver.CauseRetention), topics)
 }

@@ -45,6 +45,7 @@ type found struct {
 // id must be found after the server's next restart.
 func (c *Catalog) refreshLocked(ctx context.Context) error {
 	began := time.Now()
+	ctx = driver.WithCause(ctx, driver.CauseCatalog)
 	if err := c.loadDefaults(); err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ import (
 type baseChecker struct {
 	p    *Partition
 	busy part.Mutex // held during a repair
+	// opened is when this gateway got the partition. A base whose commit is lost is older.
+	opened time.Time
 	// listed is true once Iggy's bases have been compared with the log. That precedes the first append.
 	listed atomic.Bool
 	// searched is a first offset of the log that no base is needed for.
@@ -120,7 +122,11 @@ func (c *baseChecker) repair(ctx context.Context) error {
 	if sound && c.listed.Load() {
 		return nil
 	}
-	names, err := p.bases.List(ctx)
+	after := time.Now()
+	if sound && !guessed { // every partition asks once
+		after = c.opened
+	}
+	names, err := p.bases.ListAfter(ctx, after)
 	if err != nil && !(sound && errors.Is(err, backend.ErrStorage)) { // without the permission, no base was written
 		return err
 	}

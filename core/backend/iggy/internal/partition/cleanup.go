@@ -201,6 +201,15 @@ func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
 	return backend.Bounds{Start: int64(span.Start), End: int64(span.End)}, err
 }
 
+// NotBefore needs known bounds, so that the first round after a start polls them and finds a loss.
+func (l *retentionLog) NotBefore() (ms int64, ok bool) {
+	s, t := l.p.bounds.Snapshot(), l.p.Topic()
+	if t == nil || !s.Known() {
+		return 0, false
+	}
+	return l.p.env.cfg.Clock.LocalMs(cmp.Or(s.First.Appended, t.CreatedAt())), true
+}
+
 func (l *retentionLog) Scan(ctx context.Context, from, to int64, visit func(retention.Message) bool) error {
 	span := extent(from, to)
 	return l.p.scanner.ScanAround(ctx, max(span.Start, l.p.bounds.Stored().Start), span.End, func(m *message.Message) bool {
@@ -232,7 +241,12 @@ func (l *retentionLog) DeleteBefore(ctx context.Context, position int64) error {
 // firstAppended returns when the server stored the first message of a span, in ms since the epoch by
 // the gateway's clock.
 func (p *Partition) firstAppended(ctx context.Context, span bounds.Extent) (ms int64, found bool, err error) {
-	m, err := p.scanner.FirstMessage(ctx, max(span.Start, p.bounds.Stored().Start), span.End)
+	s := p.bounds.Snapshot()
+	from := max(span.Start, s.Start)
+	if readable, _ := p.hidden.Gaps.After(from); readable == s.Start && from < span.End && s.Known() && s.First.Appended > 0 {
+		return p.env.cfg.Clock.LocalMs(s.First.Appended), true, nil
+	}
+	m, err := p.scanner.FirstMessage(ctx, from, span.End)
 	if m == nil {
 		return 0, false, err
 	}

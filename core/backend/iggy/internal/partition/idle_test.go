@@ -90,3 +90,35 @@ func TestMarkerHardlyChangesTheSizeOfAnOffset(t *testing.T) {
 		require.Less(t, f.part(0).format.OffsetSize(), 20.0)
 	})
 }
+
+// The refill is complete before the next check of the statistics, and they would not show the first one at all.
+func TestLaggingConsumerGetsNothingOfARefilledLog(t *testing.T) {
+	t.Parallel()
+	for name, refill := range map[string][]string{"as long": {"x", "y"}, "longer": {"x", "y", "z"}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newConsumer(t, 1, 3, func(f *fakes) { f.cfg.CacheBytes = 0 })
+				c.stop()
+				fetch := func() ([]byte, error) {
+					_, _, _ = c.Available(t.Context(), c.ids[0], 1, 1000)
+					batches, _, err := c.Read(t.Context(), backend.Read{Partition: c.ids[0], Offset: 1, MaxBytes: 1000})
+					return batches, err
+				}
+				c.iggy.take()
+				for range 2 {
+					time.Sleep(time.Second)
+					_, err := fetch()
+					require.NoError(t, err)
+				}
+				require.Equal(t, 2, c.iggy.take().polls, "the statistics confirm the start")
+
+				_, records := c.part(0)
+				records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
+				records.add(0, uint64(time.Now().UnixMicro()), natives(refill...)...)
+				batches, err := fetch()
+				require.ErrorIs(t, err, backend.ErrStorage)
+				require.Empty(t, batches)
+			})
+		})
+	}
+}

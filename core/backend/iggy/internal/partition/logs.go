@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -96,6 +97,7 @@ type resources struct {
 type topicStats struct {
 	*bounds.Stats
 	kind      format.Kind
+	bases     *base.Listing
 	envelopes writer.Envelopes
 	evicted   atomic.Int64 // see Topic.EvictedKeys
 }
@@ -164,7 +166,7 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		if old := previous[id]; old != nil && old.At == t.At {
 			existing, t.stats = old.Partitions, old.stats
 		} else {
-			t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At), kind: format.Of(&t.Info.Config)}
+			t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At), kind: format.Of(&t.Info.Config), bases: base.NewListing()}
 		}
 		var tracked []*bounds.Tracker
 		for i := range described.Info.Partitions {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -92,11 +93,11 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	if !p.format.Conditional() {
 		p.loss.Padder = &recovery.Padder{Stored: p.log}
 	}
-	p.bases = &base.Store{Partition: who, Server: env.Server}
+	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases}
 	if caps.StaleReads {
 		p.bases.Barrier = remedy.barrier
 	}
-	p.baseChecker.p, p.baseChecker.busy = p, part.NewMutex()
+	p.baseChecker.p, p.baseChecker.busy, p.baseChecker.opened = p, part.NewMutex(), time.Now()
 	p.segments = &reclaim.Segments{
 		Partition: who, Server: env.Server, Caps: *caps, Bounds: b.Marks, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
 		Generation: env.Generation, Now: env.Now,

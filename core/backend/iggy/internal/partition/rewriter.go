@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
@@ -22,12 +23,16 @@ func (p *Partition) Rewritten() bool {
 	return p.hidden.Compacted.Load().Base().Exists() || t != nil && t.Info.Config.Rewrite
 }
 
-// ForRewrites returns the partition as the cleaner rewrites it.
-func (p *Partition) ForRewrites() cleaner.Rewriter { return rewriter{p} }
+// ForRewrites returns the partition as one round of the cleaner rewrites it.
+func (p *Partition) ForRewrites() cleaner.Rewriter { return &rewriter{p, time.Now()} }
 
-type rewriter struct{ p *Partition }
+type rewriter struct {
+	p *Partition
+	// changed is when the round began, or last created or deleted a base.
+	changed time.Time
+}
 
-func (w rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
+func (w *rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
 	truncations := w.p.bounds.TruncationCount()
 	sample, err := w.p.segments.Sample(ctx)
 	s := w.p.bounds.Snapshot()
@@ -41,7 +46,7 @@ func (w rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
 	return m, err
 }
 
-func (w rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (cleaner.Measured, error) {
+func (w *rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (cleaner.Measured, error) {
 	before, err := w.Measure(ctx)
 	now, size := before, min(segmentSize/4, maxFillerBytes)
 	// No segment is deleted while the log has native messages.
@@ -60,12 +65,12 @@ func (w rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compact
 	return now, err
 }
 
-func (w rewriter) Oldest(ctx context.Context) (int64, error) {
+func (w *rewriter) Oldest(ctx context.Context) (int64, error) {
 	ms, _, err := w.p.firstAppended(ctx, w.p.bounds.Stored())
 	return ms, err
 }
 
-func (w rewriter) Trim(ctx context.Context, state *cleaner.State, before int64) error {
+func (w *rewriter) Trim(ctx context.Context, state *cleaner.State, before int64) error {
 	if w.p.hidden.Compacted.Load() != state {
 		return cleaner.ErrStale
 	}
@@ -73,7 +78,7 @@ func (w rewriter) Trim(ctx context.Context, state *cleaner.State, before int64) 
 	return err
 }
 
-func (w rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *compaction.Throttle) (_ rewrite.Base, err error) {
+func (w *rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *compaction.Throttle) (_ rewrite.Base, err error) {
 	p, old := w.p, state.Base()
 	cut, err := w.cutOf(ctx, state)
 	if err != nil {
@@ -83,6 +88,7 @@ func (w rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *comp
 	if err != nil {
 		return old, err
 	}
+	defer w.noteChange()
 	defer func() {
 		if err != nil { // nobody knows of it yet, and the disk may be full. After an error, Collect deletes it.
 			_ = p.bases.Delete(ctx, name)
@@ -112,8 +118,10 @@ func (w rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *comp
 	return to.Finish(ctx, producers)
 }
 
+func (w *rewriter) noteChange() { w.changed = time.Now() }
+
 // cutOf returns the end of the last pass, or of the batch in which it ended.
-func (w rewriter) cutOf(ctx context.Context, state *cleaner.State) (int64, error) {
+func (w *rewriter) cutOf(ctx context.Context, state *cleaner.State) (int64, error) {
 	cut := max(state.Clean(), w.p.bounds.Snapshot().Head.Offset) // all that was deleted before is hidden
 	if old := state.Base().Cut; cut <= old {
 		return old, nil
@@ -126,7 +134,7 @@ func (w rewriter) cutOf(ctx context.Context, state *cleaner.State) (int64, error
 }
 
 // confirm returns nil if the base of a state is current, and Iggy still has it.
-func (w rewriter) confirm(ctx context.Context, state *cleaner.State) error {
+func (w *rewriter) confirm(ctx context.Context, state *cleaner.State) error {
 	err := w.p.baseChecker.check(ctx)
 	if b := state.Base(); err == nil && b.Exists() {
 		_, err = w.p.bases.Describe(ctx, b.Name)
@@ -137,7 +145,7 @@ func (w rewriter) confirm(ctx context.Context, state *cleaner.State) error {
 	return err
 }
 
-func (w rewriter) Delete(ctx context.Context, state *cleaner.State, m cleaner.Measured) error {
+func (w *rewriter) Delete(ctx context.Context, state *cleaner.State, m cleaner.Measured) error {
 	p, sample := w.p, m.Sample
 	if err := w.confirm(ctx, state); err != nil {
 		return err
@@ -156,12 +164,13 @@ func (w rewriter) Delete(ctx context.Context, state *cleaner.State, m cleaner.Me
 	})
 }
 
-func (w rewriter) Collect(ctx context.Context, state *cleaner.State) error {
+func (w *rewriter) Collect(ctx context.Context, state *cleaner.State) error {
 	p, current := w.p, state.Base()
-	names, err := p.bases.List(ctx)
+	names, err := p.bases.ListAfter(ctx, w.changed)
 	if err != nil || len(names) == 0 || len(names) == 1 && current.Exists() && names[0] == current.Name {
 		return err
 	}
+	defer w.noteChange()
 	b, err := p.Bounds(ctx)
 	if err == nil {
 		err = cmp.Or(w.confirm(ctx, state), p.Meta.Current(ctx)) // so no name is that of a later leader

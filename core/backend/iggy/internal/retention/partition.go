@@ -35,7 +35,11 @@ func (p *partition) observe(u Usage, limits Limits) {
 	p.usage = u
 }
 
-func (p *partition) due(limits Limits, now int64) bool {
+func (p *partition) due(log Log, limits Limits, now int64) bool {
+	if !p.hasOldest && p.mayHaveExpired(limits, now) {
+		p.oldest, p.hasOldest = log.NotBefore()
+		p.oldest = min(p.oldest, now) // the server's clock may have been set back
+	}
 	return p.oversized || p.mayHaveExpired(limits, now)
 }
 

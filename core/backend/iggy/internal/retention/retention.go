@@ -27,6 +27,8 @@ type Message struct{ Offset, Size int64 }
 type Log interface {
 	// Bounds asks for the bounds that clients see.
 	Bounds(ctx context.Context) (backend.Bounds, error)
+	// NotBefore returns a time in ms since the epoch before which no message was appended. It sends no request.
+	NotBefore() (ms int64, ok bool)
 	// Scan visits the stored messages between two offsets in order, until visit
 	// returns false.
 	Scan(ctx context.Context, from, to int64, visit func(Message) bool) error
@@ -116,7 +118,7 @@ func (e *Enforcer) Round(ctx context.Context, topics []Topic) {
 		e.report(ctx, t, state.refresh(ctx, t))
 		now := e.now().UnixMilli()
 		for i, p := range state.partitions[:min(len(state.partitions), len(t.Partitions))] {
-			if t.Partitions[i] != nil && p.due(t.Limits, now) {
+			if t.Partitions[i] != nil && p.due(t.Partitions[i], t.Limits, now) {
 				group.Go(func() error {
 					e.report(ctx, t, p.enforce(ctx, t.Partitions[i], t.Limits, now, &budget))
 					return nil

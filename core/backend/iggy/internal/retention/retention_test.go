@@ -118,6 +118,8 @@ func (r *rig) AppendedSince(_ context.Context, ms int64) (int64, error) {
 	return r.end(), r.request()
 }
 
+func (r *rig) NotBefore() (int64, bool) { return 0, false }
+
 func (r *rig) Evicted(context.Context, int64) {}
 
 func (r *rig) DeleteBefore(_ context.Context, offset int64) error {

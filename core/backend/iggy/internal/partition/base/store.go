@@ -5,7 +5,6 @@
 package base
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +36,7 @@ type Store struct {
 	Server    driver.Storage
 	// Barrier is nil unless polls can be stale.
 	Barrier driver.Barrier
+	Listing *Listing
 
 	opened atomic.Pointer[opened] // the last one that a view was asked of
 }
@@ -57,25 +57,6 @@ func (s *Store) topic(name rewrite.Name) (driver.Topic, error) {
 		return driver.Topic{}, backend.ErrUnknownTopic
 	}
 	return driver.Topic{Stream: t.BaseStream(), Name: name.String()}, nil
-}
-
-// List returns the bases that Iggy has, the latest generation first.
-func (s *Store) List(ctx context.Context) (names []rewrite.Name, _ error) {
-	at, err := s.topic(rewrite.Name{})
-	if err != nil {
-		return nil, err
-	}
-	topics, err := s.Server.Topics(ctx, at.Stream)
-	if err != nil && !driver.IsMissing(err) {
-		return nil, rejected(at, err)
-	}
-	for _, t := range topics {
-		if name, ok := rewrite.ParseName(t.Name); ok && name.Partition == s.Partition.ID.Index {
-			names = append(names, name)
-		}
-	}
-	slices.SortFunc(names, func(a, b rewrite.Name) int { return cmp.Compare(b.Generation, a.Generation) })
-	return names, nil
 }
 
 // NewName returns the name for a base that follows another.

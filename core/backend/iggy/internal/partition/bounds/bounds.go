@@ -103,13 +103,25 @@ func New(who *part.Identity, numbering Numbering, stats *Stats, term *fence.Term
 // Extent is the positions of a log in Iggy, from Start up to, but excluding, End.
 type Extent struct{ Start, End message.Position }
 
+// FirstMessage is what the poll for the start of a log has shown, so that nobody has to repeat it.
+type FirstMessage struct {
+	Size int64
+	// Appended is the server's time in µs. It is 0, like the marks, if the message may be a late write.
+	Appended uint64
+	// Before and After are the marks around it, if it is a batch that counts.
+	Before, After message.Mark
+}
+
 // State is where a log starts and ends.
 type State struct {
 	// Start and End are the bounds in Iggy, as of StartAt and endAt. A zero time means unknown.
 	Start, End     message.Position
 	StartAt, endAt time.Time
 	startTTL       time.Duration
-	firstSize      int64 // of the message at Start
+	// First is the message at Start, and the zero value if that poll has returned none.
+	First FirstMessage
+	// grewAt is when End last advanced. All messages before it had been appended by then.
+	grewAt time.Time
 	// Head and Tail are the marks at Start and at Shown, if Numbered is true. Otherwise they are the
 	// last ones that were known.
 	Head, Tail message.Mark
@@ -160,7 +172,9 @@ func (s *State) advance(end message.Position) (grew bool) {
 	if s.Frozen || s.Fencing {
 		return false
 	}
-	grew = end > s.End
+	if grew = end > s.End; grew {
+		s.grewAt = time.Now()
+	}
 	s.End = max(s.End, end)
 	s.floor = max(s.floor, s.End)
 	return grew

@@ -11,22 +11,23 @@ import (
 // Reads tells readers whether the known bounds are recent enough.
 type Reads struct{ View }
 
-// Freshness returns the visible bounds, and which of them are recent enough for a reader
-// at the offset. The end matters only to a reader that has reached it.
-func (b Reads) Freshness(offset int64) (visible backend.Bounds, startOK, endOK bool, loss error) {
-	s, now := b.Snapshot(), time.Now()
+// Freshness returns the visible bounds, and which of them are recent enough for a reader at the
+// offset. The end matters only to a reader that has reached it. Their age counts up to the time at
+// which the reader has asked, or else a slow server's responses would expire before they arrive.
+func (b Reads) Freshness(offset int64, asked time.Time) (visible backend.Bounds, startOK, endOK bool, loss error) {
+	s := b.Snapshot()
 	visible = b.VisibleAt(s)
-	if s.Loss != nil && now.Sub(s.lossAt) < LossTTL {
+	if s.Loss != nil && time.Since(s.lossAt) < LossTTL {
 		return visible, false, false, s.Loss
 	}
 	current := b.stats.current.Load()
 	startAt, unmarked := b.stats.confirmedAt(s.StartAt, s.startMarkedAt)
-	startOK = s.Loss == nil && !startAt.IsZero() && s.Head.Position == s.Start && (unmarked && current || now.Sub(startAt) < s.startTTL)
+	startOK = s.Loss == nil && !startAt.IsZero() && s.Head.Position == s.Start && (unmarked && current || asked.Sub(startAt) < s.startTTL)
 	endAt, unmarked := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
 	if b.stats.StaleReads {
 		endAt = s.endAt // the statistics may be from a node that lags behind
 	}
-	recent := offset == visible.End && current || b.stats.SoleWriter || now.Sub(endAt) < endTTL
+	recent := offset == visible.End && current || b.stats.SoleWriter || asked.Sub(endAt) < endTTL
 	numbered := s.Tail.Position >= s.Shown()
 	// Clients may have seen a higher end than the checkpoint has, so it does not do even for those that lag.
 	endOK = unmarked && (offset < visible.End && (numbered || s.Tail.Position != s.loadedTail) || recent && numbered)
@@ -34,25 +35,34 @@ func (b Reads) Freshness(offset int64) (visible backend.Bounds, startOK, endOK b
 	return visible, startOK, endOK || s.Sending != nil && offset <= visible.End, nil
 }
 
-// ConfirmStart describes the topic, if that can confirm the known start for less than its poll costs.
-// After an error, the caller polls.
-func (b Reads) ConfirmStart(ctx context.Context) {
-	s, t, began := b.Snapshot(), b.stats, time.Now()
-	if s.StartAt.Before(s.startMarkedAt) || s.startIsOld(began) || s.Loss != nil || s.firstSize <= int64(requestCost+len(t.partitions()))*descriptionBytes {
+// Confirm describes the topic, if that can confirm an expired bound for less than polls cost: the one
+// for a large first message, or those for many partitions. After an error, the caller polls.
+func (b Reads) Confirm(ctx context.Context, offset int64, asked time.Time) {
+	s, t := b.Snapshot(), b.stats
+	_, startOK, endOK, _ := b.Freshness(offset, asked)
+	polledAt, markedAt, needed := s.StartAt, s.startMarkedAt, asked.Add(-s.startTTL)
+	if startOK {
+		polledAt, markedAt, needed = s.endAt, s.endMarkedAt, asked.Add(-endTTL)
+	}
+	if _, unmarked := t.confirmedAt(polledAt, markedAt); !unmarked || s.Loss != nil || startOK && (endOK || t.StaleReads) {
 		return
 	}
-	backend.Waiting(ctx)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if partitions := t.partitions(); len(partitions) > 0 && began.Sub(b.StartConfirmedAt(s)) >= s.startTTL {
-		_, _ = t.describe(ctx, partitions)
+	large := !startOK && !s.startIsOld(asked) && s.First.Size > int64(requestCost+len(t.partitions()))*descriptionBytes
+	if large || t.misses.add(needed, len(t.partitions())) {
+		t.describeAfter(ctx, needed)
 	}
+}
+
+// StartDoubted reports whether the start has been marked since a time, and its poll is due.
+func (b Reads) StartDoubted(since time.Time) bool {
+	s := b.Snapshot()
+	return !s.startMarkedAt.Before(since) && since.Sub(s.StartAt) >= s.startTTL
 }
 
 // startIsOld reports whether statistics have stood in for a poll of the start for long enough. That
 // takes longer if its message is large, so that the traffic does not depend on the size.
 func (s *State) startIsOld(now time.Time) bool {
-	return now.Sub(s.StartAt) >= sweepAge*time.Duration(1+s.firstSize/sweepBytes)
+	return now.Sub(s.StartAt) >= sweepAge*time.Duration(1+s.First.Size/sweepBytes)
 }
 
 // markIfOld makes the next reader poll a bound that has not been polled for long.
@@ -99,12 +109,18 @@ func (b *shared) noteChange(previous, r report) (native bool) {
 // returns true if nothing is left to do.
 func (b *shared) reconcile(r report, now time.Time) (settled bool) {
 	b.mu.Lock()
+	// Marking a bound again for the same report would only outdate the poll that is in flight.
+	mark := func(markedAt *time.Time, polledAt time.Time) {
+		if r.changed || r.unexplained || !polledAt.Before(*markedAt) {
+			*markedAt = now
+		}
+	}
 	if r.end > b.state.End || r.unexplained {
-		b.state.endMarkedAt = now
+		mark(&b.state.endMarkedAt, b.state.endAt)
 	}
 	// Only the first message tells whether native messages continue the log, or have refilled it.
 	if r.unexplained || r.end > b.state.End && b.state.Sending == nil && now.Sub(b.state.StartAt) >= b.state.startTTL {
-		b.state.startMarkedAt = now
+		mark(&b.state.startMarkedAt, b.state.StartAt)
 	}
 	known := !b.state.endAt.IsZero()
 	endDue := r.end > b.state.End || r.unexplained || known && b.state.endAt.Before(b.state.endMarkedAt)

@@ -10,6 +10,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -75,7 +76,7 @@ type usage struct {
 
 // NewStats returns the statistics of a topic, which has no partitions yet.
 func (o *Poller) NewStats(at driver.Topic) *Stats {
-	t := &Stats{Source: o.Source, At: at, poller: o}
+	t := &Stats{Source: o.Source, At: at, poller: o, mu: part.NewMutex(), seeding: part.NewMutex()}
 	t.SetPartitions(nil)
 	return t
 }
@@ -112,6 +113,7 @@ func (o *Poller) follow(t *Stats) {
 // run checks the followed topics until there are none or ctx ends. It checks again soon after
 // a native write, and backs off without one.
 func (o *Poller) run(ctx context.Context) {
+	ctx = driver.WithCause(ctx, driver.CauseStatistics)
 	longest := min(max(o.Interval, MinPollInterval), maxPollInterval)
 	interval := MinPollInterval
 	if o.SoleWriter {

@@ -61,14 +61,27 @@ func (b Polls) ObserveEnd(before PollStart, end message.Position, certain bool) 
 	return true
 }
 
+// CheckContinuity marks the start if a response that lacks the first message may be from a log that was
+// purged and refilled between two checks of the statistics. Such a log is longer than the gateway's
+// own writes explain, or its messages are younger than they can be. appended is the time of the last one.
+// Watchers of the end leave that to the poller, because they must not wait for another poll.
+func (b Polls) CheckContinuity(end message.Position, appended time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := &b.state
+	if s.Sending == nil && (end > s.End || appended.Sub(s.grewAt) > startTTL) && b.watchers.Len() == 0 {
+		s.startMarkedAt = time.Now()
+	}
+}
+
 // ObserveStart records the start that a poll has shown. It is limited to the end, in case
 // the log was truncated meanwhile.
-func (b Polls) ObserveStart(start message.Position, firstSize int64, polledAt time.Time) Extent {
+func (b Polls) ObserveStart(start message.Position, first FirstMessage, polledAt time.Time) Extent {
 	b.mu.Lock()
 	bounds := Extent{Start: min(start, b.state.End), End: b.state.End}
 	moved := bounds.Start != b.state.Start
-	b.state.Start, b.state.StartAt, b.state.firstSize = bounds.Start, polledAt, firstSize
-	b.state.startTTL = startTTL + time.Duration(firstSize)*time.Second/startRate
+	b.state.Start, b.state.StartAt, b.state.First = bounds.Start, polledAt, first
+	b.state.startTTL = startTTL + time.Duration(first.Size)*time.Second/startRate
 	b.mu.Unlock()
 	if moved {
 		b.watchers.Wake()

@@ -108,6 +108,16 @@ func (p *Profile) insert(i int, s Span) {
 	}
 }
 
+// latestMean returns the mean size of the last messages, or 0.
+func (p *Profile) latestMean() float64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.spans) == 0 {
+		return 0
+	}
+	return max(1, p.spans[len(p.spans)-1].meanSize())
+}
+
 // Fit is that of a Span for all of them. known is true if the profile covers the offsets that fit.
 func (p *Profile) Fit(at message.Position, count, room int64) (fit int64, known bool) {
 	p.mu.Lock()

@@ -1,17 +1,20 @@
 package bounds
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 const (
-	// defaultMessageSize is assumed until a message has been seen.
+	// defaultMessageSize is assumed until a message has been written or seen.
 	defaultMessageSize = 1 << 10
 	// ScanBytes is about the size of one response during a scan, and ScanMessages limits its count.
 	ScanBytes    = 1 << 20
@@ -38,7 +41,7 @@ func (s *Sizes) Mean() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bytes == 0 {
-		return defaultMessageSize
+		return cmp.Or(s.Profile.latestMean(), defaultMessageSize)
 	}
 	return s.bytes
 }
@@ -126,20 +129,41 @@ func (s *Sizes) Seed(ctx context.Context) {
 	if s.swapSeeded(true) || b.who.Deleted() {
 		return
 	}
-	backend.Waiting(ctx)
-	details, err := b.stats.Server.Topic(ctx, b.who.At)
+	statistics, err := b.statistics(ctx)
 	if err != nil {
 		s.swapSeeded(false)
 		return
 	}
 	partitions := b.stats.partitions()
-	for _, d := range details.Partitions {
+	for _, d := range statistics {
 		// The zeros of another partition mean nothing: the server may not have loaded it yet.
 		i, ok := search(partitions, int64(d.Id))
 		if ok && (partitions[i].shared == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
 			partitions[i].Sizes.addStatistics(&d)
 		}
 	}
+}
+
+// statistics returns those of all partitions. The last ones will do if they have all that is known of this one.
+func (b *shared) statistics(ctx context.Context) ([]iggcon.PartitionContract, error) {
+	t := b.stats
+	if t.seeding.TryLock() {
+		defer t.seeding.Unlock()
+	} else if err := t.seeding.Await(ctx); err != nil {
+		return nil, err
+	}
+	if last := t.statistics.Load(); last != nil {
+		i, ok := part.Search(*last, int64(b.who.Index), func(d iggcon.PartitionContract) uint32 { return d.Id })
+		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).end >= (View{b}).Stored().End {
+			return *last, nil
+		}
+	}
+	backend.Waiting(ctx)
+	details, err := t.Server.Topic(driver.WithCause(ctx, driver.CauseStatistics), b.who.At)
+	if err == nil {
+		t.statistics.Store(&details.Partitions)
+	}
+	return details.Partitions, err
 }
 
 // ResponseSize returns the bytes that messages take in a response.

@@ -4,15 +4,16 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
-	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // Iggy counts the messages of each topic and partition in memory. These statistics can confirm
@@ -47,8 +48,10 @@ type Stats struct {
 	current atomic.Bool
 	// checkedAt is when the last successful check began, or nil.
 	checkedAt atomic.Pointer[time.Time]
-	// misses counts the polls for bounds since that check.
-	misses atomic.Int64
+	misses    misses
+	// statistics are those of the partitions in the last description, or nil.
+	statistics atomic.Pointer[[]iggcon.PartitionContract]
+	seeding    part.Mutex // held while a reader requests them for its Sizes
 
 	// These belong to the poller.
 	failed  bool
@@ -56,7 +59,9 @@ type Stats struct {
 	swept   bool // the next check must describe the topic
 
 	// mu is held during a check, and guards the rest.
-	mu iolock.Mutex
+	mu part.Mutex
+	// askedAt is when the last description for a reader began.
+	askedAt time.Time
 	// described is the topic in the last description, and listed in the last response of any kind.
 	described, listed iggcon.Topic
 	generation        uint64 // of the driver, before the description
@@ -78,6 +83,8 @@ type report struct {
 	bytes   uint64
 	// unexplained is true if the partition is missing, or shorter than it is known to be.
 	unexplained bool
+	// changed is true if the report differs from the one before, until it is reconciled.
+	changed bool
 }
 
 // SetPartitions replaces the partitions, which are sorted by index. A deleted topic has none.
@@ -116,7 +123,9 @@ func (t *Stats) sweep(now time.Time) {
 // at the given time, or nil. check reports whether a native client has written to a watched
 // partition.
 func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time) (native bool, err error) {
-	t.mu.Lock()
+	if err := t.mu.Lock(ctx); err != nil {
+		return false, err
+	}
 	defer t.mu.Unlock()
 	partitions := t.partitions()
 	if len(partitions) == 0 {
@@ -130,7 +139,7 @@ func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time
 	if !t.settled {
 		t.reconcile(partitions)
 	}
-	t.confirm(began)
+	t.checkedAt.Store(&began)
 	return false, nil
 }
 
@@ -148,23 +157,38 @@ func (t *Stats) conclude(ok bool) {
 	t.failed = !ok
 }
 
-// NoteMiss counts a poll that is about to be sent for bounds. Once such polls have cost as much
-// as a description, it describes the topic. Tools and metrics ask for the bounds of all
-// partitions, one after the other.
-func (t *Stats) NoteMiss(ctx context.Context) {
-	partitions := t.partitions()
-	if t.StaleReads || len(partitions) < 2*MinMisses ||
-		t.misses.Add(1) <= int64(max(MinMisses, len(partitions)/requestCost)) || !t.mu.TryLock() {
+// misses counts the polls for bounds that one description would have spared. Tools, metrics and
+// fetches ask for the bounds of all partitions, one after the other.
+type misses struct {
+	mu    sync.Mutex
+	since time.Time // of the first
+	count int
+}
+
+// add counts a poll for a bound that a description after a time would confirm. It reports whether
+// such polls have cost as much as a description.
+func (m *misses) add(needed time.Time, partitions int) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.since.After(needed) {
+		m.since, m.count = time.Now(), 0
+	}
+	m.count++
+	return partitions >= 2*MinMisses && m.count > max(MinMisses, partitions/requestCost)
+}
+
+// describeAfter describes the topic, unless a check or another reader's attempt has begun after a time.
+func (t *Stats) describeAfter(ctx context.Context, needed time.Time) {
+	backend.Waiting(ctx)
+	if t.mu.Lock(ctx) != nil {
 		return
 	}
 	defer t.mu.Unlock()
-	t.misses.Store(0)
-	_, _ = t.describe(ctx, partitions) // after an error, the caller polls
-}
-
-func (t *Stats) confirm(began time.Time) {
-	t.checkedAt.Store(&began)
-	t.misses.Store(0)
+	checkedAt, partitions := t.checkedAt.Load(), t.partitions()
+	if len(partitions) > 0 && !t.askedAt.After(needed) && (checkedAt == nil || !checkedAt.After(needed)) {
+		t.askedAt = time.Now()
+		_, _ = t.describe(ctx, partitions)
+	}
 }
 
 // explains reports whether a listed topic has only gained messages that the gateway knows of.
@@ -216,12 +240,14 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 			r.unexplained = true
 		}
 		t.unexplained = t.unexplained || r.unexplained
+		r.changed = *r != previous
 		native = p.noteChange(previous, *r) || native
 	}
 	t.described, t.listed, t.generation, t.reports = details.Topic, details.Topic, generation, reports
 	t.reported = partitions
+	t.statistics.Store(&details.Partitions)
 	t.reconcile(partitions)
-	t.confirm(began)
+	t.checkedAt.Store(&began)
 	return native, nil
 }
 
@@ -242,6 +268,7 @@ func (t *Stats) reconcile(partitions []*Tracker) {
 	t.settled = true
 	for i, p := range partitions {
 		t.settled = p.reconcile(t.reports[i], now) && t.settled
+		t.reports[i].changed = false
 	}
 }
 

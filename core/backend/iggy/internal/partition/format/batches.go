@@ -157,6 +157,9 @@ func (f *Batches) OffsetSize() float64 {
 	if v := f.recent.Load(); v != nil {
 		return v.bytes / v.offsets
 	}
+	if first := f.Bounds.Snapshot().First; first.After.Offset > first.Before.Offset {
+		return max(1, float64(first.Size)/float64(first.After.Offset-first.Before.Offset))
+	}
 	return f.Sizes.Mean()
 }
 
@@ -200,14 +203,17 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 	if at < s.Head.Offset {
 		return driver.Polled{}, at, part.OutOfRange(at, f.Bounds.VisibleAt(s))
 	}
-	from, err := f.Locate(ctx, at)
-	if err != nil {
-		return driver.Polled{}, at, err
+	from, next := f.marks.around(s, byOffset, at)
+	if next.Position != from.Position+1 { // otherwise a search could only poll the same message
+		var err error
+		if from, err = f.Locate(ctx, at); err != nil {
+			return driver.Polled{}, at, err
+		}
 	}
 	_, limit := f.marks.around(s, byOffset, until-1)
 	for from.Position < limit.Position {
-		count := min(math.Ceil(bytes/f.Sizes.Mean()), maxFetchMessages)
-		response, next, err := f.Scanner.Fetch(ctx, from.Position, limit.Position, max(int(count), 1))
+		count := RoundUp(int64(math.Ceil(bytes/f.Sizes.Mean())), int64(limit.Position-from.Position))
+		response, next, err := f.Scanner.Fetch(ctx, from.Position, limit.Position, int(min(max(count, 1), maxFetchMessages)))
 		if err != nil || next == from.Position {
 			return driver.Polled{}, at, err
 		}

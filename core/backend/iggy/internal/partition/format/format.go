@@ -168,6 +168,15 @@ func Span(ctx context.Context, l Locator, first, next int64) (bounds.Extent, err
 	return bounds.Extent{Start: start.Position, End: end.Position}, err
 }
 
+// RoundUp raises the count of a poll by about a quarter, if that leaves nothing for another poll.
+// Counts come from mean sizes, which are seldom exact.
+func RoundUp(count, available int64) int64 {
+	if available <= count+(count+2)/4 {
+		return available
+	}
+	return count
+}
+
 // StoredSize returns the least bytes that a message takes in a segment.
 func StoredSize(m *message.Message) int64 {
 	const header = 48 // in the most compact segment format, that of Iggy 0.9

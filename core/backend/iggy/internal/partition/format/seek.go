@@ -360,8 +360,11 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 		earlier = message.Mark{}
 	}
 	earlier.Position = s.Start
-	head, err := f.markAt(ctx, s.Start, earlier, s.Tail)
-	holes := &f.Hidden.Holes
+	head, holes := s.First.Before, &f.Hidden.Holes
+	var err error
+	if _, inHole := holes.At(s.Start); inHole || s.First.After.Position != s.Start+1 || s.Tail.Position <= s.Start {
+		head, err = f.markAt(ctx, s.Start, earlier, s.Tail)
+	}
 	holes.Remove(func(h bounds.Hole) bool { return h.Next < s.Start })
 	// A consumer that waits at a hole must not be out of range, or it could reset to the end.
 	if h, ok := holes.First(func(h bounds.Hole) bool { return h.First <= s.Start }); ok && (h.Accepted || h.To > 0) {

@@ -97,7 +97,7 @@ type polled struct {
 func (p *Reader) poll(ctx context.Context, l *load, until int64) (response polled, err error) {
 	defer close(l.polled)
 	response.generation = p.Cache.Generation()
-	response.Polled, response.next, err = p.Format.Fetch(ctx, l.first, until, int(l.next-l.first))
+	response.Polled, response.next, err = p.Format.Fetch(driver.WithCause(ctx, driver.CauseRead), l.first, until, int(l.next-l.first))
 	return response, err
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
@@ -33,12 +35,18 @@ const (
 
 // Read implements backend.Logs.
 func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bounds, error) {
-	b, err := p.boundsAround(ctx, req.Offset)
+	b, err := p.boundsAround(ctx, req.Offset, time.Now())
 	if err != nil || req.Offset == b.End || req.MaxBytes <= 0 && !req.AtLeastOne {
 		return nil, b, err
 	}
 	r := &read{p: p, req: req, end: b.End, out: req.Buf[:0], at: req.Offset, history: p.History.Get(), view: p.view()}
+	began := time.Now()
 	err = r.run(ctx)
+	if err == nil && p.Bounds.StartDoubted(began) { // the messages may be those of a refilled log
+		if _, err := p.boundsAround(ctx, req.Offset, time.Now()); err != nil {
+			return nil, p.Bounds.Visible(), err
+		}
+	}
 	if err := p.Partition.NotServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
 	}
@@ -74,7 +82,7 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 
 // Lend is a rangelog.Reader for batches that are cached as Read would return them. It sends no request.
 func (p *Reader) Lend(offset int64, maxBytes int) (_ rangelog.Batches, ok bool) {
-	b, startOK, endOK, err := p.Bounds.Freshness(offset)
+	b, startOK, endOK, err := p.Bounds.Freshness(offset, time.Now())
 	r := &read{p: p, req: backend.Read{Offset: offset, MaxBytes: maxBytes}, end: b.End, history: p.History.Get(), view: p.view()}
 	if err != nil || !startOK || !endOK || offset < max(b.Start, r.view.Compacted.End()) {
 		return rangelog.Batches{}, false
@@ -123,6 +131,7 @@ func (r *read) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
 func (r *read) run(ctx context.Context) (err error) {
 	cut := r.view.Compacted.Base().Cut
 	if r.at < cut {
+		ctx := driver.WithCause(ctx, driver.CauseRead)
 		view, err := r.p.Bases.View(ctx, r.view.Compacted)
 		if err != nil {
 			return err
@@ -246,12 +255,12 @@ func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 		return false, nil
 	}
 	p.Sizes.Seed(ctx)
-	count := p.CountFor(r.room(), until-r.at)
+	count := format.RoundUp(int64(p.CountFor(r.room(), until-r.at)), until-r.at)
 	if count == 0 && len(r.out) > 0 {
 		return false, nil
 	}
 	// A load may cache nothing, so a reader waits for only one of each offset.
-	l, own := r.begin(r.at, r.at+int64(max(1, count)), r.joined != r.at+1 && p.all.Budget() > 0)
+	l, own := r.begin(r.at, r.at+max(1, count), r.joined != r.at+1 && p.all.Budget() > 0)
 	if l == nil {
 		return true, nil
 	} else if !own {

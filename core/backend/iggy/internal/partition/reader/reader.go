@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
@@ -19,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/internal/common/arrival"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -96,12 +99,19 @@ func (p *Reader) ForgetRecords() {
 
 // Available implements backend.Logs.
 func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, backend.Bounds, error) {
-	b, err := p.boundsAround(ctx, offset)
+	// Also for a consumer that lags. Each of its fetches counts all partitions, however few it has room for.
+	p.Stats.Follow()
+	b, err := p.boundsAround(ctx, offset, time.Now())
 	if err != nil || offset == b.End || limit <= 0 {
 		return 0, b, err
 	}
 	readable, _ := p.Format.SkipGaps(p.Hidden.Compacted.Load().NextVisible(offset))
-	n := p.Cache.EstimateBytes(readable, b.End, p.Format.OffsetSize(), limit)
+	size := p.Format.OffsetSize()
+	n := p.Cache.EstimateBytes(readable, b.End, size, limit)
+	// A read gets no more room than this, and needs it for whole messages.
+	if rest := int64(p.Sizes.Mean() - size); rest > 0 && n < limit && readable < b.End && !p.Cache.Has(p.view(), readable) {
+		n += rest
+	}
 	if readable > offset {
 		n += gapBatchBytes
 	}
@@ -110,30 +120,27 @@ func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, bac
 
 // CurrentBounds returns the current bounds that Kafka clients see.
 func (p *Reader) CurrentBounds(ctx context.Context) (backend.Bounds, error) {
-	return p.boundsFor(ctx, bounds.PastEnd)
+	return p.boundsFor(ctx, bounds.PastEnd, arrival.Of(ctx))
 }
 
-// boundsFor returns bounds that are recent enough for a reader at the offset.
-func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, error) {
-	b, startOK, endOK, err := p.Bounds.Freshness(offset)
+// boundsFor returns bounds that are recent enough for a reader at the offset, which has asked at a time.
+// That is the arrival of its request, except for a fetch, which waits for changes.
+func (p *Reader) boundsFor(ctx context.Context, offset int64, asked time.Time) (backend.Bounds, error) {
+	b, startOK, endOK, err := p.Bounds.Freshness(offset, asked)
 	if offset == b.End {
 		p.Stats.Follow()
 	}
 	if err != nil || startOK && endOK {
 		return b, err
 	}
-	if offset == bounds.PastEnd {
-		p.Stats.NoteMiss(ctx)
-	}
 	if err := p.probing.Lock(ctx); err != nil {
 		return backend.Bounds{}, err
 	}
 	defer p.probing.Unlock()
-	if !startOK {
-		p.Bounds.ConfirmStart(ctx)
-	}
+	ctx = driver.WithCause(ctx, driver.CauseBounds)
+	p.Bounds.Confirm(ctx, offset, asked)
 	// A description or another caller may have refreshed them meanwhile.
-	b, startOK, endOK, err = p.Bounds.Freshness(offset)
+	b, startOK, endOK, err = p.Bounds.Freshness(offset, asked)
 	switch {
 	case err != nil || startOK && endOK:
 		return b, err
@@ -148,15 +155,15 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, e
 	if err != nil && (!stored.AtHole(err) || offset >= p.Bounds.Visible().End) { // a hole hides only the end
 		return backend.Bounds{}, cmp.Or(p.Partition.Refused(), err)
 	}
-	b, _, _, err = p.Bounds.Freshness(offset)
+	b, _, _, err = p.Bounds.Freshness(offset, asked)
 	return b, err
 }
 
 // boundsAround is boundsFor, and checks that the offset is in range. While Iggy is
 // unreachable it returns the last known bounds if the offset is cached, because a cached
 // batch has been stored.
-func (p *Reader) boundsAround(ctx context.Context, offset int64) (backend.Bounds, error) {
-	b, err := p.boundsFor(ctx, offset)
+func (p *Reader) boundsAround(ctx context.Context, offset int64, asked time.Time) (backend.Bounds, error) {
+	b, err := p.boundsFor(ctx, offset, asked)
 	if errors.Is(err, backend.ErrUnavailable) {
 		if p.Cache.Has(p.view(), offset) {
 			s := p.Bounds.Snapshot()
@@ -188,7 +195,7 @@ func (p *Reader) offsetsOf(messages int64) int64 {
 
 // EpochAt implements backend.LeaderEpochs.
 func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
-	b, err := p.boundsAround(ctx, offset)
+	b, err := p.boundsAround(ctx, offset, arrival.Of(ctx))
 	if err != nil {
 		return -1, err
 	}

@@ -166,6 +166,8 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 		} else if replaced {
 			return l.Loss.HandleTruncation(ctx, before, Shortfall{End: end})
 		}
+	} else {
+		l.Bounds.CheckContinuity(end, time.UnixMilli(l.Clock.LocalMs(last.Appended)))
 	}
 	if !l.Bounds.ObserveEnd(before, end, certain || fromStart) {
 		return ErrTruncatedMeanwhile
@@ -214,7 +216,7 @@ func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 		if err != nil {
 			return bounds.Extent{}, err
 		}
-		return l.Bounds.ObserveStart(start, 0, began), nil
+		return l.Bounds.ObserveStart(start, bounds.FirstMessage{}, began), nil
 	}
 	if err != nil {
 		return bounds.Extent{}, err
@@ -222,11 +224,24 @@ func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 	if len(polled.Messages) == 0 {
 		// It starts where it ended then. By now it may be longer.
 		end, _ := endOf(polled, floor)
-		return l.Bounds.ObserveStart(end, 0, began), nil
+		return l.Bounds.ObserveStart(end, bounds.FirstMessage{}, began), nil
 	}
 	first := &polled.Messages[0]
 	l.Sizes.SampleFirst(first)
-	return l.Bounds.ObserveStart(message.PositionOf(first), message.Size(first), began), nil
+	return l.Bounds.ObserveStart(message.PositionOf(first), l.summarize(first), began), nil
+}
+
+func (l *Log) summarize(m *message.Message) bounds.FirstMessage {
+	first := bounds.FirstMessage{Size: message.Size(m)}
+	// Beyond the known end, the fence that voids it may still be to come.
+	if message.PositionOf(m) >= l.Bounds.Stored().End || l.Hidden.FenceList().Voids(m) {
+		return first
+	}
+	first.Appended = m.Header.Timestamp
+	if b, before, ok := message.CountedBatch(m); ok && b.Count > 0 {
+		first.Before, first.After = before, before.After(&b)
+	}
+	return first
 }
 
 // StoredStart returns the last known start of the log in Iggy, and asks the server only if

@@ -1,0 +1,270 @@
+package iggy
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/handlers/fetch"
+	"github.com/iggykafka/gateway/handlers/listoffsets"
+	"github.com/iggykafka/gateway/internal/test/simnet"
+	"github.com/iggykafka/gateway/internal/test/tier"
+)
+
+// All times in this file are those of a synctest bubble.
+
+// cost is what has been read from Iggy, apart from the journal.
+type cost struct{ polls, descriptions, lists, bytes int64 }
+
+func (c cost) requests() int64 { return c.polls + c.descriptions + c.lists }
+
+// meteredDriver adds up the cost of reads, and delays their responses.
+type meteredDriver struct {
+	driver.Driver
+	journal string // its stream
+
+	mu    sync.Mutex
+	cost  cost
+	delay time.Duration
+}
+
+func (d *meteredDriver) charge(stream string, requests *int64, bytes int64) {
+	if stream == d.journal {
+		return
+	}
+	d.mu.Lock()
+	*requests++
+	d.cost.bytes += bytes
+	delay := d.delay
+	d.mu.Unlock()
+	time.Sleep(delay)
+}
+
+// take returns the cost since the last call, and sets the delay.
+func (d *meteredDriver) take(delay time.Duration) (c cost) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c, d.cost, d.delay = d.cost, cost{}, delay
+	return c
+}
+
+func (d *meteredDriver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
+	topics, err := d.Driver.Topics(ctx, stream)
+	d.charge(stream, &d.cost.lists, 350*int64(len(topics)))
+	return topics, err
+}
+
+func (d *meteredDriver) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails, error) {
+	details, err := d.Driver.Topic(ctx, t)
+	d.charge(t.Stream, &d.cost.descriptions, 40*int64(len(details.Partitions)))
+	return details, err
+}
+
+func (d *meteredDriver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := d.Driver.Poll(ctx, t, partition, from, count)
+	d.charge(t.Stream, &d.cost.polls, bounds.ResponseSize(polled.Messages))
+	return polled, err
+}
+
+// wideTopic is a store with the topic "t", on a fake Iggy 0.9 in the same bubble.
+type wideTopic struct {
+	*box
+	gateway *simnet.Process
+	meter   *meteredDriver
+	ids     []backend.Partition
+}
+
+func newWideTopic(t *testing.T, partitions int32, overrides map[string]string) *wideTopic {
+	network := simnet.New(1, 50*time.Microsecond, 0)
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09), iggytest.On(network.Process(netip.MustParseAddr("10.0.0.1"))))
+	w := &wideTopic{box: &box{TB: t, server: server, cfg: configFor(server)}, gateway: network.Process(netip.MustParseAddr("10.0.0.2"))}
+	t.Cleanup(w.close)
+	w.restart()
+	topic, err := w.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: partitions, Overrides: overrides})
+	require.NoError(t, err)
+	for i := range partitions {
+		w.ids = append(w.ids, backend.Partition{Topic: topic.ID, Index: i})
+	}
+	return w
+}
+
+func (w *wideTopic) restart() {
+	w.close()
+	configs, err := topicconfig.NewCatalog(nil)
+	require.NoError(w, err)
+	w.meter = &meteredDriver{journal: w.cfg.InternalStream}
+	w.store = New(w.cfg, configs, Options{
+		network: w.gateway, skipChecks: true, skipCleanup: true,
+		dial: func(ctx context.Context, cfg Config, opts Options) (_ driver.Driver, err error) {
+			w.meter.Driver, err = dial(ctx, cfg, opts)
+			return w.meter, err
+		},
+	})
+	require.NoError(w, w.store.Start(w.Context()))
+}
+
+// fill appends batches with the same keys to every partition.
+func (w *wideTopic) fill(batches, keys, valueBytes int) {
+	records := make([]recordtest.Record, keys)
+	for i := range records {
+		records[i] = recordtest.Record{Key: fmt.Append(nil, i), Value: make([]byte, valueBytes)}
+	}
+	for range batches {
+		var appends []backend.Append
+		for _, id := range w.ids {
+			appends = append(appends, backend.Append{Partition: id, Batch: recordtest.New(records...).At(time.Now().UnixMilli()).Batch(w)})
+		}
+		for _, result := range w.store.Append(w.Context(), appends) {
+			require.NoError(w, result.Err)
+		}
+	}
+}
+
+// offsets sends one ListOffsets request for all partitions.
+func (w *wideTopic) offsets(timestamp int64) (offsets []int64) {
+	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t"}}}
+	for _, id := range w.ids {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: id.Index, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+	}
+	resp, err := listoffsets.New(w.store).Handle(w.Context(), handler.Call{}, req)
+	require.NoError(w, err)
+	for _, p := range resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions {
+		require.Zero(w, p.ErrorCode)
+		offsets = append(offsets, p.Offset)
+	}
+	return offsets
+}
+
+// restore reads each partition up to an offset and then leaves it out, as Kafka Streams restores its
+// state. It has no fetch session, and takes some time for each response. It returns the number of records.
+func (w *wideTopic) restore(end int64, maxBytes int32, processing time.Duration) (records int) {
+	h, offsets := fetch.New(w.store, settings.Fetch{MaxBytes: maxBytes, MaxWait: time.Second}), make([]int64, len(w.ids))
+	for ; ; time.Sleep(processing) {
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.MinBytes, req.MaxBytes, req.Topics = 12, 1, maxBytes, []kmsg.FetchRequestTopic{{Topic: "t"}}
+		for i, offset := range offsets {
+			if p := kmsg.NewFetchRequestTopicPartition(); offset < end {
+				p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(i), offset, 1<<20
+				req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+			}
+		}
+		if len(req.Topics[0].Partitions) == 0 {
+			return records
+		}
+		resp, err := h.Handle(w.Context(), handler.Call{}, req)
+		require.NoError(w, err)
+		for _, p := range resp.(*kmsg.FetchResponse).Topics[0].Partitions {
+			require.Zero(w, p.ErrorCode)
+			for b, rest, err := record.Parse(p.RecordBatches); err == nil; b, rest, err = record.Parse(rest) {
+				if offsets[p.Partition] = b.LastOffset() + 1; !b.Control() {
+					records += len(backendtest.Records(w, b.Bytes))
+				}
+			}
+		}
+	}
+}
+
+// pace is how long Iggy takes for a response, and a consumer for its records.
+type pace struct{ response, processing time.Duration }
+
+// costsAfterRestart returns what one consumer costs at each pace, after a restart.
+func costsAfterRestart(t *testing.T, partitions int32, format, kind string, paces []pace) (costs []cost) {
+	const batches, keys = 2, 10
+	overrides, visible := map[string]string{"iggy.format": format}, batches*keys
+	if kind != "plain" {
+		overrides["cleanup.policy"], overrides["max.compaction.lag.ms"], visible = "compact", "1", keys
+		overrides["iggy.rewrite"], overrides["segment.bytes"] = fmt.Sprint(kind == "rewritten"), "1048576"
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWideTopic(t, partitions, overrides)
+		w.fill(batches, keys, 200)
+		time.Sleep(time.Second)
+		w.store.compact(t.Context(), w.store.newCleaner())
+		require.Equal(t, kind == "rewritten", w.base(w.ids[partitions-1]).Exists())
+		for _, p := range paces {
+			w.restart()
+			w.meter.take(p.response)
+			require.Len(t, w.offsets(-2), len(w.ids))
+			require.Equal(t, visible*len(w.ids), w.restore(batches*keys, 50_000, p.processing))
+			costs = append(costs, w.meter.take(0))
+		}
+	})
+	return costs
+}
+
+func TestCostGrowsWithThePartitions(t *testing.T) {
+	t.Parallel()
+	// At the slower paces, one pass over the partitions outlasts every bound, and the poller's interest in the topic.
+	paces := []pace{{time.Millisecond, 0}, {2 * time.Second, 0}, {time.Millisecond, bounds.Linger + time.Second}}
+	for _, format := range []string{"batch", "record"} {
+		for _, kind := range []string{"plain", "compacted", "rewritten"} {
+			t.Run(format+"/"+kind, func(t *testing.T) {
+				if format != "batch" || kind != "compacted" {
+					tier.Long(t)
+				}
+				few, many := costsAfterRestart(t, 20, format, kind, paces), costsAfterRestart(t, 200, format, kind, paces)
+				for i, p := range paces {
+					assert.LessOrEqual(t, many[i].requests(), 12*few[i].requests(), "%v: %+v and %+v", p, few[i], many[i])
+					assert.LessOrEqual(t, many[i].bytes, 12*few[i].bytes, "%v: %+v and %+v", p, few[i], many[i])
+				}
+			})
+		}
+	}
+}
+
+func TestEachPartitionIsPolledOnce(t *testing.T) {
+	t.Parallel()
+	const partitions, batches, keys = 60, 12, 16 // 200 kB each
+	// A few polls precede a description, and each fetch has a partition that gets only the rest of its room.
+	const few = partitions / 3
+	for _, format := range []string{"batch", "record"} {
+		t.Run(format, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWideTopic(t, partitions, map[string]string{"iggy.format": format})
+				w.fill(batches, keys, 1000)
+				measure := func(delay time.Duration, step func()) cost {
+					time.Sleep(time.Minute)
+					w.meter.take(delay)
+					step()
+					return w.meter.take(0)
+				}
+				retain := func() { w.store.retain(t.Context(), retention.New(time.Now, w.store.log)) }
+				consume := func() { require.Equal(t, partitions*batches*keys, w.restore(batches*keys, 4<<20, 0)) }
+
+				require.Zero(t, measure(0, retain).polls, "nothing is older than its topic")
+				for _, id := range w.ids {
+					w.part(id).Cache.Clear()
+				}
+				c := measure(0, consume)
+				require.LessOrEqual(t, c.polls, int64(partitions+few))
+				require.LessOrEqual(t, c.descriptions, int64(3))
+
+				w.restart()
+				require.EqualValues(t, partitions, measure(0, retain).polls, "the poll for the bounds shows the age of the first message")
+				require.LessOrEqual(t, measure(0, consume).polls, int64(partitions+few))
+				c = measure(2*time.Second, func() { require.Len(t, w.offsets(-2), partitions) })
+				require.LessOrEqual(t, c.polls, int64(few), "a slow description is recent enough for the whole request")
+			})
+		})
+	}
+}
