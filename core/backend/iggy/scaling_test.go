@@ -241,7 +241,6 @@ func TestEachPartitionIsPolledOnce(t *testing.T) {
 		t.Run(format, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWideTopic(t, partitions, map[string]string{"iggy.format": format})
-				w.fill(batches, keys, 1000)
 				measure := func(delay time.Duration, step func()) cost {
 					time.Sleep(time.Minute)
 					w.meter.take(delay)
@@ -251,6 +250,8 @@ func TestEachPartitionIsPolledOnce(t *testing.T) {
 				retain := func() { w.store.retain(t.Context(), retention.New(time.Now, w.store.log)) }
 				consume := func() { require.Equal(t, partitions*batches*keys, w.restore(batches*keys, 4<<20, 0)) }
 
+				require.LessOrEqual(t, measure(0, func() { require.Equal(t, make([]int64, partitions), w.offsets(-1)) }).polls, int64(few))
+				require.LessOrEqual(t, measure(0, func() { w.fill(batches, keys, 1000) }).polls, int64(few))
 				require.Zero(t, measure(0, retain).polls, "nothing is older than its topic")
 				for _, id := range w.ids {
 					w.part(id).Cache.Clear()
@@ -267,4 +268,17 @@ func TestEachPartitionIsPolledOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNativeMessageInANewTopicIsFound(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWideTopic(t, 40, map[string]string{"iggy.format": "record"})
+		want := make([]int64, len(w.ids))
+		for _, i := range []uint32{0, 39} { // before and after the polls that lead to a description
+			require.NoError(t, w.send(t.Context(), driver.Topic{Stream: w.cfg.Stream, Name: "t"}, i, natives("native")))
+			want[i]++
+		}
+		require.Equal(t, want, w.offsets(-1))
+	})
 }

@@ -73,8 +73,10 @@ type Topic struct {
 	// Deleting is true in a Subscriber while the controller tries to delete the topic. Its name may
 	// mean another topic at any moment, so nothing may be sent to it or read from it.
 	Deleting bool
-	sizes    *sizeCache
-	totals   *latestTotals
+	// New is true if this catalog has just created the topic, and has then found it empty.
+	New    bool
+	sizes  *sizeCache
+	totals *latestTotals
 }
 
 // Changes has the topics that a change concerns, with nil for those that do not exist.

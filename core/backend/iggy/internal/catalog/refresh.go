@@ -74,6 +74,9 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		if topics[i], err = c.update(cached, f.Listing, e); err != nil {
 			return err
 		}
+		if cached == nil {
+			topics[i].New = f.totals.messages == 0 && metastore.PendingKey(f.At) == metastore.PendingKey(c.created)
+		}
 		if changes[e.ID] = topics[i]; topics[i] == cached {
 			delete(changes, e.ID)
 		}

@@ -176,6 +176,9 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 			}
 		}
 		t.stats.SetPartitions(tracked)
+		if described.New && existing == nil {
+			t.stats.AssumeEmpty()
+		}
 		next[id] = t
 	}
 	l.topics.Store(&next)

@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// maxSendDelay is how long a send waits for a description, which may be queued behind a topic change.
+const maxSendDelay = 100 * time.Millisecond
+
 // Reads tells readers whether the known bounds are recent enough.
 type Reads struct{ View }
 
@@ -51,6 +54,18 @@ func (b Reads) Confirm(ctx context.Context, offset int64, asked time.Time) {
 	if large || t.misses.add(needed, len(t.partitions())) {
 		t.describeAfter(ctx, needed)
 	}
+}
+
+// EndWithin reports whether the end is confirmed within an age. If the ends of many partitions are not,
+// it describes the topic.
+func (b Sends) EndWithin(ctx context.Context, age time.Duration) bool {
+	s, t, needed := b.Snapshot(), b.stats, time.Now().Add(-age)
+	if at, unmarked := t.confirmedAt(s.endAt, s.endMarkedAt); at.Before(needed) && unmarked && !t.StaleReads && t.misses.add(needed, len(t.partitions())) {
+		ctx, cancel := context.WithTimeout(ctx, maxSendDelay)
+		defer cancel()
+		t.describeAfter(ctx, needed)
+	}
+	return !b.EndConfirmedAt(b.Snapshot()).Before(needed)
 }
 
 // StartDoubted reports whether the start has been marked since a time, and its poll is due.

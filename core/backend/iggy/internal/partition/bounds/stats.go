@@ -92,6 +92,21 @@ func (t *Stats) SetPartitions(partitions []*Tracker) { t.tracked.Store(&partitio
 
 func (t *Stats) partitions() []*Tracker { return *t.tracked.Load() }
 
+// AssumeEmpty gives the partitions of a new topic bounds that have expired, so that one description
+// can confirm them all. A sole writer would not wait for that.
+func (t *Stats) AssumeEmpty() {
+	if len(t.partitions()) < 2*MinMisses || t.StaleReads || t.SoleWriter {
+		return
+	}
+	for _, p := range t.partitions() {
+		if before := p.Polls.BeginPoll(); before.Floor == 0 {
+			before.Began = before.Began.Add(-2 * startTTL)
+			p.Polls.ObserveEnd(before, 0, true)
+			p.Polls.ObserveStart(0, FirstMessage{}, before.Began)
+		}
+	}
+}
+
 // search finds the one of a topic's partitions that has an index.
 func search(partitions []*Tracker, index int64) (int, bool) {
 	return part.Search(partitions, index, func(b *Tracker) uint32 { return b.who.Index })

@@ -255,7 +255,7 @@ func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 		_, err = w.Stored.Probe(ctx)
 	case s.End == 1 && old(w.state.storedAt) && old(w.Bounds.StartConfirmedAt(s)): // a poll for the end does not show the loss of the only message
 		_, err = w.Stored.Probe(ctx)
-	case old(w.Bounds.EndConfirmedAt(s)):
+	case !w.SoleWriter && !w.Bounds.EndWithin(ctx, endRefreshAge):
 		_, err = w.Stored.RefreshEnd(ctx)
 	}
 	if err == nil {
