@@ -162,10 +162,6 @@ func (s *rewriteScene) restart() {
 		for _, g := range s.Gateways {
 			if !g.Running() {
 				require.True(s.t, s.damaged || s.plan.Mode == sim.Single, "%v has exited (error: %v)", g, g.Err())
-				if strings.Contains(fmt.Sprint(g.Err()), "none of them is complete") {
-					s.replaceJournal()
-					return false
-				}
 				g.Config.Iggy.AcceptTruncation = strings.Contains(fmt.Sprint(g.Err()), "iggy.accept_truncation") // as the error advises
 				g.Start()
 				g.Config.Iggy.AcceptTruncation = false
@@ -174,18 +170,6 @@ func (s *rewriteScene) restart() {
 		}
 		return s.Settled()
 	})
-}
-
-// replaceJournal starts all gateways on a new internal stream. A power failure soon after the journal's
-// own compaction leaves nothing of it, unless it is synced.
-func (s *rewriteScene) replaceJournal() {
-	s.log.Info("the operator gives up the internal stream")
-	for _, g := range s.Gateways {
-		g.Kill()
-		g.Config.Iggy.InternalStream += "-new"
-		g.Start()
-	}
-	s.table.shaken = true
 }
 
 // stored returns the bytes of the topic and its bases.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -40,7 +39,6 @@ type acquirer struct {
 	holder  *holder
 	standby lease.Standby
 
-	passed      map[uint64]bool // generations that find has seen unmarked
 	lessDurable map[uint64]bool // generations that are less durable than a new one
 	claimed     *topicLog       // the last log that may have our claim
 }
@@ -91,7 +89,7 @@ func (a *acquirer) attempt(ctx context.Context) error {
 	if n := l.state.lost; n > 0 && !a.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
 	}
-	l.voidable = l.skipping
+	l.voidable = l.skipping || l.number() > 1 && !l.state.complete
 	l.obsolete = l.voidable || a.lessDurable[l.number()]
 	if l.skipping {
 		a.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
@@ -180,7 +178,7 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.passed, a.lessDurable = map[uint64]bool{}, lessDurable
+	a.lessDurable = lessDurable
 	for _, n := range numbers {
 		l, err := a.replay(ctx, n)
 		if err != nil {
@@ -189,7 +187,6 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 		if l.state.marked {
 			return a.follow(ctx, l)
 		}
-		a.passed[n] = true
 		if n == 1 && len(numbers) == 1 && l.state.last == none {
 			return l, nil // created, but still empty
 		}
@@ -204,18 +201,28 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 }
 
 // follow moves on to the successor of a sealed generation. That is needed after
-// a crash between the seal and the mark.
+// a crash between the seal and the mark, or if the server has lost the mark. A successor that
+// has also lost a part of its initial content gets that from its predecessor.
 func (a *acquirer) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
-	for l.state.sealed > l.state.number {
+	whole := l
+	for l.state.sealed > l.number() {
 		next, err := a.replay(ctx, l.state.sealed)
 		if err != nil {
 			return nil, err
 		}
-		if !next.state.complete {
-			return nil, fmt.Errorf("%w: topic %s was replaced by %s, which is incomplete", backend.ErrStorage, l.at.Name, next.at.Name)
+		if l = next; l.state.complete {
+			whole = l
 		}
-		l = next
 	}
+	if l == whole {
+		return l, nil
+	}
+	if !a.opts.AcceptLoss {
+		return nil, fmt.Errorf("%w: topic %s was replaced by %s, which is incomplete, as after a power failure; the latest changes to committed offsets, groups, configs, users and ACLs may be lost; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, whole.at.Name, l.at.Name)
+	}
+	a.opts.Log.Warn("the gateway's journal is incomplete; continuing with the content of an earlier generation",
+		zap.String("topic", l.at.Name), zap.String("earlier_topic", whole.at.Name))
+	l.state.content, l.state.version = whole.state.content, max(l.state.version, whole.state.version)
 	return l, nil
 }
 
@@ -269,7 +276,7 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 }
 
 // newest checks that no generation has replaced l, and schedules all others for
-// deletion.
+// deletion. It reads again those that find has seen unmarked, because the server may have lost the seal of l.
 func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
 	numbers, _, err := a.stream.list(ctx)
 	if err != nil {
@@ -277,8 +284,8 @@ func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
 	}
 	own := l.number()
 	for _, n := range numbers {
-		if n <= own || a.passed[n] {
-			continue // passed generations cannot be marked while we hold the lease
+		if n <= own {
+			continue
 		}
 		other, err := a.replay(ctx, n)
 		if err != nil {
@@ -288,7 +295,15 @@ func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
 			return errMoved
 		}
 	}
-	a.stream.garbage = slices.DeleteFunc(numbers, func(n uint64) bool { return n == own })
+	a.stream.garbage = nil
+	clear(a.stream.replaced.until)
+	for _, n := range numbers {
+		if n > own {
+			a.stream.garbage = append(a.stream.garbage, n)
+		} else if n < own {
+			a.stream.replaced.add(n)
+		}
+	}
 	return nil
 }
 

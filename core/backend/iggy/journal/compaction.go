@@ -19,7 +19,7 @@ const chunkSize = 1 << 20
 //     then a record of the result's size and checksum.
 //  2. seal. The old topic gets the new one's number, which makes the new one authoritative. Later
 //     writes to the old one are ignored.
-//  3. mark. The new topic gets its mark, and the old one is discarded.
+//  3. mark. The new topic gets its mark, and the old one is retired.
 //
 // After an error, the loop calls abandon.
 type compaction struct {
@@ -100,7 +100,7 @@ func (c *compaction) seal(ctx context.Context) error {
 	if err := c.holder.grant(ctx, c.from, newEntry(record{kind: kindSeal, number: c.to.number()})); err != nil {
 		return err
 	}
-	c.to.state.content, c.stage = c.from.state.content, sealed
+	c.to.state.content, c.to.state.owners, c.stage = c.from.state.content, c.from.state.owners, sealed
 	return nil
 }
 
@@ -112,7 +112,7 @@ func (c *compaction) mark(ctx context.Context) error {
 			return err
 		}
 	}
-	c.stream.discard(c.from)
+	c.stream.retire(c.from)
 	c.holder.wrote = time.Now()
 	c.stream.log.Info("journal compacted", zap.String("stream", c.stream.name), zap.String("topic", c.to.at.Name),
 		zap.Int64("records_before", c.from.state.records), zap.Int64("records", c.to.state.records))
@@ -128,6 +128,6 @@ func (c *compaction) abandon() {
 	case c.stage != sealed && c.to != nil:
 		c.stream.discard(c.to)
 	case c.stage == sealed && c.to.short:
-		c.stream.discard(c.from) // nothing is deleted until c.to has been repaired
+		c.stream.retire(c.from) // nothing is deleted until c.to has been repaired
 	}
 }

@@ -23,8 +23,9 @@
 //   - Each record also says up to which sequence number its writer's records were stored. If one of
 //     those is missing, the server has lost it, and Open fails unless Options.AcceptLoss is set. A
 //     loss at the very end of the log leaves no such evidence.
-//   - A generation is deleted only when another one has the whole map and is authoritative. A
-//     compaction can therefore be interrupted at any point.
+//   - A generation is deleted only when another one has the whole map, is authoritative, and has had
+//     time to reach the disk. A compaction can therefore be interrupted at any point, and a power
+//     failure takes only the latest commits.
 //   - One goroutine, the loop, writes. It has at most one unfinished write and one compaction, and
 //     none of its actions calls another.
 //

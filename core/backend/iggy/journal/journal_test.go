@@ -19,7 +19,10 @@ import (
 
 var _ View = (*Journal)(nil)
 
-func options() Options { return Options{Stream: testStream, Host: "test", PID: 1} }
+// options have replaced generations deleted at once, as on a server that syncs. power_test.go keeps them.
+func options() Options {
+	return Options{Stream: testStream, Host: "test", PID: 1, WriteBack: -1}
+}
 
 func open(t require.TestingT, c Client, change ...func(*Options)) *Journal {
 	o := options()

@@ -78,7 +78,7 @@ type topicLog struct {
 	short bool
 	// obsolete is true if a new generation should replace this one before the next commit.
 	obsolete bool
-	// voidable is true if the claim follows skipped records. If they reappeared, they would void
+	// voidable is true if the claim follows skipped or lost records. If they reappeared, they would void
 	// the claim and everything after it, so this generation takes no commits.
 	voidable bool
 }

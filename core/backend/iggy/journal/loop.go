@@ -84,7 +84,7 @@ func (j *Journal) situation(p progress, now time.Time) situation {
 		progress: p, stopping: j.Err() != nil, slow: j.holder.pace.slowWrite(now) > 0, unfinished: j.write != nil, renewal: j.holder.renewal(),
 		short: j.log.short, obsolete: j.log.obsolete, damaged: j.log.misread || j.log.state.lost > 0,
 		log: size{j.log.state.records, j.log.state.bytes}, floor: size{j.opts.FloorRecords, j.opts.FloorBytes}, compactAfter: j.compactAfter,
-		garbage: len(j.stream.garbage) > 0, collectAfter: j.stream.collectAfter,
+		garbage: j.log.state.marked && !j.log.short && j.stream.hasGarbage(now), collectAfter: j.stream.collectAfter,
 	}
 	s.content.records, s.content.bytes = j.content.size()
 	if c := j.compaction; c != nil {

@@ -54,7 +54,10 @@ type model struct {
 
 func (m *model) open(rt *rapid.T) {
 	m.client = m.server.connect()
-	m.journal = open(rt, m.client, func(o *Options) { o.FloorRecords = rapid.Int64Range(1, 40).Draw(rt, "floor") })
+	m.journal = open(rt, m.client, func(o *Options) {
+		o.FloorRecords = rapid.Int64Range(1, 40).Draw(rt, "floor")
+		o.WriteBack = rapid.SampledFrom([]time.Duration{-1, 0}).Draw(rt, "write-back")
+	})
 }
 
 func draw(rt *rapid.T) []Change {

@@ -45,6 +45,9 @@ type Options struct {
 	// Fsync creates the journal's topics so that records survive a power loss, on a
 	// server that sets durability per topic. Otherwise they survive kill -9 of that server.
 	Fsync bool
+	// WriteBack is how long a replaced generation is kept if its successor is not synced (0 means
+	// 2m). It must exceed the time in which the server's operating system writes a file to the disk.
+	WriteBack time.Duration
 	// LeaseTime, if set, makes the lease a timed one: every other gateway waits that long
 	// after the owner's last record, whatever the server says about the owner's connections.
 	// Renew then defaults to a fifth of it. TTL still applies to other owners' untimed leases.
@@ -92,6 +95,7 @@ func (o Options) withDefaults() Options {
 	}
 	o.Renew = cmp.Or(o.Renew, o.Grace/lease.RenewalsPerGrace, o.LeaseTime/5, 5*time.Second)
 	o.Patience = cmp.Or(o.Patience, time.Second)
+	o.WriteBack = cmp.Or(o.WriteBack, 2*time.Minute) // four times the default of Linux
 	o.FloorBytes = cmp.Or(o.FloorBytes, 8<<20)
 	o.FloorRecords = cmp.Or(o.FloorRecords, 20_000)
 	return o

@@ -46,10 +46,10 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 // reopen returns what the server has left of the current generation, with the content from memory. It
 // claims that log again if the server has lost our claim.
 func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
-	l, err := j.reread(ctx, j.log.number(), es)
-	var sealed []*topicLog
-	for err == nil && l.state.sealed != 0 && l.state.owns(j.holder.id) {
-		sealed = append(sealed, l)
+	l, err := j.rereadMarked(ctx, es)
+	passed := []*topicLog{j.log}
+	for err == nil && l.state.sealed != 0 && (l.state.sealed <= j.log.number() || l.state.owns(j.holder.id)) {
+		passed = append(passed, l)
 		l, err = j.reread(ctx, l.state.sealed, es)
 	}
 	switch {
@@ -69,10 +69,28 @@ func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
 			return nil, err
 		}
 	}
-	for _, replaced := range sealed {
-		j.stream.discard(replaced) // nothing is deleted until l has been repaired
+	for _, replaced := range passed {
+		j.stream.retire(replaced) // nothing is deleted until l has been repaired
 	}
 	return l, nil
+}
+
+// rereadMarked replays the newest of our generations that still has its mark, or else the current one.
+// Other gateways look for the lease there, so a repair has to begin there too.
+func (j *Journal) rereadMarked(ctx context.Context, es []*entry) (*topicLog, error) {
+	current, err := j.reread(ctx, j.log.number(), es)
+	if err != nil || current.state.marked {
+		return current, err
+	}
+	for _, number := range slices.Backward(j.stream.replaced.numbers()) {
+		if number >= current.number() {
+			continue
+		}
+		if l, err := j.reread(ctx, number, es); err != nil || l.state.marked {
+			return l, err
+		}
+	}
+	return current, nil
 }
 
 // reread replays one of our generations. It applies the entries that it finds, and marks them as stored.

@@ -62,6 +62,7 @@ type stream struct {
 	log        *zap.Logger
 	unsaved    *atomic.Bool // Options.Unsaved
 
+	replaced     replacedGenerations
 	highest      uint64    // the highest generation seen
 	garbage      []uint64  // generations to delete
 	collectAfter time.Time // postpones that after a failure
@@ -71,6 +72,10 @@ func newStream(server driver.Storage, opts Options) *stream {
 	s := &stream{server: server, caps: server.Capabilities(), name: opts.Stream, durability: driver.DurabilityWritten, log: opts.Log, unsaved: opts.Unsaved}
 	if opts.Fsync {
 		s.durability = driver.DurabilitySynced
+	}
+	s.replaced.until = map[uint64]time.Time{}
+	if !opts.Fsync || !s.caps.TopicDurability {
+		s.replaced.writeBack = opts.WriteBack
 	}
 	return s
 }
@@ -109,8 +114,21 @@ func (s *stream) createNext(ctx context.Context) (*topicLog, error) {
 	}
 }
 
-// discard schedules a generation for deletion.
+// discard schedules the deletion of a generation that has never been the current one.
 func (s *stream) discard(l *topicLog) { s.garbage = append(s.garbage, l.number()) }
+
+// retire schedules the deletion of a replaced generation.
+func (s *stream) retire(l *topicLog) {
+	if s.replaced.add(l.number()); !l.state.marked { // its predecessors still stand in for it
+		s.replaced.extend()
+	}
+}
+
+// hasGarbage reports whether there is a generation to delete.
+func (s *stream) hasGarbage(now time.Time) bool {
+	s.garbage = append(s.garbage, s.replaced.expire(now)...)
+	return len(s.garbage) > 0
+}
 
 // collect deletes the first discarded generation. After a failure, that one goes last.
 func (s *stream) collect(ctx context.Context) {

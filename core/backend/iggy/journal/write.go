@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")
+var errVoidable = errors.New("the journal has lost or unreadable records, and has not been rewritten yet")
 
 // write is a send to the current generation, from its first attempt until its commits have their results.
 // It outlives its action only if it finds the log short.
