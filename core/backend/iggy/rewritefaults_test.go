@@ -392,22 +392,30 @@ func TestNativeMessagesKeepTheirSegments(t *testing.T) {
 	require.Equal(t, "first@0 hot@27", b.keys(p))
 }
 
-// The log is empty, and the server gives its next message a much higher offset.
+// The log is empty, and the server gives its next message a much higher offset. A second power failure
+// takes the padding, so that the log then ends exactly at the cut.
 func TestSkippedOffsetsAreNotMissingFromABase(t *testing.T) {
 	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
-	b := newBox(t, server)
-	p := b.createRewritten("t", "record")
-	b.put(p, []byte("v"), "first")
-	b.churn(p)
-	b.rewrite(p)
-	b.drop()
-	server.PowerFail(func(_, topic string, sends int) int { return map[string]int{"t": sends}[topic] })
-	server.Start()
-	b.open()
-	_, err := b.store.AcceptLoss(t.Context(), p, "test")
-	require.NoError(t, err)
-	b.put(p, []byte("v"), "next")
-	b.killGateway()
-	require.Regexp(t, `^first@0 hot@27 next@\d{5,}$`, b.keys(p))
+	for failures := 1; failures <= 2; failures++ {
+		server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
+		b := newBox(t, server)
+		p := b.createRewritten("t", "record")
+		b.put(p, []byte("v"), "first")
+		b.churn(p)
+		b.rewrite(p)
+		for i := range failures {
+			b.drop()
+			server.PowerFail(func(_, topic string, sends int) int { return map[string]int{"t": sends}[topic] })
+			server.Start()
+			b.open()
+			_, err := b.store.AcceptLoss(t.Context(), p, "test")
+			require.NoError(t, err)
+			if i < failures-1 {
+				b.reopen() // stores the log end offset
+			}
+		}
+		b.put(p, []byte("v"), "next")
+		b.killGateway()
+		require.Regexp(t, `^first@0 hot@27 next@\d{5,}$`, b.keys(p))
+	}
 }

@@ -156,10 +156,10 @@ func (r *Loss) truncate(ctx context.Context, before bounds.PollStart, s stored.S
 
 // padToCut limits a loss that is about to be accepted to the offsets that the base does not have.
 func (r *Loss) padToCut(ctx context.Context, s stored.Shortfall) (stored.Shortfall, error) {
-	if r.Padder == nil || !r.AcceptTruncation && !HasConsent(ctx, r.Partition.ID) {
+	base := r.Hidden.Compacted.Load().Base()
+	if r.Padder == nil || base.Cut == 0 || !r.AcceptTruncation && !HasConsent(ctx, r.Partition.ID) {
 		return s, nil
 	}
-	base := r.Hidden.Compacted.Load().Base()
 	padded, err := r.Padder.pad(ctx, s, message.Position(base.Cut))
 	if padded.From > s.From {
 		base.Cut = int64(padded.From) // the log may have no earlier message

@@ -31,8 +31,9 @@ type Padder struct{ Stored *stored.Log }
 // pad returns the shortfall of a log that has been padded up to an offset. It changes nothing if that is
 // too far, or if other messages have taken the lost offsets. Their writers expect them to be served.
 // A server that skips offsets after a crash can begin the padding above the cut, and From is then there.
+// A log that ends at the cut gets one message. It may be empty, and such a gap would then look like deleted segments.
 func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Position) (_ stored.Shortfall, err error) {
-	if cut <= s.From || cut-s.From > maxPadding {
+	if cut < s.From || cut-s.From > maxPadding {
 		return s, nil
 	}
 	if s.From < s.End {
@@ -48,9 +49,9 @@ func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Positi
 	if err != nil {
 		return s, err
 	}
-	for m := marker.Messages()[0]; end < cut; {
+	for m := marker.Messages()[0]; end < cut || end == s.From; {
 		run := driver.NewRun(layout)
-		for range min(cut-end, paddingPerSend) {
+		for range min(max(cut-end, 1), paddingPerSend) {
 			m.Header.Id = message.RandomID()
 			run.Append(&m)
 		}
