@@ -15,6 +15,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -186,6 +187,17 @@ func cause(err error) error {
 	return err
 }
 
+// unusableStorage reports the error of a log directory. It leaves out Kafka's description of the
+// error, which blames the disk even if the cause is an unreachable Iggy server.
+func unusableStorage(dir kadm.DescribedLogDir) Finding {
+	cause := dir.Err.Error()
+	if code, is := errors.AsType[*kerr.Error](dir.Err); is {
+		cause = code.Message
+	}
+	return found("disk", Fail, fmt.Sprintf("node %d cannot use %s: %s", dir.Broker, cmp.Or(dir.Dir, "its storage"), cause),
+		"look at the node's log; its Iggy server may be unreachable, or its disk may have failed")
+}
+
 // disks checks the free disk space of each log directory for which the cluster reports it.
 func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 	if errors.As(err, new(*kadm.AuthError)) {
@@ -196,7 +208,7 @@ func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 	}
 	all.Each(func(dir kadm.DescribedLogDir) {
 		if dir.Err != nil {
-			findings = append(findings, found("disk", Fail, fmt.Sprintf("%s of node %d: %v", cmp.Or(dir.Dir, "the log directory"), dir.Broker, dir.Err), "look at the node's log"))
+			findings = append(findings, unusableStorage(dir))
 			return
 		}
 		if dir.TotalBytes <= 0 || dir.UsableBytes < 0 {
