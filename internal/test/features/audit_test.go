@@ -82,7 +82,7 @@ func TestChangesAreAudited(t *testing.T) {
 			"QUOTA client-id=<default>,user=eve [SET producer_byte_rate=1000000] made")
 		const partition = `"Topics":[{"Topic":"a","Partitions":[{"Partition":0}]}]`
 		send(member, request(kmsg.AlterPartitionAssignments, 0, `{"Topics":[{"Topic":"a","Partitions":[{"Partition":0,"Replicas":[1]}]}]}`), "TOPIC a [partition 0 to [1]] made")
-		send(controller, request(kmsg.ElectLeaders, 2, `{"Topics":[{"Topic":"b","Partitions":[0]}]}`), "TOPIC b [partition 0, election type 0] refused [UNKNOWN_TOPIC_OR_PARTITION]")
+		send(controller, request(kmsg.ElectLeaders, 2, `{"ElectionType":1,"Topics":[{"Topic":"b","Partitions":[0]}]}`), "TOPIC b [partition 0, election type 1] refused [UNKNOWN_TOPIC_OR_PARTITION]")
 		send(controller, request(kmsg.WriteTxnMarkers, 1, `{"Markers":[{"ProducerID":7,"Topics":[{"Topic":"b","Partitions":[0]}]}]}`),
 			"PRODUCER 7 [topic b, commit=false] refused [UNKNOWN_TOPIC_OR_PARTITION]")
 		send(controller, request(kmsg.OffsetCommit, 8, `{"Group":"g","Generation":-1,"Topics":[{"Topic":"a","Partitions":[{"Partition":0},{"Partition":1}]}]}`))

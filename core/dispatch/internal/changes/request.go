@@ -22,6 +22,8 @@ const (
 	maxDetails = 64
 	// The estimated memory of a change with its result, and of each of its details, in bytes.
 	changeMemory, detailMemory = 256, 64
+	// preferredElection is the type of ElectLeaders that changes nothing. It previews a loss of records.
+	preferredElection = 0
 )
 
 // List holds the changes that one request asks for.
@@ -94,6 +96,9 @@ func (l *List) addChanges(req kmsg.Request) bool {
 			})...)
 		}
 	case *kmsg.ElectLeadersRequest:
+		if req.ElectionType == preferredElection {
+			break
+		}
 		for _, t := range req.Topics {
 			l.addTopic(t.Topic, describeEach(t.Partitions, func(p int32) string { return fmt.Sprintf("partition %d, election type %d", p, req.ElectionType) })...)
 		}
