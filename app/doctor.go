@@ -70,6 +70,9 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 			}
 			fmt.Fprint(p.err, note)
 		}
+		if remote && flags.file != "" {
+			fmt.Fprintf(p.err, "With --bootstrap, doctor checks only what a client sees. Leave it out to check %s.\n", flags.file)
+		}
 		// addresses are those of the flag, the profile or the --command-config file, or nil.
 		addresses, err := connection.Brokers()
 		if err != nil {

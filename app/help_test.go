@@ -1,6 +1,8 @@
 package app
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 func TestHelpFitsOneScreen(t *testing.T) {
@@ -90,6 +93,14 @@ func TestDoctorPointsAtItsHelp(t *testing.T) {
 	got := execute("doctor", "--bootstrap-server", "127.0.0.1:1", "--user", "alice")
 	require.Equal(t, exitUsage, got.code)
 	require.Contains(t, got.err, "--password-file, or --token-file; see kafka-gateway doctor --help\n")
+}
+
+func TestDoctorSaysThatItSkipsTheConfiguration(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "gateway.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("node_id: 2\n"), 0o600))
+	got := execute("doctor", "--bootstrap", porttest.Address(t), "--config", file)
+	require.Contains(t, got.err, "Leave it out to check "+file)
 }
 
 func TestCompletion(t *testing.T) {
