@@ -64,11 +64,12 @@ type Options struct {
 // Pool is safe for concurrent use.
 type Pool struct {
 	*state
-	cfg      driver.Config
-	protocol Protocol
-	opts     Options
-	dialer   transport.Dialer
-	timeouts *timeouts
+	cfg        driver.Config
+	protocol   Protocol
+	opts       Options
+	dialer     transport.Dialer
+	timeouts   *timeouts
+	continuity continuity
 
 	workers [laneCount][]*worker
 	queues  [laneCount]chan *call

@@ -285,10 +285,13 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 	if r.Work > 0 {
 		defer p.timeouts.beginWork(r)()
 	}
-	start := p.timeouts.now()
+	start, generation := p.timeouts.now(), p.opts.Generation.Load()
 	timer.arm(start)
 	response, err := c.exchange(e)
 	timer.disarm()
+	if err == nil {
+		p.continuity.observe(c.number, generation)
+	}
 	w.observe(r.Name, start, err)
 	return response, err
 }

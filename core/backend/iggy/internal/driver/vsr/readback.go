@@ -12,14 +12,14 @@ import (
 )
 
 // Server 0.9.0-edge.5 keeps a partly written batch at the end of a segment when it starts.
-// It then acknowledges sends to that partition that nobody can ever read. So after each
-// new connection, the first send to a partition counts only if it can be read back. A topic
-// that was created since the last new connection has seen no such start.
+// It then acknowledges sends to that partition that nobody can ever read. So whenever it may have
+// restarted, the first send to a partition counts only if it can be read back. A topic that was
+// created since then needs no such check.
 
 // readBack checks a send that the server has confirmed at an offset.
 func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error {
 	readable, generation := &d.logs.get(p).readable, d.Generation()
-	if readable.Load() == generation {
+	if since := readable.Load(); since == generation || !d.nodes.Replicated() && d.nodes.Nodes()[0].SameServerSince(since) {
 		return nil
 	}
 	polled, err := d.Poll(driver.WithCause(context.WithoutCancel(ctx), driver.CauseReadBack), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)

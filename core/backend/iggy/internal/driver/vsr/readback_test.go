@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-func TestNewTopicIsReadBackOnlyAfterANewConnection(t *testing.T) {
+func TestNewTopicIsReadBackOnlyAfterARestart(t *testing.T) {
 	f, _ := fake(t, iggytest.V09)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(f.metrics)
