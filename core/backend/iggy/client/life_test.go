@@ -89,7 +89,7 @@ func TestStateIsTold(t *testing.T) {
 	require.NoError(t, c.Send(t.Context(), anywhere, 0, messages(1)))
 	got, err := c.registry.Gather()
 	require.NoError(t, err)
-	require.Len(t, got, 8)
+	require.Len(t, got, 9)
 	require.Greater(t, redials(t, c), 10.0)
 	require.Eventually(t, func() bool { return c.total(t, "in_flight") == 0 }, soon, tick)
 	c.Close()

@@ -222,7 +222,9 @@ func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
 		call.done <- driver.Unavailable(driver.ErrConnectionChanged)
 		return
 	}
-	w.pool.opts.Metrics.requests.WithLabelValues(string(call.Name), string(call.cause)).Inc()
+	if call.Name != NamePing {
+		w.pool.opts.Metrics.requests.WithLabelValues(string(call.Name), string(call.cause)).Inc()
+	}
 	inFlight := w.pool.opts.Metrics.inFlight
 	w.metrics.busy.Inc()
 	inFlight.Inc()
