@@ -102,7 +102,7 @@ func TestManualIsShort(t *testing.T) {
 		if page == "README.md" || page == "docs/concepts.md" || within(page, "docs/start") {
 			introduction += words
 		}
-		if !isReference(page) && page != "docs/performance.md" { // its tables of measurements are still longer
+		if !isReference(page) {
 			assert.LessOrEqual(t, words, 2000, "words in "+page+advice)
 		}
 	}
