@@ -146,6 +146,23 @@ func (p *Partition) Find(v View, offset int64) (first, next int64) {
 	return math.MaxInt64, math.MaxInt64
 }
 
+// FindRun returns the first offset of the next run of adjacent batches that has at least the given
+// number of offsets, or that reaches end. It is math.MaxInt64 if there is none.
+func (p *Partition) FindRun(v View, offset, end, offsets int64) (first int64) {
+	p.lock(v)
+	defer p.cache.mu.Unlock()
+	next := int64(-1)
+	for _, e := range p.batches[p.seek(offset):] {
+		if e.first != next {
+			first = e.first
+		}
+		if next = e.next; next-first >= offsets || next >= end {
+			return first
+		}
+	}
+	return math.MaxInt64
+}
+
 // Has reports whether a batch contains an offset.
 func (p *Partition) Has(v View, offset int64) bool {
 	first, _ := p.Find(v, offset)

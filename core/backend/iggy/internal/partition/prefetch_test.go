@@ -57,6 +57,23 @@ func TestPollsAhead(t *testing.T) {
 	})
 }
 
+// A few cached records in the middle of a range are not worth a second poll, but many are.
+func TestPollPassesOverAShortCachedRun(t *testing.T) {
+	t.Parallel()
+	for cachedBytes, polls := range map[int]int{9_000: 1, 300_000: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newReaderFakes(t, 1, soleReader)
+			f.records.add(0, 1, natives(slices.Repeat([]string{strings.Repeat("x", 900)}, 500)...)...)
+			f.read(0, 20, cachedBytes)
+			synctest.Wait()
+			f.offsetPolls()
+			got, _ := f.read(0, 0, 1<<20)
+			require.Len(t, got, 500)
+			require.Len(t, f.offsetPolls(), polls, "with %d cached bytes", cachedBytes)
+		})
+	}
+}
+
 // Without a budget nothing is kept, and so nothing is polled ahead.
 func TestNoPollsAheadWithoutCache(t *testing.T) {
 	t.Parallel()

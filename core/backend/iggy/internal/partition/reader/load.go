@@ -23,6 +23,9 @@ const (
 	maxPieces = 256
 	// FillBytes limits a response that is larger than the batches that it is to fill.
 	FillBytes = 2 << 20
+	// minRunBytes is the size in a response below which cached batches amid missing ones are polled
+	// again, because a second request would cost more.
+	minRunBytes = 128 << 10
 	// tailBursts is how many bursts of native messages the cache keeps for readers at the end, at least.
 	tailBursts = 4
 	// MinPrefetchBudget is the smallest cache that has room for reading ahead.
@@ -56,20 +59,19 @@ func (s *loads) findLocked(offset int64) *load {
 	return nil
 }
 
-// begin returns a new load of a range, which ends at a later load or a cached batch. If shared is true
+// begin returns a new load of a range, which ends at a later load or a run of cached batches. If shared is true
 // and another load has the first offset, it returns that one instead. If that offset is cached, it returns nil.
 func (r *read) begin(first, next int64, shared bool) (_ *load, own bool) {
 	s := &r.p.loads
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cached, _ := r.p.Cache.Find(r.view, first) // again, because loads may have ended since the caller looked
-	if cached <= first {
+	if r.p.Cache.Has(r.view, first) { // loads may have ended since the caller looked
 		return nil, false
 	}
 	if other := s.findLocked(first); other != nil && shared {
 		return other, false
 	}
-	l := &load{first: first, next: min(next, cached), polled: make(chan struct{}), done: make(chan struct{})}
+	l := &load{first: first, next: min(next, r.nextRun(first, next)), polled: make(chan struct{}), done: make(chan struct{})}
 	for _, other := range s.all {
 		if other.first > first {
 			l.next = min(l.next, other.first)
@@ -77,6 +79,11 @@ func (r *read) begin(first, next int64, shared bool) (_ *load, own bool) {
 	}
 	s.all = append(s.all, l)
 	return l, true
+}
+
+// nextRun returns the first cached offset at which a poll of a range should end.
+func (r *read) nextRun(first, next int64) int64 {
+	return r.p.Cache.FindRun(r.view, first, next, r.p.offsetsIn(minRunBytes))
 }
 
 func (s *loads) end(l *load) {

@@ -165,14 +165,14 @@ func (r *read) readLog(ctx context.Context) error {
 	readable, _ := r.p.Format.SkipGaps(r.at)
 	r.at = min(readable, r.end)
 	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
-		nextCached := r.find(ctx)
-		if nextCached <= r.at {
+		if r.find(ctx) <= r.at {
 			if r.takeCached() {
 				continue
 			}
 			break
 		}
-		more, err := r.load(ctx, r.pollLimit(r.at, nextCached))
+		wanted := r.at + int64(r.p.CountFor(r.room(), r.end-r.at))
+		more, err := r.load(ctx, r.pollLimit(r.at, r.nextRun(r.at, wanted)))
 		if err != nil {
 			return err
 		}
