@@ -104,6 +104,15 @@ func (c *Clock) Before(ctx context.Context, moment time.Time) uint64 {
 	if !c.Confirm(ctx) {
 		return 0
 	}
+	return c.before(moment)
+}
+
+// Precedes reports whether an append time in µs certainly lies before a moment. It sends no request.
+func (c *Clock) Precedes(appended uint64, moment time.Time) bool {
+	return !moment.IsZero() && c.Reliable() && appended < c.before(moment)
+}
+
+func (c *Clock) before(moment time.Time) uint64 {
 	return uint64(c.now().Add(c.Skew() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970
 }
 

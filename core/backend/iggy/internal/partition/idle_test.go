@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -91,34 +93,107 @@ func TestMarkerHardlyChangesTheSizeOfAnOffset(t *testing.T) {
 	})
 }
 
-// The refill is complete before the next check of the statistics, and they would not show the first one at all.
+// skewed gives the server a clock that is ahead by a duration, and lets the gateway see it run.
+func skewed(skew time.Duration) func(*fakes) {
+	return func(f *fakes) {
+		f.cfg.CacheBytes = 0
+		f.cfg.Clock = clock.New(time.Now, func(context.Context) (clock.Write, error) {
+			return clock.Write{Sent: time.Now(), Appended: time.Now().Add(skew)}, nil
+		})
+		for range 2 {
+			time.Sleep(clock.Interval)
+			require.NoError(f, f.cfg.Clock.Sync(f.Context()))
+		}
+	}
+}
+
+// fetch reads the first partition as a Fetch request does.
+func (c *consumer) fetch(offset int64) ([]byte, error) {
+	_, _, _ = c.Available(c.Context(), c.ids[0], offset, 1000)
+	batches, _, err := c.Read(c.Context(), backend.Read{Partition: c.ids[0], Offset: offset, MaxBytes: 1000})
+	return batches, err
+}
+
+// The refill is complete before the next check of the statistics, and most would not show in them at all.
 func TestLaggingConsumerGetsNothingOfARefilledLog(t *testing.T) {
 	t.Parallel()
-	for name, refill := range map[string][]string{"as long": {"x", "y"}, "longer": {"x", "y", "z"}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newConsumer(t, 1, 3, func(f *fakes) { f.cfg.CacheBytes = 0 })
-				c.stop()
-				fetch := func() ([]byte, error) {
-					_, _, _ = c.Available(t.Context(), c.ids[0], 1, 1000)
-					batches, _, err := c.Read(t.Context(), backend.Read{Partition: c.ids[0], Offset: 1, MaxBytes: 1000})
-					return batches, err
-				}
-				c.iggy.take()
-				for range 2 {
-					time.Sleep(time.Second)
-					_, err := fetch()
-					require.NoError(t, err)
-				}
-				require.Equal(t, 2, c.iggy.take().polls, "the statistics confirm the start")
-
-				_, records := c.part(0)
-				records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
-				records.add(0, uint64(time.Now().UnixMicro()), natives(refill...)...)
-				batches, err := fetch()
-				require.ErrorIs(t, err, backend.ErrStorage)
-				require.Empty(t, batches)
-			})
-		})
+	type refill struct {
+		values                  []string
+		grewBefore, writesAfter bool
 	}
+	clocks := map[string]struct{ known, actual time.Duration }{
+		"agree": {}, "behind": {-time.Hour, -time.Hour}, "ahead": {time.Hour, time.Hour}, "fell behind a little": {0, -1500 * time.Millisecond},
+	}
+	for name, r := range map[string]refill{
+		"as long":             {values: []string{"x", "y"}},
+		"longer":              {values: []string{"x", "y", "z"}},
+		"just after a write":  {values: []string{"x", "y", "z"}, grewBefore: true},
+		"just before a write": {values: []string{"x", "y"}, writesAfter: true},
+	} {
+		for clockName, skew := range clocks {
+			t.Run(name+"/"+clockName, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newConsumer(t, 1, 3, skewed(skew.known))
+					c.stop()
+					p, records := c.part(0)
+					now := func() uint64 { return uint64(time.Now().Add(skew.actual).UnixMicro()) }
+					write := func() { p.publish(records.add(0, now(), natives("w")...) + 1) }
+					c.iggy.take()
+					for range 2 {
+						time.Sleep(time.Second)
+						_, err := c.fetch(1)
+						require.NoError(t, err)
+					}
+					require.Equal(t, 2, c.iggy.take().polls, "the statistics confirm the start")
+
+					if r.grewBefore {
+						write()
+					}
+					records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
+					records.add(0, now(), natives(r.values...)...)
+					if r.writesAfter {
+						write()
+					}
+					batches, err := c.fetch(1)
+					require.ErrorIs(t, err, backend.ErrStorage)
+					require.Empty(t, batches)
+				})
+			})
+		}
+	}
+}
+
+// Without an estimate of the server's time, each read may cost a poll of the start, and nothing else does.
+func TestUnknownClockCostsOnePollForEachRead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newConsumer(t, 1, 40, func(f *fakes) { f.cfg.CacheBytes = 0 })
+		c.stop()
+		c.iggy.take()
+		const fetches = 4
+		for range fetches {
+			time.Sleep(1100 * time.Millisecond) // the last poll of the start expires
+			for _, id := range c.ids {
+				_, _, err := c.Available(t.Context(), id, 0, 1000)
+				require.NoError(t, err)
+			}
+			_, err := c.fetch(1)
+			require.NoError(t, err)
+		}
+		require.Equal(t, 2*fetches, c.iggy.take().polls)
+	})
+}
+
+// A consumer without a fetch session stops watching before it reads.
+func TestWokenConsumerWaitsForOnePoll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newConsumer(t, 1, 3, func(f *fakes) { f.cfg.CacheBytes = 0 })
+		c.produce(0)
+		c.stop()
+		batches, err := c.fetch(2)
+		require.NoError(t, err)
+		require.NotEmpty(t, batches)
+		require.Equal(t, 1, c.iggy.take().polls)
+	})
 }

@@ -120,8 +120,10 @@ type State struct {
 	startTTL       time.Duration
 	// First is the message at Start, and the zero value if that poll has returned none.
 	First FirstMessage
-	// grewAt is when End last advanced. All messages before it had been appended by then.
-	grewAt time.Time
+	// comparedAt is when the last poll began that has shown the first message to be the known one.
+	comparedAt time.Time
+	// watchedAt is when a consumer last stopped waiting at the end.
+	watchedAt time.Time
 	// Head and Tail are the marks at Start and at Shown, if Numbered is true. Otherwise they are the
 	// last ones that were known.
 	Head, Tail message.Mark
@@ -172,9 +174,7 @@ func (s *State) advance(end message.Position) (grew bool) {
 	if s.Frozen || s.Fencing {
 		return false
 	}
-	if grew = end > s.End; grew {
-		s.grewAt = time.Now()
-	}
+	grew = end > s.End
 	s.End = max(s.End, end)
 	s.floor = max(s.floor, s.End)
 	return grew

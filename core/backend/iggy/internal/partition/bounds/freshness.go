@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
 // maxSendDelay is how long a send waits for a description, which may be queued behind a topic change.
@@ -66,6 +67,14 @@ func (b Sends) EndWithin(ctx context.Context, age time.Duration) bool {
 		t.describeAfter(ctx, needed)
 	}
 	return !b.EndConfirmedAt(b.Snapshot()).Before(needed)
+}
+
+// Unwatch removes a watcher, whose consumer is about to read what has woken it.
+func (b Reads) Unwatch(w watch.Watcher) {
+	b.mu.Lock()
+	b.state.watchedAt = time.Now()
+	b.mu.Unlock()
+	b.watchers.Remove(w)
 }
 
 // StartDoubted reports whether the start has been marked since a time, and its poll is due.

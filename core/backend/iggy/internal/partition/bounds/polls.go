@@ -3,6 +3,7 @@ package bounds
 import (
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -61,16 +62,32 @@ func (b Polls) ObserveEnd(before PollStart, end message.Position, certain bool) 
 	return true
 }
 
-// CheckContinuity marks the start if a response that lacks the first message may be from a log that was
-// purged and refilled between two checks of the statistics. Such a log is longer than the gateway's
-// own writes explain, or its messages are younger than they can be. appended is the time of the last one.
-// Watchers of the end leave that to the poller, because they must not wait for another poll.
-func (b Polls) CheckContinuity(end message.Position, appended time.Time) {
+// NoteCompared records that a poll from the start has found the known log.
+func (b Polls) NoteCompared(before PollStart) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := &b.state
-	if s.Sending == nil && (end > s.End || appended.Sub(s.grewAt) > startTTL) && b.watchers.Len() == 0 {
-		s.startMarkedAt = time.Now()
+	b.state.comparedAt = before.Began
+}
+
+// CheckContinuity marks the start if a response that lacks the log's first message may be from a log that was
+// purged and refilled between two checks of the statistics. first is that of the response, if it has any.
+//
+// A log that is longer than the gateway's own writes explain may be such a one. So may any other, unless it still
+// has a message that it had when its start was last compared. The clock can only spare a poll: a mark
+// costs at most one for each poll of a reader. Consumers at the end leave all this to the poller, because
+// they must not wait for another poll.
+func (b Polls) CheckContinuity(end message.Position, first Landmark, c *clock.Clock) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s, now := &b.state, time.Now()
+	if b.watchers.Len() > 0 || now.Sub(s.watchedAt) < startTTL {
+		return
+	}
+	longer := end > s.End && s.Sending == nil
+	// Each node of a cluster has its own clock.
+	unproven := first.Known() && first.Position < s.End && (b.stats.StaleReads || !c.Precedes(first.Appended, s.comparedAt))
+	if longer || unproven {
+		s.startMarkedAt = now
 	}
 }
 

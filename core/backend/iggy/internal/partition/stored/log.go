@@ -166,8 +166,9 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 		} else if replaced {
 			return l.Loss.HandleTruncation(ctx, before, Shortfall{End: end})
 		}
+		l.Bounds.NoteCompared(before)
 	} else {
-		l.Bounds.CheckContinuity(end, time.UnixMilli(l.Clock.LocalMs(last.Appended)))
+		l.Bounds.CheckContinuity(end, first, l.Clock)
 	}
 	if !l.Bounds.ObserveEnd(before, end, certain || fromStart) {
 		return ErrTruncatedMeanwhile
