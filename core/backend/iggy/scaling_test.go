@@ -86,12 +86,13 @@ func (d *meteredDriver) Poll(ctx context.Context, t driver.Topic, partition uint
 	return polled, err
 }
 
-// wideTopic is a store with the topic "t", on a fake Iggy 0.9 in the same bubble.
+// wideTopic is a store with the topic "t" and perhaps others, on a fake Iggy 0.9 in the same bubble.
 type wideTopic struct {
 	*box
 	gateway *simnet.Process
 	meter   *meteredDriver
 	ids     []backend.Partition
+	names   []string // of their topics
 }
 
 func newWideTopic(t *testing.T, partitions int32, overrides map[string]string) *wideTopic {
@@ -100,12 +101,16 @@ func newWideTopic(t *testing.T, partitions int32, overrides map[string]string) *
 	w := &wideTopic{box: &box{TB: t, server: server, cfg: configFor(server)}, gateway: network.Process(netip.MustParseAddr("10.0.0.2"))}
 	t.Cleanup(w.close)
 	w.restart()
-	topic, err := w.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: partitions, Overrides: overrides})
-	require.NoError(t, err)
-	for i := range partitions {
-		w.ids = append(w.ids, backend.Partition{Topic: topic.ID, Index: i})
-	}
+	w.add("t", partitions, overrides)
 	return w
+}
+
+func (w *wideTopic) add(name string, partitions int32, overrides map[string]string) {
+	topic, err := w.store.CreateTopic(w.Context(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
+	require.NoError(w, err)
+	for i := range partitions {
+		w.ids, w.names = append(w.ids, backend.Partition{Topic: topic.ID, Index: i}), append(w.names, name)
+	}
 }
 
 func (w *wideTopic) restart() {
@@ -161,24 +166,33 @@ func (w *wideTopic) restore(end int64, maxBytes int32, processing time.Duration)
 	h, offsets := fetch.New(w.store, settings.Fetch{MaxBytes: maxBytes, MaxWait: time.Second}), make([]int64, len(w.ids))
 	for ; ; time.Sleep(processing) {
 		req := kmsg.NewPtrFetchRequest()
-		req.Version, req.MinBytes, req.MaxBytes, req.Topics = 12, 1, maxBytes, []kmsg.FetchRequestTopic{{Topic: "t"}}
+		req.Version, req.MinBytes, req.MaxBytes = 12, 1, maxBytes
+		var asked []int // indexes of ids, in the order of the response
 		for i, offset := range offsets {
-			if p := kmsg.NewFetchRequestTopicPartition(); offset < end {
-				p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(i), offset, 1<<20
-				req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+			if offset >= end {
+				continue
 			}
+			if len(asked) == 0 || w.names[i] != w.names[asked[len(asked)-1]] {
+				req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.names[i]})
+			}
+			p, topic := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+			p.Partition, p.FetchOffset, p.PartitionMaxBytes = w.ids[i].Index, offset, 1<<20
+			topic.Partitions, asked = append(topic.Partitions, p), append(asked, i)
 		}
-		if len(req.Topics[0].Partitions) == 0 {
+		if len(asked) == 0 {
 			return records
 		}
 		resp, err := h.Handle(w.Context(), handler.Call{}, req)
 		require.NoError(w, err)
-		for _, p := range resp.(*kmsg.FetchResponse).Topics[0].Partitions {
-			require.Zero(w, p.ErrorCode)
-			for b, rest, err := record.Parse(p.RecordBatches); err == nil; b, rest, err = record.Parse(rest) {
-				if offsets[p.Partition] = b.LastOffset() + 1; !b.Control() {
-					records += len(backendtest.Records(w, b.Bytes))
+		for _, topic := range resp.(*kmsg.FetchResponse).Topics {
+			for _, p := range topic.Partitions {
+				require.Zero(w, p.ErrorCode)
+				for b, rest, err := record.Parse(p.RecordBatches); err == nil; b, rest, err = record.Parse(rest) {
+					if offsets[asked[0]] = b.LastOffset() + 1; !b.Control() {
+						records += len(backendtest.Records(w, b.Bytes))
+					}
 				}
+				asked = asked[1:]
 			}
 		}
 	}
@@ -230,6 +244,27 @@ func TestCostGrowsWithThePartitions(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The poller's first round describes one topic after the other, so it outlasts many fetches.
+func TestRequestsGrowWithTheTopics(t *testing.T) {
+	t.Parallel()
+	tier.Long(t)
+	var costs []cost
+	for _, topics := range []int{40, 400} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWideTopic(t, 1, nil)
+			for i := range topics - 1 {
+				w.add(fmt.Sprint("t", i), 1, nil)
+			}
+			w.fill(2, 10, 200)
+			w.restart()
+			w.meter.take(50 * time.Millisecond)
+			require.Equal(t, 20*topics, w.restore(20, 50_000, time.Second))
+			costs = append(costs, w.meter.take(0))
+		})
+	}
+	require.LessOrEqual(t, costs[1].requests(), 12*costs[0].requests(), "%+v", costs)
 }
 
 func TestEachPartitionIsPolledOnce(t *testing.T) {

@@ -197,3 +197,32 @@ func TestWokenConsumerWaitsForOnePoll(t *testing.T) {
 		require.Equal(t, 1, c.iggy.take().polls)
 	})
 }
+
+// The consumer takes so long for a response that the poller stops following its topics.
+func TestSlowConsumerPollsOnlyWhatItReads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newConsumer(t, 10, 2)
+		c.stop()
+		count := func(i int) error {
+			_, _, err := c.Available(t.Context(), c.ids[i], 1, 1000)
+			return err
+		}
+		time.Sleep(bounds.Linger + 2*time.Second)
+		for _, i := range []int{0, 2} {
+			_, records := c.part(i)
+			records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
+		}
+		c.iggy.take()
+		for i := 4; i < len(c.ids); i += 2 {
+			require.NoError(t, count(i))
+		}
+		require.Zero(t, c.iggy.take().polls)
+
+		_, err := c.fetch(1)
+		require.ErrorIs(t, err, backend.ErrStorage, "a read does not wait for the poller")
+		_ = count(2)
+		time.Sleep(pollInterval)
+		require.ErrorIs(t, count(2), backend.ErrStorage, "the poller's first check finds the loss of a partition that is not read")
+	})
+}

@@ -39,6 +39,17 @@ func (b Reads) Freshness(offset int64, asked time.Time) (visible backend.Bounds,
 	return visible, startOK, endOK || s.Sending != nil && offset <= visible.End, nil
 }
 
+// CountedAt returns the time for the Freshness of a caller that only counts the records from an offset on, and has
+// made the poller follow the topic. For a consumer that lags, the start does not expire before the poller's
+// check: a fetch counts all its partitions, and its reads check the few that it has room for.
+func (b Reads) CountedAt(offset int64) time.Time {
+	s := b.Snapshot()
+	if v := b.VisibleAt(s); v.Start <= offset && offset < v.End && s.Known() && !s.StartAt.Before(s.startMarkedAt) && !b.stats.failed.Load() {
+		return s.StartAt
+	}
+	return time.Now()
+}
+
 // Confirm describes the topic, if that can confirm an expired bound for less than polls cost: the one
 // for a large first message, or those for many partitions. After an error, the caller polls.
 func (b Reads) Confirm(ctx context.Context, offset int64, asked time.Time) {

@@ -46,6 +46,8 @@ type Stats struct {
 	followed, used atomic.Bool
 	// current is true if the topic is followed and its last check succeeded.
 	current atomic.Bool
+	// failed is true if the poller's last check has failed.
+	failed atomic.Bool
 	// checkedAt is when the last successful check began, or nil.
 	checkedAt atomic.Pointer[time.Time]
 	misses    misses
@@ -54,7 +56,6 @@ type Stats struct {
 	seeding    part.Mutex // held while a reader requests them for its Sizes
 
 	// These belong to the poller.
-	failed  bool
 	sweptTo int
 	swept   bool // the next check must describe the topic
 
@@ -164,12 +165,11 @@ func (t *Stats) conclude(ok bool) {
 	if !ok {
 		t.checkedAt.Store(nil)
 	}
-	if !ok || t.failed {
+	if t.failed.Swap(!ok) || !ok {
 		for _, p := range t.partitions() {
 			p.Watchers.Wake()
 		}
 	}
-	t.failed = !ok
 }
 
 // misses counts the polls for bounds that one description would have spared. Tools, metrics and

@@ -101,7 +101,7 @@ func (p *Reader) ForgetRecords() {
 func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, backend.Bounds, error) {
 	// Also for a consumer that lags. Each of its fetches counts all partitions, however few it has room for.
 	p.Stats.Follow()
-	b, err := p.boundsAround(ctx, offset, time.Now())
+	b, err := p.boundsAround(ctx, offset, p.Bounds.CountedAt(offset))
 	if err != nil || offset == b.End || limit <= 0 {
 		return 0, b, err
 	}
