@@ -377,7 +377,6 @@ func TestNativeMessagesKeepTheirSegments(t *testing.T) {
 	p := b.createRewritten("t", "batch")
 	b.put(p, []byte("v"), "first")
 	b.sendNative("t")
-	b.reopen() // or the message displaces the next write, whose copy would pass for filler
 	b.churn(p)
 	for range 2 {
 		b.compact()

@@ -286,7 +286,7 @@ func TestEachPartitionIsPolledOnce(t *testing.T) {
 				consume := func() { require.Equal(t, partitions*batches*keys, w.restore(batches*keys, 4<<20, 0)) }
 
 				require.LessOrEqual(t, measure(0, func() { require.Equal(t, make([]int64, partitions), w.offsets(-1)) }).polls, int64(few))
-				require.LessOrEqual(t, measure(0, func() { w.fill(batches, keys, 1000) }).polls, int64(few))
+				require.LessOrEqual(t, measure(0, func() { w.fill(batches, keys, 1000) }).polls, int64(partitions+few), "the second write looks for the only message")
 				require.Zero(t, measure(0, retain).polls, "nothing is older than its topic")
 				for _, id := range w.ids {
 					w.part(id).Cache.Clear()

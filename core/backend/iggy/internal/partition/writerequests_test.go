@@ -24,11 +24,11 @@ func (f *txnFakes) probesOfAWrite(offset int64) (n int) {
 	return n
 }
 
-func TestFirstWritesToAnEmptyLogNeedNoProbe(t *testing.T) {
+func TestOnlyTheSecondWriteToAnEmptyLogNeedsAProbe(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
 		require.Equal(t, backend.Bounds{}, f.bounds(0))
-		for offset := range int64(3) {
-			require.Zero(t, f.probesOfAWrite(offset), offset)
+		for offset, probes := range []int{0, 1, 0} { // only a probe shows the loss of the only message
+			require.Equal(t, probes, f.probesOfAWrite(int64(offset)), offset)
 		}
 		f.again()
 		f.bounds(0)
@@ -43,8 +43,8 @@ func TestWriteNoticesTheLossOfTheOnlyMessage(t *testing.T) {
 				require.Equal(t, storedAt(0), f.append(0, recordtest.Values("lost")))
 				f.records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
 				time.Sleep(idle)
-				require.Error(t, f.append(0, recordtest.Values("next")).Err)
 				require.ErrorIs(t, f.append(0, recordtest.Values("next")).Err, backend.ErrStorage)
+				f.records.change(0, func(l *fakeLog) { require.Empty(t, l.messages, "nothing is sent") })
 			}, configured("retention.ms", "-1"))
 		})
 	}

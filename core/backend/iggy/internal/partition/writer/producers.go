@@ -47,9 +47,8 @@ type appendState struct {
 	// request since it was read.
 	next   message.Mark
 	synced bool
-	// used is true once next has been synced, and storedAt is when a send was last acknowledged.
-	used     bool
-	storedAt time.Time
+	// used is true once next has been synced.
+	used bool
 	// foreign is true if another client has written since our messages were last read back.
 	foreign bool
 

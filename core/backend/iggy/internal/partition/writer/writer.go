@@ -249,11 +249,10 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 
 // currentEnd returns an end of the log that is recent enough for a send.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
-	old := func(confirmed time.Time) bool { return !w.SoleWriter && time.Since(confirmed) > endRefreshAge }
 	switch s := w.Bounds.Snapshot(); {
 	case !s.Known(), !w.state.synced && (w.state.used || s.End > 0): // a log that has always been empty has nothing to lose
 		_, err = w.Stored.Probe(ctx)
-	case s.End == 1 && old(w.state.storedAt) && old(w.Bounds.StartConfirmedAt(s)): // a poll for the end does not show the loss of the only message
+	case !w.SoleWriter && s.End == 1: // a poll for the end does not show the loss of the only message
 		_, err = w.Stored.Probe(ctx)
 	case !w.SoleWriter && !w.Bounds.EndWithin(ctx, endRefreshAge):
 		_, err = w.Stored.RefreshEnd(ctx)
@@ -294,7 +293,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	shift := at.Base - r.Base
 	first, next := moved(r.first, shift), moved(r.next, shift)
 	r.draft.Commit(first.Offset)
-	w.state.foreign, w.state.storedAt = at.End > next.Position, time.Now()
+	w.state.foreign = at.End > next.Position
 	w.state.advance(moved(next, at.End-next.Position))
 	w.Bounds.ObserveStored(at.End)
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
