@@ -174,11 +174,15 @@ func (a *acquirer) releaseClaim(ctx context.Context) {
 // find returns the log of the newest marked generation or, if that is sealed, of
 // its successor.
 func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
-	numbers, lessDurable, err := a.stream.list(ctx)
+	found, err := a.stream.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a.lessDurable = lessDurable
+	var numbers []uint64
+	a.lessDurable = map[uint64]bool{}
+	for _, g := range found {
+		numbers, a.lessDurable[g.number] = append(numbers, g.number), a.stream.lessDurable(g)
+	}
 	for _, n := range numbers {
 		l, err := a.replay(ctx, n)
 		if err != nil {
@@ -278,16 +282,14 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 // newest checks that no generation has replaced l, and schedules all others for
 // deletion. It reads again those that find has seen unmarked, because the server may have lost the seal of l.
 func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
-	numbers, _, err := a.stream.list(ctx)
+	found, err := a.stream.list(ctx)
 	if err != nil {
 		return err
 	}
-	own := l.number()
-	for _, n := range numbers {
-		if n <= own {
-			continue
-		}
-		other, err := a.replay(ctx, n)
+	var later []uint64
+	for ; len(found) > 0 && found[0].number > l.number(); found = found[1:] {
+		later = append(later, found[0].number)
+		other, err := a.replay(ctx, found[0].number)
 		if err != nil {
 			return err
 		}
@@ -295,15 +297,8 @@ func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
 			return errMoved
 		}
 	}
-	a.stream.garbage = nil
-	clear(a.stream.replaced.until)
-	for _, n := range numbers {
-		if n > own {
-			a.stream.garbage = append(a.stream.garbage, n)
-		} else if n < own {
-			a.stream.replaced.add(n)
-		}
-	}
+	a.stream.garbage = later
+	a.stream.replaced.inherit(found)
 	return nil
 }
 

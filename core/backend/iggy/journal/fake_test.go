@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -24,6 +25,7 @@ type fakeServer struct {
 }
 
 type fakeTopic struct {
+	created  uint64
 	messages []iggcon.IggyMessage
 	bad      map[uint64]bool // unreadable offsets
 	dark     uint64          // and, unless it is 0, all from this one on
@@ -219,8 +221,8 @@ func (c *fakeClient) EnsureStream(_ context.Context, name string) (iggcon.Stream
 func (c *fakeClient) Topics(_ context.Context, stream string) ([]iggcon.Topic, error) {
 	var topics []iggcon.Topic
 	err := c.do("topics", false, func() error {
-		for name := range c.server.streams[stream] {
-			topics = append(topics, iggcon.Topic{Name: name})
+		for name, topic := range c.server.streams[stream] {
+			topics = append(topics, iggcon.Topic{Name: name, CreatedAt: topic.created})
 		}
 		return nil
 	})
@@ -239,7 +241,7 @@ func (c *fakeClient) CreateTopic(_ context.Context, t client.Topic, s client.Top
 		if c.server.streams[t.Stream][t.Name] != nil {
 			return ierror.ErrTopicNameAlreadyExists
 		}
-		c.server.streams[t.Stream][t.Name] = &fakeTopic{}
+		c.server.streams[t.Stream][t.Name] = &fakeTopic{created: uint64(time.Now().UnixMicro())}
 		return nil
 	})
 }

@@ -202,6 +202,22 @@ func TestRepairSealsTheGenerationThatOthersRead(t *testing.T) {
 	})
 }
 
+func TestFrequentTakeoversKeepFewGenerations(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		for range 20 {
+			j := open(t, s.connect(), unsynced)
+			time.Sleep(time.Minute) // the renewals cause one or two compactions
+			require.NoError(t, j.Close())
+		}
+		names := s.names()
+		require.NotContains(t, names, "state-1")
+		require.Less(t, len(names), 12)
+		require.Greater(t, len(names), 2)
+	})
+}
+
 func TestReplacedGenerationsGoAfterTheWriteBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -35,6 +35,7 @@ func generationOf(name string) uint64 {
 type generation struct {
 	number     uint64
 	durability driver.Durability
+	created    time.Time // by the server's clock
 }
 
 // generations returns those that exist in a stream, newest first.
@@ -46,7 +47,7 @@ func generations(ctx context.Context, server driver.Storage, stream string) ([]g
 	var found []generation
 	for _, t := range topics {
 		if n := generationOf(t.Name); n > 0 {
-			found = append(found, generation{n, t.Durability})
+			found = append(found, generation{n, t.Durability, time.UnixMicro(int64(t.CreatedAt))})
 		}
 	}
 	slices.SortFunc(found, func(a, b generation) int { return cmp.Compare(b.number, a.number) })
@@ -80,16 +81,18 @@ func newStream(server driver.Storage, opts Options) *stream {
 	return s
 }
 
-// list returns the numbers of the generations, newest first, and which are less durable than a new one.
-func (s *stream) list(ctx context.Context) (numbers []uint64, lessDurable map[uint64]bool, err error) {
+// list returns the generations, newest first.
+func (s *stream) list(ctx context.Context) ([]generation, error) {
 	found, err := generations(ctx, s.server, s.name)
-	lessDurable = map[uint64]bool{}
-	for _, g := range found {
-		numbers = append(numbers, g.number)
-		lessDurable[g.number] = g.durability != driver.DurabilityUnknown && g.durability < s.durability
-		s.highest = max(s.highest, g.number)
+	if len(found) > 0 {
+		s.highest = max(s.highest, found[0].number)
 	}
-	return numbers, lessDurable, err
+	return found, err
+}
+
+// lessDurable reports whether a generation is less durable than a new one.
+func (s *stream) lessDurable(g generation) bool {
+	return g.durability != driver.DurabilityUnknown && g.durability < s.durability
 }
 
 // open returns the log of a generation, of which nothing has been read yet.
