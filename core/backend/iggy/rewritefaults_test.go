@@ -418,3 +418,27 @@ func TestSkippedOffsetsAreNotMissingFromABase(t *testing.T) {
 		require.Regexp(t, `^first@0 hot@27 next@\d{5,}$`, b.keys(p))
 	}
 }
+
+// The power failure also takes the journal's record of the padding, so no loss is known in the empty log.
+func TestEmptyLogIsAnchoredBeforeItsNextRecord(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
+	b := newBox(t, server)
+	p := b.createRewritten("t", "record")
+	b.put(p, []byte("v"), "first")
+	b.churn(p)
+	b.rewrite(p)
+	loseLog := func() {
+		b.drop()
+		server.PowerFail(func(_, topic string, sends int) int { return map[string]int{"t": sends}[topic] })
+		server.Start()
+		b.open()
+	}
+	loseLog()
+	_, err := b.store.AcceptLoss(t.Context(), p, "test")
+	require.NoError(t, err)
+	loseLog()
+	b.put(p, []byte("v"), "next")
+	b.killGateway()
+	require.Regexp(t, `^first@0 hot@27 next@\d{5,}$`, b.keys(p))
+}

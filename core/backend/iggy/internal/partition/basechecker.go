@@ -119,6 +119,14 @@ func (c *baseChecker) repair(ctx context.Context) error {
 		}
 	}
 	sound := unusable == nil && c.reaches(state, head)
+	padder := p.loss.Padder
+	if sound && padder != nil && current.Exists() && s.Start == s.End && head == current.Cut {
+		// The server may skip offsets before the next message, and that gap would look like deleted segments.
+		if err := padder.Anchor(ctx, s.End); err != nil {
+			return err
+		}
+		return cmp.Or(c.probe(ctx), cleaner.ErrStale)
+	}
 	if sound && c.listed.Load() {
 		return nil
 	}
@@ -170,8 +178,16 @@ func (c *baseChecker) repair(ctx context.Context) error {
 		}
 		return c.lose(ctx, state, next, start, max(current.Cut, head), unusable)
 	}
+	var padded bool
+	if padder != nil {
+		if _, padded, err = padder.Begins(ctx, s.Start); err != nil {
+			return err
+		}
+	}
 	bridged, from, cause := current, max(start, current.Cut), "Iggy has lost the end of the log"
 	switch bridged.Cut = head; {
+	case padded:
+		return cmp.Or(c.replace(ctx, state, bridged), cleaner.ErrStale)
 	case !guessed:
 		cause = "Iggy has deleted segments that were not copied"
 		p.segments.ReportOverrun(ctx)

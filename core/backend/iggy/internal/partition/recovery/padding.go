@@ -37,7 +37,7 @@ func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Positi
 		return s, nil
 	}
 	if s.From < s.End {
-		first, began, err := p.begins(ctx, s.From)
+		first, began, err := p.Begins(ctx, s.From)
 		if !began {
 			return s, err
 		}
@@ -67,8 +67,15 @@ func (p *Padder) pad(ctx context.Context, s stored.Shortfall, cut message.Positi
 	return stored.Shortfall{From: cut, End: end}, nil
 }
 
-// begins reports whether an earlier attempt has written the first message from a position on, and where that is.
-func (p *Padder) begins(ctx context.Context, at message.Position) (first message.Position, began bool, _ error) {
+// Anchor gives an empty log one message, which shows where the server continues it.
+func (p *Padder) Anchor(ctx context.Context, end message.Position) error {
+	_, err := p.pad(ctx, stored.Shortfall{From: end, End: end}, end)
+	return err
+}
+
+// Begins reports whether the first message from a position on is padding, and where that is. Padding is
+// written only where the base reaches the log, so no record is missing before it.
+func (p *Padder) Begins(ctx context.Context, at message.Position) (first message.Position, began bool, _ error) {
 	polled, err := p.Stored.Peek(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 1) // #nosec G115 -- not negative
 	defer polled.Release()
 	if len(polled.Messages) == 0 {
