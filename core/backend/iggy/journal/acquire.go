@@ -298,7 +298,7 @@ func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
 		}
 	}
 	a.stream.garbage = later
-	a.stream.replaced.inherit(found)
+	a.stream.replaced.inherit(found, l.age)
 	return nil
 }
 

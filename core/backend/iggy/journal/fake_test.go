@@ -176,7 +176,7 @@ func (c *fakeClient) Send(_ context.Context, t client.Topic, _ uint32, messages 
 		}
 		c.server.sends++
 		for _, m := range messages {
-			m.Header.Offset = uint64(len(topic.messages))
+			m.Header.Offset, m.Header.Timestamp = uint64(len(topic.messages)), uint64(time.Now().UnixMicro())
 			topic.messages = append(topic.messages, m)
 		}
 		return nil

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,9 @@ type topicLog struct {
 	tail iggcon.MessageID
 	// written is the time of the last valid record that was polled, by the later of its writer's clock and the server's.
 	written time.Time
+	// markedAt is the server's time of the mark, and age how much later the last polled valid record came.
+	markedAt time.Time
+	age      time.Duration
 	// limit bounds the messages of the next poll.
 	limit uint64
 	// found is the last offset that a poll from that offset returned.
@@ -365,6 +369,11 @@ func (l *topicLog) take(m *iggcon.IggyMessage, seen func(iggcon.MessageID, *reco
 	}
 	if valid {
 		l.written = time.UnixMicro(int64(max(m.Header.OriginTimestamp, m.Header.Timestamp))) // #nosec G115 -- any value will do
+	}
+	if valid && l.state.marked {
+		appended := time.UnixMicro(int64(m.Header.Timestamp)) // #nosec G115 -- any value will do
+		l.markedAt = cmp.Or(l.markedAt, appended)
+		l.age = appended.Sub(l.markedAt)
 	}
 	if valid && seen != nil {
 		seen(m.Header.Id, &r)

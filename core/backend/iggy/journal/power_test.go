@@ -215,6 +215,12 @@ func TestFrequentTakeoversKeepFewGenerations(t *testing.T) {
 		require.NotContains(t, names, "state-1")
 		require.Less(t, len(names), 12)
 		require.Greater(t, len(names), 2)
+		for range 4 { // without compactions
+			j := open(t, s.connect(), func(o *Options) { o.WriteBack = 0 })
+			time.Sleep(time.Minute)
+			require.NoError(t, j.Close())
+		}
+		require.Len(t, s.names(), 1)
 	})
 }
 

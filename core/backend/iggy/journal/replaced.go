@@ -17,13 +17,13 @@ type replacedGenerations struct {
 // add keeps a generation for one write-back time.
 func (r *replacedGenerations) add(number uint64) { r.until[number] = time.Now().Add(r.writeBack) }
 
-// inherit keeps the predecessors of the current generation, which is the first of the list. It counts the
-// time that has certainly passed, or frequent takeovers would keep all of them. A generation had been
-// replaced when the one after its successor was created.
-func (r *replacedGenerations) inherit(newestFirst []generation) {
+// inherit keeps the predecessors of the current generation, which is the first of the list and has the given
+// age. It counts the time that has certainly passed, or frequent takeovers would keep all of them. A generation
+// had been replaced when the one after its successor was created.
+func (r *replacedGenerations) inherit(newestFirst []generation, age time.Duration) {
 	clear(r.until)
 	for i := 1; i < len(newestFirst); i++ {
-		passed := newestFirst[0].created.Sub(newestFirst[max(i-2, 0)].created)
+		passed := age + newestFirst[0].created.Sub(newestFirst[max(i-2, 0)].created)
 		r.until[newestFirst[i].number] = time.Now().Add(r.writeBack - max(passed, 0))
 	}
 }
