@@ -95,29 +95,40 @@ var xerialWriters sync.Pool
 type xerialWriter struct {
 	out     io.Writer
 	started bool
+	plain   []byte // the input of the next block
 	block   []byte // a length of four bytes, then one compressed block
 }
 
 func newXerial() resetter {
-	return &xerialWriter{block: make([]byte, 4+snappy.MaxEncodedLen(xerialBlock))}
+	return &xerialWriter{plain: make([]byte, 0, xerialBlock), block: make([]byte, 4+snappy.MaxEncodedLen(xerialBlock))}
 }
 
-func (x *xerialWriter) Reset(out io.Writer) { x.out, x.started = out, false }
+func (x *xerialWriter) Reset(out io.Writer) { x.out, x.started, x.plain = out, false, x.plain[:0] }
 
-func (x *xerialWriter) Close() error { return nil }
-
+// Write fills whole blocks, so that the result does not depend on how the input is split.
 func (x *xerialWriter) Write(p []byte) (n int, err error) {
 	if !x.started {
 		x.started = true
 		_, err = io.WriteString(x.out, xerialStart)
 	}
 	for err == nil && n < len(p) {
-		plain := p[n:min(n+xerialBlock, len(p))]
-		size := len(snappy.Encode(x.block[4:], plain))
-		binary.BigEndian.PutUint32(x.block, uint32(size))
-		if _, err = x.out.Write(x.block[:4+size]); err == nil {
-			n += len(plain)
+		size := min(xerialBlock-len(x.plain), len(p)-n)
+		if x.plain, n = append(x.plain, p[n:n+size]...), n+size; len(x.plain) == xerialBlock {
+			err = x.flush()
 		}
 	}
 	return n, err
+}
+
+func (x *xerialWriter) Close() error { return x.flush() }
+
+func (x *xerialWriter) flush() error {
+	if len(x.plain) == 0 {
+		return nil
+	}
+	size := len(snappy.Encode(x.block[4:], x.plain))
+	x.plain = x.plain[:0]
+	binary.BigEndian.PutUint32(x.block, uint32(size))
+	_, err := x.out.Write(x.block[:4+size])
+	return err
 }
