@@ -92,6 +92,8 @@ func TestLostPinIsRestoredOrReported(t *testing.T) {
 		r.trim(7)
 		r.awaitFirst(6)
 		r.restartServer(func() { iggytest.LoseOffsets(b.server) })
+		// A new gateway's first round can come before the partition has settled.
+		require.Eventually(t, func() bool { b.compact(); _, stored := r.pin(); return stored }, soon, 10*time.Millisecond)
 		r.awaitFirst(6)
 		offset, _ := r.pin()
 		require.EqualValues(t, 5, offset)
@@ -100,7 +102,7 @@ func TestLostPinIsRestoredOrReported(t *testing.T) {
 		r.deleteLate(3)
 		r.restartServer(func() { iggytest.LoseOffsets(b.server) })
 		require.Eventually(t, func() bool { return r.first() == 12 }, soon, 10*time.Millisecond)
-		b.compact()
+		require.Eventually(t, func() bool { b.compact(); return b.advice("overrun") != "" }, soon, 10*time.Millisecond)
 		require.Equal(t, "t/0", b.advice("overrun"))
 		require.EqualValues(t, 1, b.topicMetric("overrun_partitions"))
 	})
