@@ -250,9 +250,8 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 // currentEnd returns an end of the log that is recent enough for a send.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 	switch s := w.Bounds.Snapshot(); {
-	case !s.Known(), !w.state.synced && (w.state.used || s.End > 0): // a log that has always been empty has nothing to lose
-		_, err = w.Stored.Probe(ctx)
-	case !w.SoleWriter && s.End == 1: // a poll for the end does not show the loss of the only message
+	case !s.Known(), !w.state.synced && (w.state.used || s.End > 0), // a log that has always been empty has nothing to lose
+		!w.SoleWriter && s.End == 1: // a poll for the end does not show the loss of the only message
 		_, err = w.Stored.Probe(ctx)
 	case !w.SoleWriter && !w.Bounds.EndWithin(ctx, endRefreshAge):
 		_, err = w.Stored.RefreshEnd(ctx)
