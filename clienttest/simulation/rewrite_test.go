@@ -182,9 +182,6 @@ func (s *rewriteScene) stored() int {
 // awaitFreed requires the disk space that the manual promises, and that a value which was overwritten or deleted is gone.
 func (s *rewriteScene) awaitFreed(secret string) {
 	limit := 4*s.table.liveBytes() + 2*(rewriteSegment+largestBatch)
-	if !batchFormat(s.plan) { // without filler, the last sealed segment stays until the next rewrite
-		limit += rewriteSegment
-	}
 	erases := s.choices.Erases && batchFormat(s.plan) && !s.table.holds(secret) // a power failure may have taken its successor
 	for deadline := time.Now().Add(rewriteTime); s.stored() > limit || erases && s.Iggy.Contains(secret); time.Sleep(clientPause) {
 		s.restart()

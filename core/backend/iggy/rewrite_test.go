@@ -244,6 +244,38 @@ func TestOnlyGarbageMakesARewriteDue(t *testing.T) {
 	})
 }
 
+// The bursts end at all points of a segment. segment.ms makes passes due that find less garbage than a segment holds.
+func TestRewrittenLogStaysWithinItsSegments(t *testing.T) {
+	eachRewritten(t, func(t *testing.T, b *box, format string) {
+		const segment, value = 1 << 20, 100_000
+		random := rand.New(rand.NewPCG(1, 2))
+		p := b.createRewritten("t", format, "max.compaction.lag.ms", "9223372036854775807", "segment.ms", "1", "min.cleanable.dirty.ratio", "0")
+		c, topic := b.store.newCleaner(), b.listed(p)
+		requireSegments := func(n int64) {
+			t.Helper()
+			for range 2 { // the second round measures again
+				time.Sleep(3 * time.Millisecond)
+				b.store.compact(t.Context(), c)
+			}
+			require.EventuallyWithT(t, func(collect *assert.CollectT) {
+				b.store.compact(t.Context(), c)
+				size, _ := b.stored(topic)
+				assert.Less(collect, size, n*(segment+value))
+			}, soon, 3*time.Millisecond)
+		}
+		for range 12 {
+			for range 1 + random.IntN(12) {
+				b.put(p, make([]byte, value), "hot")
+			}
+			if format == "record" { // the last sealed segment stays until a record follows
+				requireSegments(2)
+				b.put(p, []byte("v"), "hot")
+			}
+			requireSegments(1)
+		}
+	})
+}
+
 func TestRetryIsRecognizedAfterItsBatchIsRewritten(t *testing.T) {
 	eachRewritten(t, func(t *testing.T, b *box, format string) {
 		p := b.createRewritten("t", format)

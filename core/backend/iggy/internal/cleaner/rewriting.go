@@ -54,11 +54,12 @@ const (
 
 // rewriting is what the cleaner remembers of a partition that is rewritten, or has a base.
 type rewriting struct {
-	state               *State // as the cleaner has left it
-	segments            *Measured
-	measured, collected bool
-	miscounted          bool
-	maxKeys             int // of a pass, if the usual number has made the list too long
+	state      *State // as the cleaner has left it
+	segments   *Measured
+	measured   int64 // see rewrite.Facts
+	collected  bool
+	miscounted bool
+	maxKeys    int // of a pass, if the usual number has made the list too long
 
 	rolling, copying, deleting failure
 
@@ -185,7 +186,7 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 		return f, nil
 	}
 	if r.segments != nil {
-		if f.Segments = &r.segments.Segments; f.Clean < f.Segments.End {
+		if f.Segments = new(r.segments.At(e.End)); f.Clean < f.Segments.End {
 			if f.Cleanable, err = cleanable(ctx, r.p, e, now.UnixMilli()); err != nil {
 				return f, err
 			}
@@ -241,7 +242,7 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 	case rewrite.Delete:
 		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
 		if r.deleting.note(err, r.opts.Now()); err == nil || errors.Is(err, ErrStale) {
-			r.segments, r.measured, r.oldest.valid = nil, false, false
+			r.segments, r.measured, r.oldest.valid = nil, 0, false
 		} else if r.deleting.err != nil {
 			return nil // the other steps go on
 		}
@@ -271,7 +272,7 @@ func (r *rewriteRound) write(ctx context.Context, last *failure, bytes int64, st
 
 func (r *rewriteRound) keep(m Measured, err error) error {
 	if err == nil {
-		r.segments, r.measured = &m, true
+		r.segments, r.measured = &m, m.End
 	}
 	return err
 }
@@ -330,7 +331,6 @@ func (r *rewriteRound) copy(ctx context.Context) error {
 	}
 	if err == nil {
 		r.n.keptBytes = base.Bytes
-		r.measured = r.segments != nil && r.segments.End >= base.Cut // otherwise the base replaces more segments than were measured
 		r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
 			zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))
 	}

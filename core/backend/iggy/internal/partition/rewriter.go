@@ -40,8 +40,8 @@ func (w *rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
 		err = fmt.Errorf("%w: the log end offset is not known yet", backend.ErrUnavailable)
 	}
 	m := cleaner.Measured{Segments: rewrite.Segments{Sealed: int64(sample.Count), End: s.Tail.Offset}, Sample: sample, Truncations: truncations}
-	if !w.p.format.Conditional() { // Delete may have to keep the last one
-		m.Sealed = max(m.Sealed-1, 0)
+	if !w.p.format.Conditional() && m.Sealed > 0 { // see Delete
+		m.Sealed, m.Kept = m.Sealed-1, true
 	}
 	return m, err
 }

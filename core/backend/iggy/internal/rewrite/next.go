@@ -21,6 +21,18 @@ type Segments struct {
 	// Sealed segments hold no offset from End on.
 	Sealed, End int64
 	Rolled      bool
+	// Kept is true if one more segment is sealed. It may hold the last record, and a log without filler
+	// has to keep a record of its base.
+	Kept bool
+}
+
+// At returns the segments of a log that now ends at an offset. A kept segment can go once the base has a
+// later record. That needs another copy, so the other segments go first.
+func (s Segments) At(end int64) Segments {
+	if s.Kept && s.Sealed == 0 && end > s.End {
+		return Segments{Sealed: 1, End: s.End + 1}
+	}
+	return s
 }
 
 // Facts are what is known of a partition. Sizes are in bytes.
@@ -50,17 +62,25 @@ type Facts struct {
 	Segments *Segments
 	// Blocked is true while a deletion that has failed must not be repeated.
 	Blocked bool
-	// Measured is true if this leader has measured the log since its last deletion, and Collected if it
-	// has collected the bases since its last copy.
-	Measured, Collected bool
+	// Measured is the end of this leader's last measurement. It is 0 if a deletion has followed.
+	Measured int64
+	// Collected is true if this leader has collected the bases since its last copy.
+	Collected bool
 }
 
-// Wasteful reports whether a copy would free as much as it takes. Garbage leaves out the segments below
-// the cut. If their deletion was interrupted, and the log has grown since, it takes another copy.
+// Wasteful reports whether a copy would free as much as it takes. Garbage leaves out what the log stores
+// below the cut: a segment that was active then, or whose deletion was interrupted. Once the log has
+// grown, it takes another copy to delete that.
 func (f Facts) Wasteful() bool {
 	s := f.Segments
 	stranded := s != nil && f.Stored < f.Base.Cut && s.End > f.Base.Cut && s.Sealed*f.SegmentSize >= max(f.Base.Bytes, 1)
 	return stranded || f.Garbage >= max(f.Live, f.SegmentSize)
+}
+
+// unmeasured reports whether a measurement could find sealed segments with records below the cut. If the
+// log has grown, it waits for a pass that has found enough garbage to pay for a copy.
+func (f Facts) unmeasured() bool {
+	return f.Stored < f.Base.Cut && (f.Measured < f.Base.Cut || f.Measured < f.Clean && f.Garbage >= max(f.Live, 1))
 }
 
 // Next returns the next step.
@@ -80,11 +100,10 @@ func Next(f Facts) Step {
 	// A removed record is overdue in the log's segments, or only hidden for too long.
 	lateInLog, lateHidden := f.Late && f.Stored < max(f.Hidden, f.Base.Erased), f.Late && f.Hidden > 0
 	wasteful := f.Wasteful()
-	interrupted := !f.Measured && f.Stored < f.Base.Cut
 	switch {
 	case lateInLog && f.CanRoll && (s == nil || !s.Rolled):
 		return Roll
-	case s == nil && (lateInLog || lateHidden || wasteful || f.Crowded || interrupted):
+	case s == nil && (lateInLog || lateHidden || wasteful || f.Crowded || f.unmeasured()):
 		return Measure
 	case f.Crowded:
 	case !wasteful && !lateHidden && !(lateInLog && s.Sealed > 0 && !copied):

@@ -18,10 +18,19 @@ func TestNext(t *testing.T) {
 	late := func(f *Facts) { f.Hidden, f.Late = 90, true }
 	crowded := func(f *Facts) { f.Hidden, f.Crowded = 90, true }
 	measured := func(sealed, end int64) func(*Facts) {
-		return func(f *Facts) { f.Segments, f.Measured = &Segments{Sealed: sealed, End: end}, true }
+		return func(f *Facts) { f.Segments, f.Measured = &Segments{Sealed: sealed, End: end}, end }
 	}
 	rolled := func(f *Facts) { f.Segments.Rolled = true }
 	copied := func(f *Facts) { f.Base, f.Hidden, f.Garbage = Base{Cut: 100, Erased: 90, Bytes: 2500}, 0, 0 }
+	passed := func(garbage int64) func(*Facts) {
+		return func(f *Facts) { f.Measured, f.Clean, f.Hidden, f.Live, f.Garbage = 100, 120, 119, 10, garbage }
+	}
+	kept := func(sealed, end int64) func(*Facts) {
+		return func(f *Facts) {
+			f.Base.Bytes, f.Measured, f.Cleanable = 10, 100, end
+			f.Segments = new(Segments{Sealed: sealed, End: 100, Kept: true}.At(end))
+		}
+	}
 	blocked := func(f *Facts) { f.Blocked = true }
 	records := func(f *Facts) { f.CanRoll = false }
 	disabled := func(f *Facts) { f.Enabled = false }
@@ -45,12 +54,17 @@ func TestNext(t *testing.T) {
 		"and more is stranded than that":  {changes{measured(3, 101), copied, func(f *Facts) { f.Cleanable = 101 }}, Pass},
 		"nothing is sealed":               {changes{measured(0, 100), copied}, Wait},
 		"crash before the deletion":       {changes{copied}, Measure},
+		"a segment may be sealed by now":  {changes{copied, passed(10)}, Measure},
+		"but the records are mostly new":  {changes{copied, passed(9)}, Wait},
+		"the last segment is kept":        {changes{copied, kept(0, 100)}, Wait},
+		"until a record follows":          {changes{copied, kept(0, 101)}, Pass},
+		"but the others go first":         {changes{copied, kept(1, 101)}, Delete},
 		"late":                            {changes{late}, Roll},
 		"late, and only measured":         {changes{late, measured(2, 100)}, Roll},
 		"late and rolled":                 {changes{late, measured(1, 100), rolled}, Copy},
 		"late without anything to erase":  {changes{func(f *Facts) { f.Late = true }}, Wait},
 		"late only in the base":           {changes{copied, late, func(f *Facts) { f.Stored = 100 }}, Measure},
-		"late in the active segment":      {changes{late, copied, func(f *Facts) { f.Measured = true }}, Roll},
+		"late in the active segment":      {changes{late, copied, func(f *Facts) { f.Measured = 100 }}, Roll},
 		"blocked, so no further filler":   {changes{late, measured(1, 100), rolled, copied, blocked}, Wait},
 		"blocked, and wasteful again":     {changes{measured(1, 100), copied, blocked, wasteful}, Copy},
 		"record format, late":             {changes{records, late, measured(0, 100)}, Copy},
@@ -75,7 +89,7 @@ func TestNothingNeededIsGivenUp(t *testing.T) {
 		is := func() bool { return rapid.Bool().Draw(t, "is") }
 		f := Facts{
 			Enabled: is(), CanRoll: is(), SegmentSize: n() + 1, Base: Base{Cut: n(), Erased: n()}, Start: n(), Stored: n(), Clean: n(), Cleanable: n(),
-			Hidden: n(), Counted: is(), Live: n(), Garbage: n(), Crowded: is(), Late: is(), Blocked: is(), Measured: is(), Collected: is(),
+			Hidden: n(), Counted: is(), Live: n(), Garbage: n(), Crowded: is(), Late: is(), Blocked: is(), Measured: n(), Collected: is(),
 		}
 		if is() {
 			f.Segments = &Segments{Sealed: n(), End: n(), Rolled: is()}
