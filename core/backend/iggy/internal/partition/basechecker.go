@@ -189,7 +189,7 @@ func (c *baseChecker) repair(ctx context.Context) error {
 	case padded:
 		return cmp.Or(c.replace(ctx, state, bridged), cleaner.ErrStale)
 	case !guessed:
-		cause = "Iggy has deleted segments that were not copied"
+		cause = "Iggy has deleted or lost segments that were not copied"
 		p.segments.ReportOverrun(ctx)
 	case state.Covers() <= from || p.env.cfg.AcceptTruncation: // otherwise a pass has seen records in the gap
 		return cmp.Or(c.replace(ctx, state, bridged), cleaner.ErrStale)
