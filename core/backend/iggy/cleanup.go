@@ -90,10 +90,13 @@ func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
 				Settings: func() cleaner.Settings {
 					now := p.Topic()
 					if now == nil {
-						return cleaner.Settings{RetentionMs: -1, RetentionBytes: -1}
+						return cleaner.Settings{RetentionMs: -1, RetentionBytes: -1, Deleted: true}
 					}
 					limits := now.Limits()
-					return cleaner.Settings{Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now), RetentionMs: limits.Ms, RetentionBytes: limits.Bytes}
+					return cleaner.Settings{
+						Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now),
+						RetentionMs: limits.Ms, RetentionBytes: limits.Bytes, Deleted: now.Deleting,
+					}
 				},
 			})
 		}

@@ -7,9 +7,13 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
@@ -122,5 +126,33 @@ func TestRewriteWaitsForDiskSpace(t *testing.T) {
 
 		b.wrap(func(d driver.Driver) driver.Driver { return crampedDriver{d, 500_000} })
 		b.rewrite(p) // a copy fits, although filler does not
+	})
+}
+
+// interruptedCopyDriver calls a function before it sends to a base.
+type interruptedCopyDriver struct {
+	driver.Driver
+	interrupt func()
+}
+
+func (d interruptedCopyDriver) Send(ctx context.Context, t driver.Topic, p uint32, runs ...*driver.Run) (driver.Receipt, error) {
+	if catalog.IsBaseStream(t.Stream) {
+		d.interrupt()
+	}
+	return d.Driver.Send(ctx, t, p, runs...)
+}
+
+func TestDeletingATopicDuringItsRewriteIsNoFailure(t *testing.T) {
+	eachRewritten(t, func(t *testing.T, b *box, format string) {
+		p := b.createRewritten("t", format)
+		b.churn(p)
+		b.wrap(func(d driver.Driver) driver.Driver {
+			return interruptedCopyDriver{d, func() { require.NoError(t, b.store.DeleteTopic(t.Context(), p.Topic)) }}
+		})
+		core, logs := observer.New(zap.WarnLevel)
+		time.Sleep(3 * time.Millisecond)
+		b.store.compact(t.Context(), cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: b.store.opts.Now, Log: zap.New(core)}))
+		require.Empty(t, b.baseStreams())
+		require.Empty(t, logs.All())
 	})
 }

@@ -110,6 +110,8 @@ type Settings struct {
 	SegmentSize int64
 	// RetentionMs and RetentionBytes apply where Partition.Rewriter is used. A negative one is unlimited.
 	RetentionMs, RetentionBytes int64
+	// Deleted is true once the topic's deletion has begun. Requests for it are then expected to fail.
+	Deleted bool
 }
 
 // Options configure a Cleaner.

@@ -68,7 +68,7 @@ func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, waited bool
 func (c *Cleaner) logFailure(ctx context.Context, p Partition, err error) {
 	fields := []zap.Field{zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index), zap.Error(err)}
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, p.Settings().Deleted:
 	case errors.Is(err, errStateTooLarge):
 		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Set iggy.rewrite, raise iggy.compaction.memory, or use more partitions", fields...)
 	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable),
