@@ -10,6 +10,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/google/uuid"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -26,7 +27,12 @@ const (
 	goneLooks = 2
 	// maxMoves limits how often acquire restarts because the generations changed.
 	maxMoves = 20
+	// quietAttempts may fail before acquire logs the error. They take a few seconds.
+	quietAttempts = 12
 )
+
+// lossRemedy ends the errors that Options.AcceptLoss prevents.
+const lossRemedy = "restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them"
 
 // errMoved means that the generations changed while they were being read.
 var errMoved = errors.New("the journal's generations keep changing")
@@ -55,7 +61,7 @@ func acquire(ctx context.Context, s *stream, h *holder, opts Options) (*topicLog
 
 // run repeats attempt until it succeeds, or its error is final.
 func (a *acquirer) run(ctx context.Context) error {
-	moves := 0
+	moves, stuck := 0, rate.Sometimes{Interval: time.Minute}
 	for attempt := 0; ; attempt++ {
 		err := a.attempt(ctx)
 		owned := new(OwnedError)
@@ -74,6 +80,9 @@ func (a *acquirer) run(ctx context.Context) error {
 		if pause(ctx, attempt) != nil {
 			return unavailable(errors.Join(err, ctx.Err()))
 		}
+		if attempt >= quietAttempts { // a standby never gives up, so only the log can show why it waits
+			stuck.Do(func() { a.opts.Log.Warn("cannot open the gateway's journal; will retry", zap.Error(err)) })
+		}
 	}
 }
 
@@ -87,7 +96,7 @@ func (a *acquirer) attempt(ctx context.Context) error {
 		return err
 	}
 	if n := l.state.lost; n > 0 && !a.opts.AcceptLoss {
-		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
+		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; %s", backend.ErrStorage, l.at.Name, n, lossRemedy)
 	}
 	l.voidable = l.skipping || l.number() > 1 && !l.state.complete
 	l.obsolete = l.voidable || a.lessDurable[l.number()]
@@ -192,6 +201,9 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 			return a.follow(ctx, l)
 		}
 		if n == 1 && len(numbers) == 1 && l.state.last == none {
+			if err := l.checkUnused(); err != nil && !a.opts.AcceptLoss {
+				return nil, err
+			}
 			return l, nil // created, but still empty
 		}
 	}
@@ -222,7 +234,7 @@ func (a *acquirer) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 		return l, nil
 	}
 	if !a.opts.AcceptLoss {
-		return nil, fmt.Errorf("%w: topic %s was replaced by %s, which is incomplete, as after a power failure; the latest changes to committed offsets, groups, configs, users and ACLs may be lost; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, whole.at.Name, l.at.Name)
+		return nil, fmt.Errorf("%w: topic %s was replaced by %s, which is incomplete, as after a power failure; the latest changes to committed offsets, groups, configs, users and ACLs may be lost; %s", backend.ErrStorage, whole.at.Name, l.at.Name, lossRemedy)
 	}
 	a.opts.Log.Warn("the gateway's journal is incomplete; continuing with the content of an earlier generation",
 		zap.String("topic", l.at.Name), zap.String("earlier_topic", whole.at.Name))

@@ -250,6 +250,10 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		n := min(l.limit, end-l.next)
 		p, err := l.poll(ctx, l.next, n)
 		switch {
+		case l.sparse && err == nil && len(p.Messages) == 0 && l.next == 0 && p.Current+1 == end:
+			// The driver has checked that the log is empty. A power failure can leave it so, and keep its offsets.
+			l.skip(end, errors.New("the topic has lost all its messages"))
+			continue
 		case l.sparse && (driver.Unreadable(err) || err == nil && len(p.Messages) == 0):
 			return driver.FailedRead(l.at, 0) // only a later message proves a gap
 		case (driver.Unreadable(err) || errors.Is(err, driver.ErrReplyTooLarge) || err == nil && len(p.Messages) == 0) && n > 1:
@@ -380,6 +384,14 @@ func (l *topicLog) take(m *iggcon.IggyMessage, seen func(iggcon.MessageID, *reco
 	}
 	l.count(m.Header.Id, len(m.Payload))
 	return nil
+}
+
+// checkUnused returns an error if a log without records is known to have had some. It then is no new journal.
+func (l *topicLog) checkUnused() error {
+	if !l.sparse || !l.skipping {
+		return nil
+	}
+	return fmt.Errorf("%w: topic %s has lost all its records, including any committed offsets, groups, configs, users and ACLs; %s", backend.ErrStorage, l.at.Name, lossRemedy)
 }
 
 func (l *topicLog) damaged(offset uint64, err error) error {

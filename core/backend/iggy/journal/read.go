@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ func Read(ctx context.Context, server driver.Storage, stream string) (View, erro
 	if err != nil && !driver.IsMissing(err) {
 		return nil, err
 	}
+	var lost error
 	for _, g := range found {
 		l := newTopicLog(server, stream, g.number, zap.NewNop())
 		if err := l.replay(ctx, nil); err != nil {
@@ -35,6 +37,7 @@ func Read(ctx context.Context, server driver.Storage, stream string) (View, erro
 			}
 			return l.state.content, nil
 		}
+		lost = cmp.Or(lost, l.checkUnused())
 	}
-	return nil, ErrNoJournal
+	return nil, cmp.Or(lost, ErrNoJournal)
 }

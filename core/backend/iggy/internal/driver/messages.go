@@ -15,7 +15,8 @@ type Messages interface {
 	Send(ctx context.Context, t Topic, partition uint32, runs ...*Run) (Receipt, error)
 	// Poll reads at most count messages, in the order of their offsets. A poll by offset
 	// starts at the first stored message at or after that offset. A poll past the end
-	// returns no messages. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
+	// returns no messages. With Capabilities.SparseOffsets, any other poll does so only if the
+	// log is empty. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
 	// is true are possible in addition to the usual ones.
 	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error)
 }
