@@ -89,14 +89,15 @@ func TestUniformSizesKeepPollsLarge(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		b := newBox(t, start(t, iggytest.NoFsync()))
-		const count, size = 1200, 10_000
+		// These fill four spans exactly. The profile omits an incomplete one, whose polls would start small.
+		const count, size = 1080, 10_000
 		p := b.create("t")
 		b.fill(p, false, count, size)
 		polls := b.reopenWithPollLog()
 		require.Len(t, b.visible(p), count)
 		b.close()
 		require.Greater(t, polls.bulk()[0], uint32(100))
-		require.LessOrEqual(t, len(polls.bulk()), count*size>>20+3)
+		require.LessOrEqual(t, len(polls.bulk()), count*size>>20+1)
 	})
 }
 
