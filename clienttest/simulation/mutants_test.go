@@ -68,7 +68,7 @@ var generalMutants = []mutant{
 	},
 	{
 		"segments not synced", "core/backend/embedded/files.go",
-		"return fsyncError(h.SyncData())", "return nil",
+		"s.syncErr = fsyncError(h.SyncData())", "s.syncErr = nil",
 		onSyncedDisk, "lost: |conflict: |consumer of partition .*(lost records|OFFSET_OUT_OF_RANGE)",
 	},
 	{

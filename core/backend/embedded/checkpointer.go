@@ -29,7 +29,6 @@ const checkpointBatchBytes = 1 << 20
 type checkpointer struct {
 	dir        *dataDir
 	meta       *meta
-	files      *files
 	wake       watch.Watcher // wakes the maintainer
 	syncWrites bool          // Config.Sync: every append is synced
 
@@ -112,7 +111,7 @@ func (c *checkpointer) queueSync(p *partition, seg *segment) {
 
 // syncFullSegments syncs the queued segments, so that recovery never has to
 // rescan them. If a file cannot be opened, the next call tries again. A failed
-// fsync is never retried, because the kernel may have dropped the unwritten pages.
+// fsync takes the partition offline instead.
 func (c *checkpointer) syncFullSegments() {
 	c.mu.Lock()
 	list := c.unsynced
@@ -147,18 +146,17 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 	if f.synced && f.p.syncedBelow >= f.g.base {
 		f.p.syncedBelow = max(f.p.syncedBelow, f.g.next)
 	}
-	// A failure does not matter if the topic or the segment has been deleted.
-	obsolete := f.p.closed || f.p.belowStart(f.g) || errors.Is(err, errSegmentDeleted)
+	// There is nothing to retry if the partition is offline, or the topic or segment has been deleted.
+	obsolete := f.p.checkUsableLocked() != nil || f.p.belowStart(f.g) || errors.Is(err, errSegmentDeleted)
 	f.p.mu.Unlock()
 	if err == nil || obsolete {
 		return false
 	}
-	retry = !errors.Is(err, errFsync)
-	if !retry || !f.logged {
+	if !f.logged {
 		f.logged = true
-		c.dir.log.Warn("cannot sync a full segment to disk", zap.String("file", f.g.name), zap.Bool("will_retry", retry), errorField(err))
+		c.dir.log.Warn("cannot sync a full segment to disk; will retry", zap.String("file", f.g.name), errorField(err))
 	}
-	return retry
+	return true
 }
 
 // finish syncs all files, writes the final checkpoints and records a clean
@@ -184,8 +182,8 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 			// Without storage.sync (c.syncWrites), sync each segment that has unsynced records. With
 			// it, records become visible to readers once they are synced. A visibleSize below size
 			// then means that an earlier sync could not open the file, and is still due.
-			if p.failure == nil && (seg.next > p.syncedBelow && !c.syncWrites || seg.visibleSize < seg.size) {
-				work.Go(func() error { return c.files.sync(seg) })
+			if p.checkUsable() == nil && (seg.next > p.syncedBelow && !c.syncWrites || seg.visibleSize < seg.size) {
+				work.Go(func() error { return p.syncFile(seg) })
 			}
 		}
 	}

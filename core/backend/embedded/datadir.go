@@ -39,6 +39,7 @@ type dataDir struct {
 
 	lock       io.Closer
 	space      *space
+	volume     *volume
 	quarantine quarantine
 	// problems collects what recovery finds for the offline tools Verify and Repair. It is nil in a
 	// running gateway.
@@ -50,6 +51,7 @@ func newDataDir(files vfs.FS, name string, log *zap.Logger, now time.Time) *data
 	return &dataDir{
 		fs: files, name: name, path: path, log: log,
 		space: &space{fs: files, dir: path, log: log}, quarantine: newQuarantine(files, path, now),
+		volume: &volume{fs: files, dir: path, log: log, lastHeartbeat: time.Now()},
 	}
 }
 

@@ -17,6 +17,7 @@
 //
 //	LOCK                                    locked by the gateway that owns the directory
 //	RESERVE                                 reserves disk space for metadata; see the type space
+//	PROBE, SYNC_FAILED                      test the volume, and record a failed sync; see the type volume
 //	quarantine/                             files that recovery or Repair has set aside
 //	meta/                                   the metadata: a Pebble database
 //	topics/<id>/<partition>-<base>.log      a segment: a sequence of record batches
@@ -45,7 +46,7 @@
 //	logs        partition, flusher, timeSearch, files, checkpointer
 //	disk space  dataDir, space, diskGuard, retention, fileRemover
 //	compaction  compactor, rewriter, segmentReplacer
-//	recovery    loader, recovery, metaRepair
+//	recovery    loader, recovery, writeBack, metaRepair, volume
 //	background  maintainer
 //
 // # Compaction
@@ -73,6 +74,6 @@
 // backend.ErrStorage. So does reading a corrupt part of a segment; all other offsets
 // are served. Damaged metadata makes Start fail. Verify checks a store that is not
 // open, and Repair fixes one. After a write error in the metadata, the store serves
-// only reads until it has reopened itself. Before Start and after Close every method
-// returns backend.ErrUnavailable.
+// only reads until it has reopened itself. After a failed sync, a partition is offline
+// until then. Before Start and after Close every method returns backend.ErrUnavailable.
 package embedded

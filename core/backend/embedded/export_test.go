@@ -116,3 +116,25 @@ func (s *Store) Durable(id backend.Partition) (offset int64) {
 	offset, _ = readPartitionState(s, id, func(p *partition) int64 { return p.syncedBelow })
 	return offset
 }
+
+// HasRoom reports whether the store does not take its disk for full.
+func (s *Store) HasRoom() bool { return !s.dir.space.full.Load() }
+
+// ClosedCleanly reports, after a successful Close, whether that has synced every partition.
+func (s *Store) ClosedCleanly() bool {
+	for _, t := range s.topics.all() {
+		for _, p := range *t.partitions.Load() {
+			if p.failure != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// WriteUnsynced hands a commit to the operating system, as if its sync had not finished yet.
+func (s *Store) WriteUnsynced(text string) {
+	s.meta.sync = false
+	defer func() { s.meta.sync = s.cfg.Sync }()
+	_ = s.meta.set(entryKey("test", "unsynced"), []byte(text), acknowledged)
+}

@@ -196,7 +196,7 @@ func (f *failStopFile) sync(sync func() error) error {
 	if f.fs.detached.Load() {
 		return nil
 	}
-	return f.filterError(sync())
+	return f.filterError(fsyncError(sync()))
 }
 
 func (f *failStopFile) Stat() (vfs.FileInfo, error) {

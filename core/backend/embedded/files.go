@@ -52,6 +52,10 @@ type slot struct {
 	mu      sync.Mutex
 	h       *handle
 	deleted bool // the file has been deleted: close it on the last release
+
+	// syncing is held during an fsync, and guards syncErr, the error of the first that failed.
+	syncing sync.Mutex
+	syncErr error
 }
 
 var errSegmentDeleted = errors.New("segment has been deleted")
@@ -185,14 +189,21 @@ func (f *files) drop(s *slot) {
 	s.h = nil
 }
 
-// sync syncs a segment's file to disk.
+// sync syncs a segment's file to disk. Once that has failed, it always does: the kernel reports a
+// lost write only once, and a concurrent or later fsync would succeed without it.
 func (f *files) sync(seg *segment) error {
 	h, err := f.acquire(&seg.slot, seg.name, true) // true: open it for writing
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	return fsyncError(h.SyncData())
+	s := &seg.slot
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
+	if s.syncErr == nil {
+		s.syncErr = fsyncError(h.SyncData())
+	}
+	return s.syncErr
 }
 
 // closeAll closes all open files. None may be in use.

@@ -51,15 +51,20 @@ func (p *partition) ensureFlusher() *flusher {
 	return p.flusher
 }
 
+// flushConfig returns the config whose flush settings apply to the topic.
+func (t *topic) flushConfig() *topicconfig.Config {
+	if t.mirrorSource() != "" {
+		// Copying into a mirror resumes at the log end offset. If a power failure lost unsynced
+		// records below that offset, they would never be copied again. So sync every write.
+		return &mirrorFlushes
+	}
+	return &t.info.Load().Config
+}
+
 // needsFlush applies the topic's flush settings to what has been written. It
 // returns the sync that an append must wait for, or nil. The caller holds p.w.
 func (p *partition) needsFlush() *pendingSync {
-	cfg := &p.topic.info.Load().Config
-	if p.topic.mirrorSource() != "" {
-		// Copying into a mirror resumes at the log end offset. If a power failure lost unsynced
-		// records below that offset, they would never be copied again. So sync every write.
-		cfg = &mirrorFlushes
-	}
+	cfg := p.topic.flushConfig()
 	if !cfg.Flushes() {
 		return nil
 	}
@@ -165,13 +170,13 @@ func (f *flusher) flush(offset int64) error {
 		return err
 	}
 	for _, seg := range segments {
-		if syncErr := p.files.sync(seg); !errors.Is(syncErr, errSegmentDeleted) { // a deleted segment needs no sync
+		if syncErr := p.syncFile(seg); !errors.Is(syncErr, errSegmentDeleted) { // a deleted segment needs no sync
 			err = errors.Join(err, syncErr)
 		}
 	}
 	last := segments[len(segments)-1]
 	if err == nil && f.dirSynced != last {
-		err = syncTopicDir(p.fs, p.topic.dir)
+		err = p.checkSync(syncTopicDir(p.fs, p.topic.dir))
 	}
 	if err != nil {
 		return f.handleError(err)
@@ -183,19 +188,12 @@ func (f *flusher) flush(offset int64) error {
 	return nil
 }
 
-// handleError takes the partition offline after a failed fsync. After any other
-// error, such as a file that cannot be opened, the next flush tries again.
+// handleError returns the error for a flush that has failed. After a failed fsync, the partition is
+// offline. After any other error, such as a file that cannot be opened, the next flush tries again.
 func (f *flusher) handleError(err error) error {
 	p := f.p
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed {
-		return backend.ErrUnknownTopic
+	if unusable := p.checkUsable(); unusable != nil {
+		return unusable
 	}
-	if !errors.Is(err, errFsync) {
-		return p.disk.writeError(fmt.Errorf("flush %s: %w", p.name(), err))
-	}
-	p.logger().Error("cannot flush a partition to disk; the partition is offline until the gateway restarts", errorField(err))
-	p.fail(err)
-	return p.checkUsableLocked()
+	return p.disk.writeError(fmt.Errorf("flush %s: %w", p.name(), err))
 }

@@ -24,10 +24,12 @@ type loader struct {
 	identity *identity
 	bootID   func() string
 
-	// unrecovered is set if a partition could not be read after a possible power failure. loadAll
-	// then does not store the operating system's boot ID. The next start therefore assumes a reboot,
-	// and checks for lost writes again.
+	// unrecovered is set if a partition could not be read after a possible power failure or a failed
+	// sync. loadAll then does not store the operating system's boot ID. The next start therefore
+	// assumes a reboot, and checks for lost writes again.
 	unrecovered bool
+	// worthRereading is set if a partition could not be read because of an error that may pass.
+	worthRereading bool
 }
 
 // loadAll reads the topics and reconciles their partitions with the segment
@@ -45,7 +47,9 @@ func (l *loader) loadAll(ctx context.Context) error {
 	if err := errors.Join(l.identity.loadCluster(l.meta), l.admin.loadDefaults(), l.admin.loadTopics()); err != nil {
 		return l.dir.unreadable(err)
 	}
-	if err := l.load(ctx, last); err != nil {
+	if err := l.load(ctx, last); errors.Is(err, errFsync) {
+		return l.dir.unusable(err)
+	} else if err != nil {
 		return l.dir.unreadable(err)
 	}
 	// Each start begins a new leader epoch in every partition.
@@ -55,7 +59,13 @@ func (l *loader) loadAll(ctx context.Context) error {
 	if l.unrecovered {
 		return l.meta.saveProcess(processRecord{})
 	}
-	return l.meta.saveProcess(processRecord{Boot: l.bootID()})
+	if err := l.meta.saveProcess(processRecord{Boot: l.bootID()}); err != nil {
+		return err
+	}
+	if l.meta.failure() == nil && l.dir.volume.syncErr.Load() == nil {
+		l.dir.volume.trustCache()
+	}
+	return nil
 }
 
 // storedPartition collects what the metadata store and the directory listing say about one
@@ -157,8 +167,8 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 	if err := l.listFiles(storedFor); err != nil {
 		return err
 	}
-	if l.syncWrites && !last.Clean && l.meta.failure() == nil {
-		// The previous process may have died between creating a topic's directory and syncing it.
+	if l.syncWrites && l.meta.failure() == nil {
+		// The previous process may have created a topic's directory, and then died or failed to sync it.
 		if err := syncDir(l.fs, l.fs.PathJoin(l.dir.path, topicsDir)); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,6 +104,12 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 	m.fs = &walFS{FS: m.disk}
 	if how == dryRun {
 		m.fail(errDetached) // start as a failed store, whose writes stay in memory
+	}
+	if how == writeUnsynced || how == writeSynced {
+		// A new database has no directory yet.
+		if err := m.disk.try(func() error { return writeBackManifests(fs, dir) }); !errors.Is(err, os.ErrNotExist) {
+			_ = m.disk.detachOnError(err)
+		}
 	}
 	opts := &pebble.Options{
 		FS:                 m.fs,
@@ -252,12 +259,7 @@ func (m *meta) fail(err error) {
 }
 
 // failure returns why commits no longer reach the disk, or nil.
-func (m *meta) failure() error {
-	if err := m.failed.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
+func (m *meta) failure() error { return loadError(&m.failed) }
 
 // rejectsCommits reports whether commits must fail. After a write error they do, except during
 // recovery, which may continue in memory as long as Pebble has not panicked.

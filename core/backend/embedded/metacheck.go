@@ -135,9 +135,9 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 	if err != nil {
 		return nil, err
 	}
-	// last describes the previous process. If the machine has not rebooted since it ran, or if it
-	// shut down cleanly, no power failure can have caused the gap.
-	if gap := findings.Gap; gap != nil && (last.inBoot(o.bootID()) || closedCleanly(gap)) {
+	// last describes the previous process. If the page cache has kept all that it wrote, or if it
+	// shut down cleanly, no lost write can have caused the gap.
+	if gap := findings.Gap; gap != nil && (last.inBoot(o.bootID()) && !o.volume.cacheDistrusted() || closedCleanly(gap)) {
 		return nil, gap.Err()
 	}
 	if err := m.checkFormats(); err != nil {

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"errors"
 	"fmt"
 	"sort"
 	"sync"
@@ -123,11 +124,28 @@ func (p *partition) last() *segment {
 // syncFiles syncs the files of the given segments, and then their directory.
 func (p *partition) syncFiles(segments ...*segment) error {
 	for _, g := range segments {
-		if err := p.files.sync(g); err != nil {
+		if err := p.syncFile(g); err != nil {
 			return err
 		}
 	}
-	return syncTopicDir(p.fs, p.topic.dir)
+	return p.checkSync(syncTopicDir(p.fs, p.topic.dir))
+}
+
+// syncFile syncs the file of a segment.
+func (p *partition) syncFile(g *segment) error { return p.checkSync(p.files.sync(g)) }
+
+// checkSync returns err. If that is a failed fsync, what the volume has is now unknown, so it takes
+// the partition offline until the store has reopened; mu is not held.
+func (p *partition) checkSync(err error) error {
+	if !errors.Is(err, errFsync) || p.checkUsable() != nil {
+		return err
+	}
+	p.logger().Error("cannot sync a partition to disk; it is offline until the store has reopened, which it does when the disk works", errorField(err))
+	p.dir.volume.syncFailed(fmt.Errorf("%s: %w", p.name(), err))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.fail(err)
+	return err
 }
 
 // segmentIndexFor returns the index of the last segment whose base is at or below an

@@ -51,6 +51,8 @@ type components struct {
 	retention   *retention
 	replacer    *segmentReplacer // swaps in segments that compaction or repair has rewritten
 	maintainer  *maintainer      // schedules the background work
+	// worthRereading is set if recovery has left a partition offline after an error that may pass.
+	worthRereading bool
 }
 
 // load creates the components on top of the open metadata store m, and then runs recovery.
@@ -58,7 +60,7 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	dir, wake := s.dir, watch.New()
 	files := &files{fs: dir.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}
 	disk := &diskGuard{dir: dir, meta: m, wake: wake, logLimit: rate.Sometimes{Interval: time.Minute}}
-	checkpoints := &checkpointer{dir: dir, meta: m, files: files, wake: wake, syncWrites: s.cfg.Sync}
+	checkpoints := &checkpointer{dir: dir, meta: m, wake: wake, syncWrites: s.cfg.Sync}
 	tasks := new(tasks)
 	tasks.ctx, tasks.stop = context.WithCancel(context.Background())
 	storage := &logStorage{
@@ -82,5 +84,8 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 		logStorage: storage, retention: s.retention, topics: topics, retentionInterval: s.cfg.RetentionInterval, wake: wake,
 		compactor: &compactor{logStorage: storage, topics: topics, replacer: s.replacer, limits: s.cfg.Compaction, keyLimit: s.keyLimit},
 	}
-	return (&loader{logStorage: storage, topics: topics, admin: s.admin, identity: &s.identity, bootID: s.opts.BootID}).loadAll(ctx)
+	l := &loader{logStorage: storage, topics: topics, admin: s.admin, identity: &s.identity, bootID: s.opts.BootID}
+	err := l.loadAll(ctx)
+	s.worthRereading = l.worthRereading
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"runtime"
 	"slices"
@@ -32,9 +33,12 @@ import (
 //   - A checkpoint has a "durable offset". The records below it were synced before
 //     the checkpoint was written, so invalid bytes there are damage, never a lost
 //     write.
-//   - A file that holds records is never truncated or overwritten. After a torn
-//     write, the segment ends at its last valid batch and appends go to a new
-//     file, so leftover bytes cannot turn into records later.
+//   - Being readable does not prove that bytes are stored. Where a sync may have
+//     failed, recovery writes the batches above the durable offset again
+//     (writeback.go), before any sync can vouch for them.
+//   - A file that holds records is never truncated, and overwritten only with the
+//     same bytes. After a torn write, the segment ends at its last valid batch and
+//     appends go to a new file, so leftover bytes cannot turn into records later.
 //   - A file that holds records is deleted only after a deletion marker for it
 //     is durable in Pebble. The marker is deleted only after the file's removal is
 //     durable. So a deleted segment cannot come back, and a lost one is noticed.
@@ -51,10 +55,11 @@ import (
 //     the current version of each (chooseFiles), and deletes the files that have
 //     a deletion marker.
 //  3. recovery.run decides how much of a partition's checkpoint to trust. After a
-//     clean shutdown, in the same boot of the operating system, or if the log was
-//     synced up to the checkpoint, it trusts all of it and scans only what the
-//     files have beyond it. Otherwise the page cache may have been lost, and it
-//     rescans the active segment and those that were not known to be synced.
+//     clean shutdown, if the log was synced up to the checkpoint, or if the page
+//     cache is trusted, it trusts all of it and scans only what the files have
+//     beyond it. Otherwise it rescans what was not known to be synced. The cache is
+//     trusted only in the same boot, if no sync has failed and the partition
+//     promises none: a volume can be taken away and return within one boot.
 //  4. recovery.scan checks the CRC and offsets of each batch, and applies it to
 //     the index and the producer state. Invalid bytes end the segment if nothing
 //     intact follows, or if they look like pages lost in a power failure: zeroed
@@ -77,12 +82,18 @@ import (
 // recoverAll recovers the partitions concurrently, and checkpoints those that
 // changed. last is what the previous process recorded about its boot and shutdown.
 func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*storedPartition, last processRecord) error {
-	sameBoot := last.inBoot(l.bootID())
+	sameBoot, syncFailed := last.inBoot(l.bootID()), l.dir.volume.cacheDistrusted()
 	var work errgroup.Group
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition
 	for _, stored := range all {
-		r := &recovery{storedPartition: stored, cleanShutdown: last.Clean, sameBoot: sameBoot}
+		// A process can die before it records a failed sync, so assume one wherever syncs are promised.
+		suspect := syncFailed || !last.Clean && (l.syncWrites || stored.p.topic.flushConfig().Flushes())
+		r := &recovery{
+			storedPartition: stored, cleanShutdown: last.Clean, cacheTrusted: sameBoot && !suspect,
+			// Without storage.sync, a failed store relies on no sync, and changes nothing on disk.
+			writesBack: suspect && (l.syncWrites || l.meta.failure() == nil),
+		}
 		work.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -94,9 +105,10 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 		return err
 	}
 	for _, stored := range all {
-		// A partition that could not be read after a reboot has not been checked for lost writes.
-		// Setting unrecovered makes the next start repeat that check.
-		l.unrecovered = l.unrecovered || stored.p.failure != nil && !sameBoot
+		if err := stored.p.failure; err != nil {
+			l.unrecovered = l.unrecovered || !sameBoot || syncFailed
+			l.worthRereading = l.worthRereading || !errors.Is(err, fs.ErrPermission) && !errors.Is(err, fs.ErrNotExist)
+		}
 		if stored.p.dirty { // it differs from its last checkpoint
 			changed = append(changed, stored.p)
 		}
@@ -119,11 +131,12 @@ type recovery struct {
 	*storedPartition
 	// cleanShutdown is set if the previous process shut down cleanly.
 	cleanShutdown bool
-	// sameBoot is set if the operating system has not rebooted since the previous process ran,
-	// so that every write is still in its file, synced or not.
-	sameBoot bool
+	// cacheTrusted is set if every write of the previous process is still in its file, synced or not.
+	cacheTrusted bool
+	// writesBack is set if the unsynced batches must be written again.
+	writesBack bool
 
-	trustedBelow  int64 // the metadata of sealed segments below this offset is trusted
+	trustedBelow  int64 // sealed segments and index entries below this offset are trusted
 	activeSize    int64 // the checkpointed size of the active segment, if activeTrusted is set
 	activeTrusted bool  // the checkpoint of the active segment is trusted
 	changed       bool  // the files were rescanned or differ from the metadata
@@ -155,7 +168,7 @@ func (r *recovery) run() error {
 	if st.active >= 0 {
 		r.trustedBelow = min(r.trustedBelow, st.active)
 	}
-	if trusted := r.cleanShutdown || r.sameBoot || st.synced; trusted {
+	if trusted := r.cleanShutdown || r.cacheTrusted || st.synced; trusted {
 		r.trustedBelow, r.activeSize, r.activeTrusted = st.active, st.size, true
 		if st.active < 0 {
 			r.trustedBelow = st.next
@@ -172,7 +185,8 @@ func (r *recovery) run() error {
 	if err == nil {
 		err = r.sync()
 	}
-	if err == nil {
+	// A failed sync makes the store reopen, and so try again.
+	if p.checkSync(err) == nil || p.failure != nil {
 		return nil
 	}
 	p.logger().Error("partition cannot be read and is offline: "+adviceFor(err), errorField(err))
@@ -253,6 +267,16 @@ func (r *recovery) loadSegment(g *segment, length, nextBase int64) error {
 		g.inMetadata = true
 	case matchesMetadata && r.activeTrusted && g.base == st.active:
 		g.size, g.next, g.maxTime, g.created = st.size, st.next, st.maxTime, st.created
+	case matchesMetadata && g.base == st.active && g.base < st.durable:
+		// The segment's beginning was synced, so the scan can start at the last index entry in it.
+		e, err := r.p.storedIndexEntry(g.id(), st.durable)
+		if err != nil {
+			return err
+		}
+		if r.changed = true; e.pos > 0 {
+			g.size, g.next, g.maxTime, g.created = e.pos, e.offset, e.maxTime, st.created
+			r.trustedBelow = e.offset + 1
+		}
 	default:
 		r.changed = true
 	}
@@ -291,7 +315,7 @@ func (r *recovery) discard(g *segment, length int64) (err error) {
 func (r *recovery) sync() error {
 	p := r.p
 	p.unsynced = r.changed || !r.cleanShutdown && !r.state.synced
-	if !p.unsynced || len(p.segments) == 0 || p.meta.failure() != nil {
+	if !p.unsynced || len(p.segments) == 0 {
 		return nil
 	}
 	unsynced := slices.DeleteFunc(slices.Clone(p.segments), func(g *segment) bool { return g.next <= p.syncedBelow && g.inMetadata })
@@ -299,7 +323,7 @@ func (r *recovery) sync() error {
 		return p.syncFiles(unsynced...)
 	}
 	for _, g := range unsynced {
-		if g.sealed {
+		if g.sealed && p.meta.failure() == nil {
 			p.checkpoints.queueSync(p, g)
 		}
 	}
@@ -332,7 +356,7 @@ func (r *recovery) finish() error {
 	}
 	// Nothing needs correcting if the log matches its checkpoint. After a power failure that is not
 	// enough, because the stored producers and index entries may be ahead of the checkpoint.
-	noPowerLoss := r.cleanShutdown || r.sameBoot
+	noPowerLoss := r.cleanShutdown || r.cacheTrusted
 	if noPowerLoss && !r.changed && !txnsChanged && p.next == r.state.next && p.start == r.state.start {
 		return nil
 	}

@@ -21,7 +21,7 @@ import (
 // Invalid bytes end the segment if nothing intact follows, or if they are pages that a power
 // failure has lost. Otherwise they stay part of the segment: reading their offsets fails, and all
 // other offsets are served.
-func (r *recovery) scan(g *segment, length, nextBase int64) error {
+func (r *recovery) scan(g *segment, length, nextBase int64) (err error) {
 	file, err := r.p.fs.Open(g.name)
 	if err != nil {
 		return err
@@ -29,6 +29,8 @@ func (r *recovery) scan(g *segment, length, nextBase int64) error {
 	defer file.Close()
 	in := newScanner(file, g, length, indexEntry{offset: g.next, pos: g.size}, nextBase)
 	defer in.release()
+	out := &writeBack{files: r.p.files, segment: g}
+	defer func() { err = errors.Join(err, out.flush()) }()
 	for {
 		b, bad, err := in.next()
 		if err != nil {
@@ -61,6 +63,11 @@ func (r *recovery) scan(g *segment, length, nextBase int64) error {
 			g.sealed = g.sealed || g.size < length
 			return nil
 		}
+		if r.writesBack && b.BaseOffset >= r.p.syncedBelow && g.generation == 0 {
+			if err := out.add(b.Bytes, g.size); err != nil {
+				return err
+			}
+		}
 		if err := r.add(g, &b); err != nil {
 			return err
 		}
@@ -68,11 +75,11 @@ func (r *recovery) scan(g *segment, length, nextBase int64) error {
 }
 
 // looksLikeLostPages reports whether invalid bytes look like unsynced writes that a power failure
-// has lost, which leave zeroed sectors. That is impossible if the machine has not rebooted, or if
+// has lost, which leave zeroed sectors. That is impossible if the page cache is trusted, or if
 // the records had been synced. Segments written by compaction, whose generation is above 0, are
 // always synced.
 func (r *recovery) looksLikeLostPages(in *scanner, g *segment, bad *damage) (bool, error) {
-	if r.sameBoot || bad.first < r.p.syncedBelow || g.generation > 0 {
+	if r.cacheTrusted || bad.first < r.p.syncedBelow || g.generation > 0 {
 		return false, nil
 	}
 	return in.hasZeroSector(bad)

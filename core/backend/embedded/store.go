@@ -57,6 +57,11 @@ var _ backend.Backend = (*Store)(nil)
 // New returns a store that does nothing until Start.
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	opts = opts.withDefaults()
+	if cfg.Sync {
+		// A volume can lose its unsynced pages without a reboot, so every unclean stop counts as a
+		// power failure.
+		opts.BootID = func() string { return "" }
+	}
 	s := &Store{
 		cfg: cfg, configs: configs, opts: opts, log: opts.Log,
 		dir:          newDataDir(opts.FS, cfg.Dir, opts.Log, opts.Now()),
@@ -140,6 +145,7 @@ func (s *Store) Close() error {
 	if s.up {
 		s.maintainer.stop()
 		err = s.shutDown()
+		_ = s.dir.fs.Remove(s.dir.fs.PathJoin(s.dir.path, probeFile)) // there may be none
 		// The ballast file only reserves disk space, so that the next start works even on a full disk.
 		s.dir.space.growBallastFile(0) // 0: no free space is held back from it
 	}

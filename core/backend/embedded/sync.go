@@ -2,10 +2,7 @@ package embedded
 
 import (
 	"context"
-	"errors"
 	"fmt"
-
-	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -111,7 +108,7 @@ func (p *partition) startSync(g *segment, size int64) *runningSync {
 
 // runSync syncs a segment and makes the synced records visible to readers.
 func (p *partition) runSync(g *segment, written segmentValue, run *runningSync) {
-	err := p.files.sync(g)
+	err := p.dir.volume.watch(func() error { return p.syncFile(g) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer close(run.done)
@@ -120,15 +117,11 @@ func (p *partition) runSync(g *segment, written segmentValue, run *runningSync) 
 		p.failure = backend.ErrUnknownTopic
 		return
 	}
-	if err != nil && !errors.Is(err, errFsync) {
-		run.openErr = p.disk.writeError(fmt.Errorf("sync %s: %w", p.name(), err))
+	if p.failure != nil { // an fsync has failed
 		return
 	}
 	if err != nil {
-		// The file's content on disk is now unknown, and a second sync may falsely
-		// succeed. Recovery rereads the files at the next start.
-		p.logger().Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts", zap.String("file", g.name), errorField(err))
-		p.fail(err)
+		run.openErr = p.disk.writeError(fmt.Errorf("sync %s: %w", p.name(), err))
 		return
 	}
 	g.makeVisible(written.size, written.maxTime)

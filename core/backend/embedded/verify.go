@@ -70,8 +70,9 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.Sync, opts.Log = false, zap.NewNop()
+	opts.Log = zap.NewNop()
 	s := New(cfg, noConfigs{}, opts)
+	s.cfg.Sync = false // after New, which decides from it whether to trust the boot ID
 	d := s.dir
 	d.problems = &problemList{}
 	if _, err := d.fs.Stat(d.fs.PathJoin(d.path, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(d.fs, d.fs.PathJoin(d.path, metaDir)) {
