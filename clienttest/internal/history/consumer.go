@@ -82,13 +82,13 @@ func (c *consumer) readOffsets(ctx context.Context, client *kgo.Client) {
 	if err != nil || offsets.Error() != nil {
 		return
 	}
-	interval := Interval{start, c.recorder.now()}
+	interval := Interval{Start: start, End: c.recorder.now()}
 	for partition := range int32(partitions) {
-		position := Position{partition, -1}
+		position := Position{Partition: partition, Offset: -1}
 		if offset, ok := offsets.Lookup(c.topic, partition); ok {
 			position.Offset = offset.At
 		}
-		c.recorder.addOffsetRead(OffsetRead{position, interval})
+		c.recorder.addOffsetRead(OffsetRead{Position: position, Interval: interval})
 	}
 }
 
@@ -106,8 +106,8 @@ func (c *consumer) commit(ctx context.Context, client *kgo.Client, next map[int3
 				}
 			}
 		})
-	interval := Interval{start, c.recorder.now()}
+	interval := Interval{Start: start, End: c.recorder.now()}
 	for partition, offset := range next {
-		c.recorder.addCommit(Commit{Position{partition, offset.Offset}, interval, acknowledged[partition]})
+		c.recorder.addCommit(Commit{Position: Position{Partition: partition, Offset: offset.Offset}, Interval: interval, Acknowledged: acknowledged[partition]})
 	}
 }

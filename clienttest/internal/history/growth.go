@@ -46,7 +46,7 @@ func (g *growth) act(ctx context.Context, client *kgo.Client) error {
 	case written < g.count:
 		offset, err := g.produce(ctx, client, written, nil, newBatch(fmt.Sprint(written)))
 		if err == nil {
-			g.records = append(g.records, Position{written, offset})
+			g.records = append(g.records, Position{Partition: written, Offset: offset})
 		}
 		return err
 	}

@@ -39,7 +39,7 @@ func (l *shrinkingLog) write(ctx context.Context, client *kgo.Client) error {
 	value := Value{Sequence: l.sent}
 	offset, err := l.produce(ctx, client, 0, nil, newBatch(paddedValue(value)))
 	if err == nil {
-		l.records = append(l.records, Record{value, Position{0, offset}})
+		l.records = append(l.records, Record{Value: value, Position: Position{Partition: 0, Offset: offset}})
 	}
 	return err
 }
@@ -58,7 +58,7 @@ func (l *shrinkingLog) check(ctx context.Context, client *kgo.Client, keep int64
 	}
 	l.start, l.records = start, slices.DeleteFunc(l.records, func(r Record) bool { return r.Offset < start })
 	if start > 0 {
-		if _, _, err := l.fetch(ctx, client, Position{0, start - 1}); err == nil {
+		if _, _, err := l.fetch(ctx, client, Position{Partition: 0, Offset: start - 1}); err == nil {
 			return anomalyf(Undeleted, "offset %d can be fetched, although the log starts after it", start-1)
 		} else if !errors.Is(err, kerr.OffsetOutOfRange) {
 			return err

@@ -88,7 +88,7 @@ func (n *newcomer) deliver(ctx context.Context, id *kmsg.InitProducerIDResponse,
 	defer tried()
 	var pending []batch
 	for sequence := range int32(window) {
-		value := Value{n.id, n.sequence}
+		value := Value{Producer: n.id, Sequence: n.sequence}
 		n.sequence++
 		r := recordtest.Record{Key: key(n.partition, value), Value: []byte(value.String()), Timestamp: time.Now().UnixMilli()}
 		pending = append(pending, batch{value, recordtest.New(r).From(id.ProducerID, id.ProducerEpoch, sequence).Bytes()})
@@ -128,9 +128,9 @@ func (n *newcomer) sendWindow(ctx context.Context, broker string, batches []batc
 		switch err := kerr.ErrorForCode(result.ErrorCode); {
 		case err == nil:
 			for ; acknowledged < i; acknowledged++ {
-				n.recorder.addSend(Send{Record{batches[acknowledged].value, Position{n.partition, unknownOffset}}, true})
+				n.recorder.addSend(Send{Record: Record{Value: batches[acknowledged].value, Position: Position{Partition: n.partition, Offset: unknownOffset}}, Acknowledged: true})
 			}
-			n.recorder.addSend(Send{Record{b.value, Position{n.partition, result.BaseOffset}}, true})
+			n.recorder.addSend(Send{Record: Record{Value: b.value, Position: Position{Partition: n.partition, Offset: result.BaseOffset}}, Acknowledged: true})
 			acknowledged++
 		case errors.Is(err, kerr.OutOfOrderSequenceNumber) && acknowledged < i: // an earlier batch explains it
 		case !kerr.IsRetriable(err):

@@ -46,7 +46,7 @@ type producer struct {
 
 // send produces the next record, and calls done with the result after recording it.
 func (p *producer) send(client *kgo.Client, done func(error)) Value {
-	value, partition, start := Value{p.id, p.sequence}, int32(p.sequence%partitions), p.recorder.now()
+	value, partition, start := Value{Producer: p.id, Sequence: p.sequence}, int32(p.sequence%partitions), p.recorder.now()
 	record := &kgo.Record{Partition: partition, Key: key(partition, value), Value: []byte(value.String()), Timestamp: time.Now()}
 	if p.varied {
 		vary(record, value)
@@ -57,7 +57,7 @@ func (p *producer) send(client *kgo.Client, done func(error)) Value {
 	content := contentOf(value, record)
 	p.sequence++
 	client.Produce(context.Background(), record, func(r *kgo.Record, err error) {
-		p.recorder.addSend(Send{Record{value, Position{r.Partition, r.Offset}}, err == nil})
+		p.recorder.addSend(Send{Record: Record{Value: value, Position: Position{Partition: r.Partition, Offset: r.Offset}}, Acknowledged: err == nil})
 		p.recorder.addSent(content, partition, err == nil)
 		if err == nil {
 			p.recorder.addStored(partition, start)

@@ -216,7 +216,7 @@ func (s *queueSession) fetch(ctx context.Context, partitions []int32) (deliverie
 	if s.epoch++; err != nil {
 		return nil, err
 	}
-	interval := Interval{start, w.recorder.now()}
+	interval := Interval{Start: start, End: w.recorder.now()}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
 			options := kgo.ProcessFetchPartitionOpts{Topic: w.input.name, Partition: p.Partition}

@@ -19,9 +19,11 @@ func TestQueueSurvivesCutConnections(t *testing.T) {
 }
 
 func TestQueueAnomalies(t *testing.T) {
-	at := func(n int) Record { return Record{Value{0, n}, Position{0, int64(n)}} }
+	at := func(n int) Record {
+		return Record{Value: Value{Producer: 0, Sequence: n}, Position: Position{Partition: 0, Offset: int64(n)}}
+	}
 	deliver := func(n int, count int16, start int64) Delivery {
-		return Delivery{at(n), count, Interval{start, start}, 1}
+		return Delivery{at(n), count, Interval{Start: start, End: start}, 1}
 	}
 	h := QueueHistory{
 		Limit: 2, Log: []Record{at(0), at(1), at(2)}, DeadLetters: []Record{at(2)},
@@ -39,17 +41,17 @@ func TestQueueAnomalies(t *testing.T) {
 }
 
 func TestLockExcludesOtherDeliveries(t *testing.T) {
-	held := Delivery{Count: 1, Interval: Interval{1, 2}, Broker: 1}
+	held := Delivery{Count: 1, Interval: Interval{Start: 1, End: 2}, Broker: 1}
 	for _, tc := range []struct {
 		name                string
 		other               Delivery
 		confirmed, excluded bool
 	}{
-		{"taken from its member", Delivery{Count: 2, Interval: Interval{3, 4}, Broker: 1}, false, true},
-		{"acquired twice", Delivery{Count: 1, Interval: Interval{3, 4}, Broker: 2}, true, true},
-		{"perhaps after the release", Delivery{Count: 2, Interval: Interval{3, 6}, Broker: 1}, true, false},
-		{"after a move", Delivery{Count: 2, Interval: Interval{3, 4}, Broker: 2}, false, false},
-		{"after a move and back", Delivery{Count: 1, Interval: Interval{3, 4}, Broker: 1}, false, false},
+		{"taken from its member", Delivery{Count: 2, Interval: Interval{Start: 3, End: 4}, Broker: 1}, false, true},
+		{"acquired twice", Delivery{Count: 1, Interval: Interval{Start: 3, End: 4}, Broker: 2}, true, true},
+		{"perhaps after the release", Delivery{Count: 2, Interval: Interval{Start: 3, End: 6}, Broker: 1}, true, false},
+		{"after a move", Delivery{Count: 2, Interval: Interval{Start: 3, End: 4}, Broker: 2}, false, false},
+		{"after a move and back", Delivery{Count: 1, Interval: Interval{Start: 3, End: 4}, Broker: 1}, false, false},
 	} {
 		h := QueueHistory{
 			Limit: 2, Log: []Record{{}}, Acceptances: []Acceptance{{}},

@@ -58,7 +58,7 @@ type QueueHistory struct {
 // Check returns the anomalies of the history.
 func (h QueueHistory) Check() (anomalies []Anomaly) {
 	report := func(kind Kind, format string, args ...any) {
-		anomalies = append(anomalies, Anomaly{kind, fmt.Sprintf(format, args...)})
+		anomalies = append(anomalies, Anomaly{Kind: kind, Detail: fmt.Sprintf(format, args...)})
 	}
 	accepted, confirmed, dead := map[Position]bool{}, map[Position]int64{}, map[Value]bool{}
 	for _, a := range h.Acceptances {

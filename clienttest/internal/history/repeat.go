@@ -47,7 +47,7 @@ func (w *Workload) act(ctx context.Context, name string, action Action, client *
 }
 
 func anomalyf(kind Kind, format string, args ...any) Anomaly {
-	return Anomaly{kind, fmt.Sprintf(format, args...)}
+	return Anomaly{Kind: kind, Detail: fmt.Sprintf(format, args...)}
 }
 
 // leader returns the broker that leads a partition.

@@ -93,7 +93,7 @@ func (c slowCopier) read(ctx context.Context, client *kgo.Client) (records []*kg
 		offset, before := from[partition], len(records)
 		for len(records) == before {
 			var fetched kgo.FetchPartition
-			if fetched, offset, err = c.input.fetch(ctx, client, Position{partition, offset}); err != nil {
+			if fetched, offset, err = c.input.fetch(ctx, client, Position{Partition: partition, Offset: offset}); err != nil {
 				return nil, nil, err
 			}
 			records = append(records, fetched.Records...)

@@ -128,7 +128,7 @@ func (tb *table) restore(ctx context.Context, client *kgo.Client) (restore Resto
 	restore.Table = map[string]string{}
 	seen := map[string]bool{}
 	for empty := 0; empty < maxEmptyFetches; empty++ {
-		fetched, next, err := tb.topic.fetch(ctx, client, Position{0, restore.Position})
+		fetched, next, err := tb.topic.fetch(ctx, client, Position{Partition: 0, Offset: restore.Position})
 		if err != nil {
 			return restore, superseded, err
 		}

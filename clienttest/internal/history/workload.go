@@ -223,7 +223,7 @@ func (w *Workload) Verify(t testing.TB) {
 		copied += len(output.Log)
 	}
 	t.Logf("%d sends, %d transactions, %d commits, %d records in the log, %d copied, %d restores, %d anomalies, failures by reason: %v",
-		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), copied, len(h.Restores), len(anomalies), h.countReasons())
+		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), copied, len(h.Restores), len(anomalies), countReasons(h))
 	fail(t, anomalies)
 }
 
@@ -303,7 +303,7 @@ func decode(r *kgo.Record) Record {
 	if _, err := fmt.Sscanf(string(r.Value), "%d/%d", &v.Producer, &v.Sequence); err != nil {
 		v = Value{Producer: -1}
 	}
-	return Record{v, Position{r.Partition, r.Offset}}
+	return Record{Value: v, Position: Position{Partition: r.Partition, Offset: r.Offset}}
 }
 
 // rest pauses a client, and reports whether it should go on.

@@ -61,7 +61,7 @@ type abortedLog struct {
 
 // read continues to read the log, and reports whether it has an open transaction.
 func (l *abortedLog) read(ctx context.Context, client *kgo.Client) (open bool, _ error) {
-	fetched, next, err := l.fetch(ctx, client, Position{0, l.position})
+	fetched, next, err := l.fetch(ctx, client, Position{Partition: 0, Offset: l.position})
 	if err != nil {
 		return false, err
 	}

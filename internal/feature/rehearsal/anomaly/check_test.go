@@ -1,4 +1,4 @@
-package history
+package anomaly
 
 import (
 	"slices"
@@ -101,8 +101,8 @@ func TestCheck(t *testing.T) {
 			h.Commits = append(h.Commits, commit(2, 13, 14, true))
 			h.OffsetReads = append(h.OffsetReads, read(2, 11, 12))
 		}, []Kind{CommitWentBack}},
-		{"an acknowledgement is inferred", func(h *History) { h.Sends[2] = Send{at(0, 2, unknownOffset), true} }, nil},
-		{"an acknowledgement is inferred wrongly", func(h *History) { h.Sends[3] = Send{at(0, 3, unknownOffset), true} }, []Kind{Lost}},
+		{"an acknowledgement is inferred", func(h *History) { h.Sends[2] = Send{at(0, 2, UnknownOffset), true} }, nil},
+		{"an acknowledgement is inferred wrongly", func(h *History) { h.Sends[3] = Send{at(0, 3, UnknownOffset), true} }, []Kind{Lost}},
 		{"a record is copied twice", func(h *History) { h.Copies[0].Log = append(h.Copies[0].Log, at(0, 1, 4)) }, []Kind{Duplicated}},
 		{"a record is not copied", func(h *History) { h.Copies[0].Offsets[0] = 3 }, []Kind{Lost}},
 		{"a copy is committed without its offset", func(h *History) { h.Copies[0].Offsets[0] = 1 }, []Kind{PartialTransaction}},

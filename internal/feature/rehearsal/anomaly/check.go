@@ -1,4 +1,4 @@
-package history
+package anomaly
 
 import (
 	"cmp"
@@ -85,7 +85,7 @@ func (c *checker) reads() []Record {
 func (c *checker) checkPositions() {
 	observed := c.reads()
 	for _, send := range c.Sends {
-		if send.Acknowledged && send.Offset != unknownOffset {
+		if send.Acknowledged && send.Offset != UnknownOffset {
 			observed = append(observed, send.Record)
 		}
 	}
