@@ -36,7 +36,7 @@ func (a Anomaly) Error() string { return string(a.Kind) + ": " + a.Detail }
 // Check returns the anomalies of a history. Consumers must have used read_committed if
 // it has transactions.
 func (h History) Check() []Anomaly {
-	c := checker{History: h, inLog: make(map[Value]int, len(h.Log)), outcomes: map[Value]Outcome{}}
+	c := checker{History: h, inLog: make(map[Value]int, len(h.Log)), outcomes: map[Value]Outcome{}, reported: map[subject]bool{}}
 	for i, r := range h.Log {
 		c.inLog[r.Value] = i
 	}
@@ -69,10 +69,25 @@ type checker struct {
 	inLog     map[Value]int     // index in Log
 	outcomes  map[Value]Outcome // only for values sent in a transaction
 	anomalies []Anomaly
+	reported  map[subject]bool
+}
+
+// subject is what an anomaly is about: a value, a position or both.
+type subject struct {
+	kind Kind
+	Record
 }
 
 func (c *checker) report(kind Kind, detail string) {
 	c.anomalies = append(c.anomalies, Anomaly{kind, detail})
+}
+
+// reportOnce is report for what several clients may observe, so that anomalies count records.
+func (c *checker) reportOnce(kind Kind, about Record, detail string) {
+	if s := (subject{kind, about}); !c.reported[s] {
+		c.reported[s] = true
+		c.report(kind, detail)
+	}
 }
 
 // reads returns every record that a consumer or the final read received.
@@ -92,10 +107,10 @@ func (c *checker) checkPositions() {
 	positions, values := map[Value]Position{}, map[Position]Value{}
 	for _, r := range observed {
 		if other, ok := positions[r.Value]; ok && other != r.Position {
-			c.report(Duplicated, fmt.Sprintf("%v and at %v", r, other))
+			c.reportOnce(Duplicated, Record{Value: r.Value}, fmt.Sprintf("%v and at %v", r, other))
 		}
 		if other, ok := values[r.Position]; ok && other != r.Value {
-			c.report(Conflict, fmt.Sprintf("%v and %v", other, r))
+			c.reportOnce(Conflict, Record{Position: r.Position}, fmt.Sprintf("%v and %v", other, r))
 		}
 		positions[r.Value], values[r.Position] = r.Position, r.Value
 	}
@@ -106,7 +121,7 @@ func (c *checker) checkSends() {
 		outcome, transactional := c.outcomes[send.Value]
 		owed := send.Acknowledged && (!transactional || outcome == Committed)
 		if _, stored := c.inLog[send.Value]; owed && !stored {
-			c.report(Lost, fmt.Sprintf("%v was acknowledged", send.Record))
+			c.reportOnce(Lost, Record{Value: send.Value}, fmt.Sprintf("%v was acknowledged", send.Record))
 		}
 	}
 }
@@ -120,11 +135,11 @@ func (c *checker) checkReads() {
 		_, stored := c.inLog[r.Value]
 		switch {
 		case !sent[r.Value]:
-			c.report(Phantom, r.String())
+			c.reportOnce(Phantom, r, r.String())
 		case c.outcomes[r.Value] == Aborted:
-			c.report(AbortedRead, r.String())
+			c.reportOnce(AbortedRead, Record{Value: r.Value}, r.String())
 		case !stored:
-			c.report(Lost, fmt.Sprintf("%v was consumed", r))
+			c.reportOnce(Lost, Record{Value: r.Value}, fmt.Sprintf("%v was consumed", r))
 		}
 	}
 }

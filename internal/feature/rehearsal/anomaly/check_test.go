@@ -135,3 +135,9 @@ func TestCheck(t *testing.T) {
 		})
 	}
 }
+
+func TestARecordIsCountedOnce(t *testing.T) {
+	h := correct()
+	h.Copies, h.Log = nil, slices.Delete(h.Log, 1, 2) // acknowledged, and read by two consumers
+	require.Equal(t, []Anomaly{{Lost, "0/1 at partition 0 offset 1 was acknowledged"}}, h.Check())
+}
