@@ -18,7 +18,7 @@ func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
 	switch {
 	case strings.HasPrefix(key, "iggy."), strings.HasPrefix(key, "sasl.iggy."):
 		return chosen.Iggy, selected == chosen.Embedded || selected == chosen.Memory
-	case key == "storage.dir", key == "storage.sync":
+	case key == "storage.dir", key == "storage.sync", key == "storage.must_exist":
 		return chosen.Embedded, selected == chosen.Iggy || selected == chosen.Memory
 	}
 	return chosen.Embedded, selected == chosen.Iggy && strings.HasPrefix(key, "storage.") && key != "storage.backend"

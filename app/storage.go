@@ -14,10 +14,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
-// storageCommand returns the commands "storage verify" and "storage repair". They open the files of
-// the embedded store, which is the gateway's built-in storage backend, while no gateway runs.
+// storageCommand returns the commands "storage init", "storage verify" and "storage repair". They open
+// the files of the embedded store, which is the gateway's built-in storage backend, while no gateway
+// runs.
 func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	var execute bool
+	create := flags.command(&cobra.Command{
+		Use: "init", Short: "Create an empty store, for a gateway with storage.must_exist",
+		Long: "Create an empty embedded store, which starts a new cluster. A gateway with\n" +
+			"storage.must_exist needs this once, before its first start. Mount the volume first, and\n" +
+			"run the command as the gateway's user. The exit code is 1 if there is a store already.",
+	}, func(p program, l loaded, _ []string) error { return p.createStorage(ctx, l) })
 	verify := flags.command(&cobra.Command{
 		Use: "verify", Short: "Read all metadata and records, and list problems",
 		Long: "Read all metadata and records of the embedded store, and list problems. The exit code is 1\n" +
@@ -29,13 +36,32 @@ func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 			"A repair gives up damaged records. If you have a backup, restore that instead.",
 	}, func(p program, l loaded, _ []string) error { return p.maintainStorage(ctx, l, "repair", execute) })
 	repair.Flags().BoolVar(&execute, "execute", false, "repair the store, and keep the original files in the quarantine directory of storage.dir")
-	return command.Family("storage", "Verify or repair the files of the embedded store", verify, repair)
+	return command.Family("storage", "Create, verify or repair the files of the embedded store", create, verify, repair)
+}
+
+// requireEmbedded returns an error that names the action if another backend is selected.
+func (l loaded) requireEmbedded(action string) error {
+	if l.Storage.Backend != string(chosen.Embedded) {
+		return fmt.Errorf("storage %s works only on the embedded store, but storage.backend is %s", action, l.Storage.Backend)
+	}
+	return nil
+}
+
+func (p program) createStorage(ctx context.Context, l loaded) error {
+	if err := l.requireEmbedded("init"); err != nil {
+		return err
+	}
+	if err := embedded.Create(ctx, l.Storage.Config, embedded.Options{}); err != nil {
+		return err
+	}
+	fmt.Fprintf(p.out, "Created an empty store in %s.\n", l.Storage.Dir)
+	return nil
 }
 
 // maintainStorage runs the action "verify" or "repair". Unless execute is true, it changes nothing.
 func (p program) maintainStorage(ctx context.Context, l loaded, action string, execute bool) error {
-	if l.Storage.Backend != string(chosen.Embedded) {
-		return fmt.Errorf("storage %s works only on the embedded store, but storage.backend is %s", action, l.Storage.Backend)
+	if err := l.requireEmbedded(action); err != nil {
+		return err
 	}
 	if err := l.checkStoreExists(); err != nil {
 		return err

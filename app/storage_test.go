@@ -60,3 +60,20 @@ func TestStorageVerifyAndRepair(t *testing.T) {
 
 	require.Contains(t, storage("verify", "--storage.backend=memory").err, "works only on the embedded store")
 }
+
+func TestStorageInitIsTheFirstStartOfAStoreThatMustExist(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "data")
+	run := func(args ...string) outcome {
+		return site{t: t, dir: t.TempDir()}.run("", append(args, "--storage.dir", dir, "--storage.must_exist")...)
+	}
+	refused := run("--listen=127.0.0.1:0", "--admin.listen=")
+	require.Equal(t, exitFailed, refused.code)
+	require.Contains(t, refused.err, "storage.dir "+dir+" contains no store, and storage.must_exist is set: mount its volume")
+	require.NoDirExists(t, dir)
+
+	require.Contains(t, run("storage", "init", "--storage.backend=memory").err, "works only on the embedded store")
+	require.Equal(t, outcome{exitOK, "Created an empty store in " + dir + ".\n", ""}, run("storage", "init"))
+	require.Equal(t, outcome{exitFailed, "", "kafka-gateway: storage.dir " + dir + " already contains a store; nothing has been changed\n"}, run("storage", "init"))
+	require.Equal(t, exitOK, run("storage", "verify").code)
+}

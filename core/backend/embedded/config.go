@@ -17,6 +17,10 @@ type Config struct {
 	// Dir is the data directory, which is created if it does not exist (default
 	// ./data).
 	Dir string `koanf:"dir,path"`
+	// MustExist fails the start if storage.dir contains no store, as when its volume is
+	// not mounted (default false). With false, the gateway creates a store, and so
+	// starts a new cluster. With true, only the command "storage init" does that.
+	MustExist bool `koanf:"must_exist"`
 	// Sync flushes every write to disk before acknowledging it, so that it survives a
 	// power failure (default false). With false, acknowledged data survives a crash of
 	// the process and the operating system decides when to flush it, as with a Kafka

@@ -36,6 +36,8 @@ type dataDir struct {
 	name string // Config.Dir, for messages
 	path string // name as a normalized path
 	log  *zap.Logger
+	// mustExist forbids the creation of a store.
+	mustExist bool
 
 	lock       io.Closer
 	space      *space
@@ -46,17 +48,43 @@ type dataDir struct {
 	problems *problemList
 }
 
-func newDataDir(files vfs.FS, name string, log *zap.Logger, now time.Time) *dataDir {
-	path := files.PathJoin(name)
+func newDataDir(files vfs.FS, cfg Config, log *zap.Logger, now time.Time) *dataDir {
+	path := files.PathJoin(cfg.Dir)
 	return &dataDir{
-		fs: files, name: name, path: path, log: log,
+		fs: files, name: cfg.Dir, path: path, log: log, mustExist: cfg.MustExist,
 		space: &space{fs: files, dir: path, log: log}, quarantine: newQuarantine(files, path, now),
 		volume: &volume{fs: files, dir: path, log: log, lastHeartbeat: time.Now()},
 	}
 }
 
-// acquire creates the data directory and locks it.
+// errNoStore is wrapped in a sentence that begins with the directory's name.
+var errNoStore = errors.New("contains no store")
+
+// vacant reports whether the directory certainly has no part of a store.
+func (d *dataDir) vacant() bool {
+	for _, name := range []string{metaDir, topicsDir} {
+		if _, err := d.fs.Stat(d.fs.PathJoin(d.path, name)); !errors.Is(err, fs.ErrNotExist) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayCreate returns an error if a directory that has no store must not get one.
+func (d *dataDir) mayCreate() error {
+	if !d.mustExist {
+		return nil
+	}
+	return fmt.Errorf("storage.dir %s %w, and storage.must_exist is set: mount its volume; to start a new, empty cluster instead, run kafka-gateway storage init",
+		d.name, errNoStore)
+}
+
+// acquire creates the data directory and locks it. If the store must exist, it writes nothing to
+// an empty mount point.
 func (d *dataDir) acquire() error {
+	if err := d.mayCreate(); err != nil && d.vacant() {
+		return err
+	}
 	if err := d.fs.MkdirAll(d.fs.PathJoin(d.path, topicsDir), dirMode); err != nil {
 		return d.unusable(err)
 	}
@@ -92,6 +120,9 @@ func (d *dataDir) unusable(err error) error {
 // unreadable wraps an error from a metadata store that is damaged or in a newer
 // format, and adds advice.
 func (d *dataDir) unreadable(err error) error {
+	if errors.Is(err, errNoStore) {
+		return err
+	}
 	if errors.Is(err, fs.ErrPermission) || vfs.IsNoSpaceError(err) {
 		return d.unusable(err)
 	}

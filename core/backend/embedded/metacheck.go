@@ -93,7 +93,7 @@ func (o metaOpener) checkMeta(dir string) (*pebblefile.Gap, error) {
 	case missing && len(topics) > 0:
 		return nil, fmt.Errorf("directory is missing, but segment files of %d topics exist", len(topics))
 	case missing:
-		return nil, nil
+		return nil, o.mayCreate()
 	case err != nil:
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (o metaOpener) checkMeta(dir string) (*pebblefile.Gap, error) {
 	case slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".sst") }):
 		return nil, fmt.Errorf("%w, but it has table files", err)
 	}
-	return nil, nil // its creation was interrupted
+	return nil, o.mayCreate() // its creation was interrupted
 }
 
 // inspectMeta makes the checks of checkMeta on a directory that exists. It returns errEmpty if no

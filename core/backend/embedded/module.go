@@ -18,7 +18,7 @@ import (
 var Module = fx.Module("embedded", fx.Provide(Provide))
 
 // MemoryModule provides the same store on an in-memory file system, for tests
-// and demos. Nothing outlives the process, and Config.Dir is ignored.
+// and demos. Nothing outlives the process, and Config.Dir and Config.MustExist are ignored.
 var MemoryModule = fx.Module("memory", fx.Provide(ProvideInMemory))
 
 // Params are the dependencies of both modules.
@@ -50,6 +50,6 @@ func ProvideInMemory(p Params) backend.Backend {
 	if p.Options.FS == nil {
 		p.Options.FS, p.Options.Volatile = vfs.NewMem(), true
 	}
-	p.Config.Dir = "/memory"
+	p.Config.Dir, p.Config.MustExist = "/memory", false
 	return Provide(p)
 }

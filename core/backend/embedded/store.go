@@ -64,7 +64,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	}
 	s := &Store{
 		cfg: cfg, configs: configs, opts: opts, log: opts.Log,
-		dir:          newDataDir(opts.FS, cfg.Dir, opts.Log, opts.Now()),
+		dir:          newDataDir(opts.FS, cfg, opts.Log, opts.Now()),
 		ranges:       ranges{log: opts.Log},
 		offsetBudget: newOffsetBudget(maxOffsetsBytes),
 		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),

@@ -3,9 +3,7 @@ package embedded
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"go.uber.org/zap"
@@ -70,13 +68,13 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	opts.Log = zap.NewNop()
+	cfg.MustExist, opts.Log = false, zap.NewNop()
 	s := New(cfg, noConfigs{}, opts)
 	s.cfg.Sync = false // after New, which decides from it whether to trust the boot ID
 	d := s.dir
 	d.problems = &problemList{}
-	if _, err := d.fs.Stat(d.fs.PathJoin(d.path, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(d.fs, d.fs.PathJoin(d.path, metaDir)) {
-		return nil, fmt.Errorf("storage.dir %s contains no store", cfg.Dir)
+	if d.vacant() {
+		return nil, fmt.Errorf("storage.dir %s %w", cfg.Dir, errNoStore)
 	}
 	return s, d.acquire()
 }
