@@ -1,0 +1,100 @@
+package rehearsal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/feature/rehearsal/anomaly"
+)
+
+// sessionTimeout is short, because the group cannot be deleted while it has a member.
+const sessionTimeout = 10 * time.Second
+
+// consume runs a group member that commits after every poll.
+func (w *workload) consume(ctx context.Context) error {
+	// runs has the index of each partition's current run in the history. The recorder's lock guards it.
+	runs := map[int32]int{}
+	endRuns := func(context.Context, *kgo.Client, map[string][]int32) {
+		w.recorder.update(func(*anomaly.History, *Counts) { clear(runs) })
+	}
+	return w.rounds(ctx, func(client *kgo.Client) error {
+		defer client.AllowRebalance()
+		began, fetches, next := time.Now(), client.PollFetches(w.running), map[int32]kgo.EpochOffset{}
+		for r := range fetches.RecordsAll() {
+			read := decode(r)
+			next[r.Partition] = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
+			w.recorder.update(func(h *anomaly.History, done *Counts) {
+				if _, ok := runs[r.Partition]; !ok {
+					runs[r.Partition], h.Runs = len(h.Runs), append(h.Runs, nil)
+				}
+				h.Runs[runs[r.Partition]] = append(h.Runs[runs[r.Partition]], read)
+				done.Consumed++
+			})
+		}
+		if len(next) > 0 {
+			// Reading first keeps the commit from hiding that an earlier one was lost.
+			w.monitor.noteError(commits, cmp.Or(w.readOffsets(ctx, client), w.commit(ctx, client, next, began)))
+		}
+		err := fetches.Err()
+		if _, rejoins := errors.AsType[*kgo.ErrGroupSession](err); rejoins {
+			w.monitor.noteError(commits, err)
+			return nil
+		}
+		return err
+	},
+		kgo.ConsumerGroup(w.cluster.name), kgo.ConsumeTopics(w.cluster.name), kgo.Balancers(kgo.RangeBalancer()),
+		kgo.SessionTimeout(sessionTimeout), kgo.RebalanceTimeout(sessionTimeout), kgo.HeartbeatInterval(time.Second),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(endRuns), kgo.OnPartitionsLost(endRuns),
+	)
+}
+
+func (w *workload) readOffsets(ctx context.Context, client *kgo.Client) error {
+	start := w.recorder.now()
+	offsets, err := kadm.NewClient(client).FetchOffsets(ctx, w.cluster.name)
+	if err = cmp.Or(ignoring(kerr.GroupIDNotFound, err), offsets.Error()); err != nil {
+		return err
+	}
+	interval := anomaly.Interval{Start: start, End: w.recorder.now()}
+	w.recorder.update(func(h *anomaly.History, _ *Counts) {
+		for partition := range w.cluster.partitions {
+			position := anomaly.Position{Partition: partition, Offset: -1}
+			if offset, ok := offsets.Lookup(w.cluster.name, partition); ok {
+				position.Offset = offset.At
+			}
+			h.OffsetReads = append(h.OffsetReads, anomaly.OffsetRead{Position: position, Interval: interval})
+		}
+	})
+	return nil
+}
+
+// commit commits the results of a poll that started at began.
+func (w *workload) commit(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset, began time.Time) (failure error) {
+	start, acknowledged := w.recorder.now(), map[int32]bool{}
+	client.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{w.cluster.name: next},
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
+			if failure = err; err != nil {
+				return
+			}
+			for _, topic := range response.Topics {
+				for _, p := range topic.Partitions {
+					acknowledged[p.Partition], failure = p.ErrorCode == 0, cmp.Or(failure, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		})
+	interval := anomaly.Interval{Start: start, End: w.recorder.now()}
+	for partition, offset := range next {
+		commit := anomaly.Commit{Position: anomaly.Position{Partition: partition, Offset: offset.Offset}, Interval: interval, Acknowledged: acknowledged[partition]}
+		w.recorder.update(func(h *anomaly.History, _ *Counts) { h.Commits = append(h.Commits, commit) })
+		if commit.Acknowledged {
+			w.monitor.completed(activity{commits, partition}, began)
+		}
+	}
+	return failure
+}

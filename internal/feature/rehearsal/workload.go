@@ -1,0 +1,60 @@
+package rehearsal
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// stopGrace is how long the clients have to finish their rounds and to leave the group.
+const stopGrace = 3 * time.Second
+
+// workload is what the running clients share.
+type workload struct {
+	cluster  *cluster
+	period   time.Duration
+	recorder *recorder
+	monitor  *monitor
+	// running ends when the clients must begin no more rounds.
+	running context.Context
+	// producers counts the producers' clients. Each numbers its own records, because Kafka promises
+	// no order between a client and its successor.
+	producers atomic.Int32
+}
+
+// startWorkload starts the clients. stop returns when all that they observed has been recorded.
+func startWorkload(ctx context.Context, c *cluster, period time.Duration, r *recorder, m *monitor) (stop func()) {
+	ctx, closeClients := context.WithCancel(ctx)
+	running, finishRounds := context.WithCancel(ctx)
+	w := &workload{cluster: c, period: period, recorder: r, monitor: m, running: running}
+	var clients sync.WaitGroup
+	for kind, client := range map[work]func(context.Context) error{writes: w.produce, transactions: w.transact, commits: w.consume} {
+		clients.Go(func() {
+			// A client that fails is replaced, as an application would be restarted.
+			for range retries.Attempts(running) {
+				m.noteError(kind, client(ctx))
+			}
+		})
+	}
+	return func() {
+		finishRounds()
+		defer closeClients()
+		defer time.AfterFunc(stopGrace, closeClients).Stop()
+		clients.Wait()
+	}
+}
+
+// rounds calls round with one client until it fails or the workload stops.
+func (w *workload) rounds(ctx context.Context, round func(*kgo.Client) error, options ...kgo.Opt) error {
+	return w.cluster.withClient(ctx, func(client *kgo.Client) (err error) {
+		for err == nil && backoff.Sleep(w.running, w.period) == nil {
+			err = round(client)
+		}
+		return err
+	}, append(options, kgo.WithHooks(w.monitor))...)
+}
