@@ -21,6 +21,7 @@ type offsetStore struct {
 	// groupLocks keep a group's offsets from expiring during a commit. A commit first takes the lock
 	// topics.committing, which keeps its topics from being deleted, and then its group's lock.
 	groupLocks *groupLocks
+	pending    pendingOffsets
 	// budget limits the total size of the committed offsets.
 	budget *offsetBudget
 	// counter returns the total size of the committed offsets in bytes, and gives up when quit is
@@ -51,11 +52,13 @@ func (o *offsetStore) commit(ctx context.Context, group string, commits []backen
 	if err := o.admit(ctx, changes); err != nil {
 		return err
 	}
-	b := o.meta.batch()
-	for _, c := range changes {
-		b.change(c.key, c.value)
-	}
-	return b.commit(acknowledged) // survives kill -9, and with storage.sync a power failure
+	return o.pending.commit(o.meta, changes, func() error {
+		b := o.meta.batch()
+		for _, c := range changes {
+			b.change(c.key, c.value)
+		}
+		return b.commit(acknowledged) // survives kill -9, and with storage.sync a power failure
+	})
 }
 
 // offsetChanges encodes the commits whose partitions exist.
@@ -83,17 +86,21 @@ func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.P
 			if !ok {
 				return errBadValue
 			}
+			if value = o.pending.visible(key, value); value == nil {
+				return nil
+			}
 			c, err := offsetvalue.Decode(value)
 			found[p] = c
 			return err
 		})
 	}
 	for _, p := range ps {
-		v, err := o.meta.get(offsetKey(group, p))
+		key := offsetKey(group, p)
+		v, err := o.meta.get(key)
 		if err != nil {
 			return nil, err
 		}
-		if v == nil {
+		if v = o.pending.visible(key, v); v == nil {
 			continue
 		}
 		c, err := offsetvalue.Decode(v)
