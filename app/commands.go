@@ -64,7 +64,8 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 func addVersion(root *cobra.Command, flags *configFlags) {
 	c := &cobra.Command{
 		Use: "version", Short: "Print version and build information", Args: command.NoArgs,
-		Run: func(c *cobra.Command, _ []string) { writeVersion(c.OutOrStdout(), readBuild()) },
+		Example: "  kafka-gateway version",
+		Run:     func(c *cobra.Command, _ []string) { writeVersion(c.OutOrStdout(), readBuild()) },
 	}
 	flags.addTo(c)
 	c.Flags().Lookup("config").Hidden = true
@@ -85,6 +86,7 @@ func apisCommand(flags *configFlags) *cobra.Command {
 		Use: "apis", Short: "List the supported Kafka APIs",
 		Long: "List the supported APIs with their versions and handlers, and how each handles malformed\n" +
 			"requests. This command does not start the gateway.",
+		Example: "  kafka-gateway apis\n  kafka-gateway apis --acl",
 	}, func(p program, l loaded, _ []string) error {
 		if acl {
 			return showChecks(p.out, l, p.modules)
@@ -129,9 +131,11 @@ func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *c
 			}
 			return p.exportOffsets(ctx, l, file)
 		})
+	export.Example = "  kafka-gateway offsets export offsets.jsonl --config gateway.yaml"
 	export.Flags().BoolVar(&fromApache, "from-apache", false, "export the offsets that Apache Iggy's own Kafka gateway has stored in Iggy")
-	add("import [FILE]", "Commit the offsets in an exported file",
+	restore := add("import [FILE]", "Commit the offsets in an exported file",
 		"Commit the exported offsets in FILE or standard input.", "importing offsets", program.importOffsets)
+	restore.Example = "  kafka-gateway offsets import offsets.jsonl --config gateway.yaml"
 	offsets.Short = "List partition offsets; export and import committed offsets"
 }
 

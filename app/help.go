@@ -91,7 +91,8 @@ func rewriteHelpCommand(args []string) []string {
 func configCommand(flags *configFlags) *cobra.Command {
 	c := flags.command(&cobra.Command{
 		Use: "config", Short: "Validate and print the configuration",
-		Long: "Validate the configuration, and print every key with its value and its source.\nSecrets are hidden.",
+		Long:    "Validate the configuration, and print every key with its value and its source.\nSecrets are hidden.",
+		Example: "  kafka-gateway config --config gateway.yaml\n  kafka-gateway config --example > gateway.yaml",
 	}, func(p program, l loaded, _ []string) error {
 		return config.WriteValues(p.out, l.keyTree().Keys(), l.origin)
 	})

@@ -1,8 +1,10 @@
 package app
 
 import (
+	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -63,6 +65,42 @@ func TestHelpOfEveryCommand(t *testing.T) {
 	for _, line := range []string{"help launch", "launch --help", "--help launch"} {
 		require.Equal(t, execute("launch"), execute(strings.Fields(line)...), line)
 	}
+}
+
+// Every command has an example of itself, whose flags and arguments it accepts.
+func TestEveryCommandHasAnExample(t *testing.T) {
+	t.Parallel()
+	var visit func(*cobra.Command)
+	visit = func(parent *cobra.Command) {
+		for _, c := range parent.Commands() {
+			switch {
+			case !c.IsAvailableCommand() || c.Name() == "completion": // its help explains the installation
+			case c.Name() == "migrate":
+			case c.HasSubCommands():
+				visit(c)
+			default:
+				examples := regexp.MustCompile(regexp.QuoteMeta(c.CommandPath())+`\b[^|<>\n]*`).FindAllString(strings.ReplaceAll(c.Example, "\\\n", ""), -1)
+				assert.NotEmpty(t, examples, "examples of %s", c.CommandPath())
+				for _, example := range examples {
+					assert.NoError(t, parseOnly(t, example), example)
+				}
+			}
+		}
+	}
+	visit(program{}.commands(t.Context()))
+}
+
+// parseOnly checks a command line as a run would, but does not run the command.
+func parseOnly(t *testing.T, line string) error {
+	var words []string
+	for _, word := range regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`).FindAllString(line, -1)[1:] {
+		words = append(words, strings.Trim(word, `'"`))
+	}
+	root := program{out: io.Discard, err: io.Discard}.commands(t.Context())
+	c, _, err := root.Find(words)
+	require.NoError(t, err)
+	c.RunE = func(*cobra.Command, []string) error { return nil }
+	return command.Execute(t.Context(), root, words).Err
 }
 
 func TestCustomBinaryUsesItsOwnName(t *testing.T) {

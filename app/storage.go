@@ -29,11 +29,13 @@ func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		Use: "verify", Short: "Read all metadata and records, and list problems",
 		Long: "Read all metadata and records of the embedded store, and list problems. The exit code is 1\n" +
 			"if there are any. Stop the gateway first.",
+		Example: "  kafka-gateway storage verify --storage.dir data",
 	}, func(p program, l loaded, _ []string) error { return p.maintainStorage(ctx, l, "verify", false) })
 	repair := flags.command(&cobra.Command{
 		Use: "repair", Short: "Show a plan to repair the store; --execute carries it out",
 		Long: "Show a plan to repair the embedded store. Stop the gateway first.\n\n" +
 			"A repair gives up damaged records. If you have a backup, restore that instead.",
+		Example: "  kafka-gateway storage repair --storage.dir data\n  kafka-gateway storage repair --storage.dir data --execute",
 	}, func(p program, l loaded, _ []string) error { return p.maintainStorage(ctx, l, "repair", execute) })
 	repair.Flags().BoolVar(&execute, "execute", false, "repair the store, and keep the original files in the quarantine directory of storage.dir")
 	return command.Family("storage", "Create, verify or repair the files of the embedded store", create, verify, repair)

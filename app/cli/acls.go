@@ -265,6 +265,7 @@ func aclsList(o *options) *cobra.Command {
 	f := &aclFlags{}
 	return newACLCommand(&cobra.Command{
 		Use: "list", Short: "List ACLs", Long: "List ACLs.\n\n" + aclFilterHelp, Args: none,
+		Example: "  kafka-gateway acls list\n  kafka-gateway acls list --topic orders --resource-pattern-type match",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {

@@ -45,6 +45,8 @@ func (c clusterDetails) table(t *table) {
 
 func clusterDescribe(o *options) *cobra.Command {
 	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller and the brokers", Args: none,
+		Example:    "  kafka-gateway cluster describe -b kafka.example.com:9092",
+		SuggestFor: []string{"info", "metadata"},
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			m, err := admin.Metadata(ctx)
 			if err != nil {
@@ -61,7 +63,8 @@ func clusterDescribe(o *options) *cobra.Command {
 }
 
 func clusterConfigs(o *options) *cobra.Command {
-	c := &cobra.Command{Use: "configs", Short: "Show the configs of a broker", Args: none}
+	c := &cobra.Command{Use: "configs", Short: "Show the configs of a broker", Args: none,
+		Example: "  kafka-gateway cluster configs --broker 1 --all"}
 	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 takes the first")
 	return o.setUpShowConfigs(c, func(ctx context.Context, admin adminClient, _ []string) (configResource, error) {
 		return findBroker(ctx, admin, *id)

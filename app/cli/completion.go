@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/profile"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // completionTimeout limits how long a shell waits for names from the cluster.
@@ -40,7 +41,7 @@ var shellSafe = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.@+/:-]*$`)
 
 // addCompletion adds shell completion of names from the cluster to a command. It covers flags such
 // as --topic and --group, and the arguments if the usage line has a placeholder in listers, as in
-// "describe TOPIC...".
+// "describe TOPIC...". It also completes the names of configs after --set and --unset.
 func (o *options) addCompletion(c *cobra.Command) {
 	c.ValidArgsFunction = cobra.NoFileCompletions
 	if words := strings.Fields(c.Use); len(words) > 1 && c.Name() != "create" {
@@ -64,6 +65,47 @@ func (o *options) addCompletion(c *cobra.Command) {
 			return o.complete(c, list, prefix, nil), cobra.ShellCompDirectiveNoFileComp
 		})
 	}
+	_ = c.RegisterFlagCompletionFunc("unset", func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		return o.completeConfig(c, args, prefix), cobra.ShellCompDirectiveNoFileComp
+	})
+	_ = c.RegisterFlagCompletionFunc("set", func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		names := o.completeConfig(c, args, prefix)
+		for i := range names {
+			names[i] += "="
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	})
+}
+
+// completeConfig returns the configs that c can change and whose names begin with prefix. Those of
+// topics come from the catalog, because the topic may not exist yet, and the others from the cluster.
+func (o *options) completeConfig(c *cobra.Command, args []string, prefix string) []string {
+	if c.Parent().Name() == "topics" {
+		names := []string{topicconfig.Format, topicconfig.Rewrite}
+		catalog, _ := topicconfig.NewCatalog(nil) // only defaults can be invalid
+		for _, d := range catalog.Definitions() {
+			names = append(names, d.Name)
+		}
+		return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
+	}
+	return o.complete(c, func(ctx context.Context, admin adminClient) (names []string, err error) {
+		var resource configResource
+		if c.Parent().Name() == "groups" && len(args) > 0 {
+			resource, err = groupTarget(ctx, admin, args)
+		} else if c.Parent().Name() == "cluster" {
+			resource, err = findBroker(ctx, admin, -1)
+		}
+		if resource.name == "" {
+			return nil, err
+		}
+		configs, err := resource.describe(ctx, admin)
+		for _, config := range configs {
+			if !config.ReadOnly {
+				names = append(names, config.Name)
+			}
+		}
+		return names, err
+	}, prefix, nil)
 }
 
 // complete returns the names that begin with prefix, except those already given as arguments. It

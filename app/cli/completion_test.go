@@ -48,6 +48,22 @@ func TestCompletionOfNames(t *testing.T) {
 	}
 }
 
+func TestCompletionOfConfigs(t *testing.T) {
+	t.Parallel()
+	const noFilesOrSpace = ":6"
+	addr := gatewaytest.Start(t)
+	for line, want := range map[string][]string{
+		"topics create new --set ret":         {"retention.bytes=", "retention.ms=", noFilesOrSpace},
+		"topics alter orders --unset iggy.f":  {"iggy.format", noFiles},
+		"topics alter orders --set flush.ms=": {noFilesOrSpace},
+		"groups alter jobs --set share.auto":  {"share.auto.offset.reset=", noFilesOrSpace},
+		"groups alter --set share.auto":       {noFilesOrSpace},
+		"cluster alter --set log.retention.b": {"log.retention.bytes=", noFilesOrSpace},
+	} {
+		require.Eventually(t, func() bool { return slices.Equal(want, complete(t, addr, line)) }, time.Minute, 10*time.Millisecond, line)
+	}
+}
+
 func TestCompletionGivesUp(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

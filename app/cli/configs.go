@@ -21,6 +21,22 @@ type configResource struct {
 	name, label string
 }
 
+// describe returns all configs of the resource.
+func (resource configResource) describe(ctx context.Context, admin adminClient) (configs []kmsg.DescribeConfigsResponseResourceConfig, _ error) {
+	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name}}}
+	resp, err := req.RequestWith(ctx, admin.kgoClient)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, addNamesIfDenied(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
+		}
+		configs = append(configs, r.Configs...)
+	}
+	return configs, nil
+}
+
 // configTarget is a function that returns the resource that a command's arguments name.
 type configTarget func(ctx context.Context, admin adminClient, args []string) (configResource, error)
 
@@ -51,20 +67,14 @@ func (o *options) setUpShowConfigs(c *cobra.Command, target configTarget) *cobra
 		if err != nil {
 			return nil, err
 		}
-		req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name}}}
-		resp, err := req.RequestWith(ctx, admin.kgoClient)
+		configs, err := resource.describe(ctx, admin)
 		if err != nil {
 			return nil, err
 		}
 		rows := configRows{}
-		for _, r := range resp.Resources {
-			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				return nil, addNamesIfDenied(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
-			}
-			for _, config := range r.Configs {
-				if *all || config.Source != kmsg.ConfigSourceDefaultConfig {
-					rows = append(rows, configRow{config.Name, config.Value, config.Source.String()})
-				}
+		for _, config := range configs {
+			if *all || config.Source != kmsg.ConfigSourceDefaultConfig {
+				rows = append(rows, configRow{config.Name, config.Value, config.Source.String()})
 			}
 		}
 		slices.SortFunc(rows, func(a, b configRow) int { return strings.Compare(a.Name, b.Name) })
@@ -114,7 +124,8 @@ func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobr
 }
 
 func groupsConfigs(o *options) *cobra.Command {
-	return o.setUpShowConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: requireOneName("group")}, groupTarget)
+	return o.setUpShowConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: requireOneName("group"),
+		Example: "  kafka-gateway groups configs jobs --all"}, groupTarget)
 }
 
 func groupsAlter(o *options) *cobra.Command {

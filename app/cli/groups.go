@@ -44,6 +44,7 @@ var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance
 func groupsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
+		Example: "  kafka-gateway groups list --state Stable,Empty",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], groupStates...); err != nil {
@@ -151,7 +152,9 @@ func (g *groupDetails) memberTable(t *table) {
 
 func groupsDescribe(o *options) *cobra.Command {
 	all := false
-	c := &cobra.Command{Use: "describe GROUP...", Short: "Show the state, members, committed offsets and lag of groups"}
+	c := &cobra.Command{Use: "describe GROUP...", Short: "Show the state, members, committed offsets and lag of groups",
+		Example:    "  kafka-gateway groups describe billing\n  kafka-gateway groups describe --all --json",
+		SuggestFor: []string{"lag"}}
 	c.Args = func(c *cobra.Command, args []string) error {
 		if all {
 			return none(c, args) // rejects any argument
@@ -273,6 +276,7 @@ func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
 func groupsDelete(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: requireNames("group"),
+		Example: "  kafka-gateway groups delete billing --dry-run",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			if dryRun {
 				return planGroupDeletion(ctx, admin, args)
@@ -301,6 +305,8 @@ func groupsForget(o *options) *cobra.Command {
 	var topicArgs []string
 	var dryRun bool
 	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: requireOneName("group"),
+		Example:    "  kafka-gateway groups forget billing --topic orders",
+		SuggestFor: []string{"offset-delete", "delete-offsets"},
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			if len(topicArgs) == 0 {
 				return nil, UsageError{errors.New("groups forget needs --topic")}

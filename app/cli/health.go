@@ -29,6 +29,7 @@ func clusterHealth(o *options) *cobra.Command {
 		Long: "Name the gateways that are down, the partitions that cannot be served, the transactions\n" +
 			"that hang, and the problems of a replica. The exit code is 1 if there is any, or if\n" +
 			"something could not be checked. --timeout limits each check of the cluster.",
+		Example: "  kafka-gateway cluster health --timeout 10s",
 	}
 	watch := c.Flags().BoolP("watch", "w", false, "check until Ctrl-C, print each change, and exit with the last result")
 	interval := c.Flags().Duration("interval", 5*time.Second, "pause between the checks of --watch")
@@ -143,6 +144,7 @@ func clusterUnregister(o *options) *cobra.Command {
 		Use: "unregister NODE_ID", Short: "Forget a gateway that has stopped for good", Args: requireOneName("gateway"),
 		Long: "Forget a gateway that has stopped for good, so that cluster health no longer reports it.\n" +
 			"It registers again if it starts.",
+		Example: "  kafka-gateway cluster unregister 3",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			id, err := parse.Int(args[0], 32)
 			if err != nil {

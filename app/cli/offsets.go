@@ -56,6 +56,7 @@ func (p *position) String() string { return cmp.Or(p.word, p.timeFlag.String()) 
 func offsetsList(o *options) *cobra.Command {
 	at := position{word: "latest"}
 	c := &cobra.Command{Use: "list [TOPIC...]", Short: "List one offset per partition for the given topics, or for all topics", Args: cobra.ArbitraryArgs,
+		Example: "  kafka-gateway offsets list orders --at earliest\n  kafka-gateway offsets list orders --at 2026-01-31T12:00:00Z",
 		RunE: o.runWithAdmin(o.withSelectedTopics(offsetRows{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			found, err := existingTopics(ctx, admin, args...)
 			if err != nil {

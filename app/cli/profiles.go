@@ -53,7 +53,8 @@ func changeProfiles(names []string, outcome string, apply func(name string) erro
 
 func profilesCreate(o *options, store profile.Store) *cobra.Command {
 	c := &cobra.Command{Use: "create PROFILE", Short: "Save the connection flags as a profile", Args: requireOneName("profile"),
-		Long: "Save the connection flags as a profile. It holds the paths of their files, and no secret.",
+		Long:    "Save the connection flags as a profile. It holds the paths of their files, and no secret.",
+		Example: "  kafka-gateway profiles create prod -b kafka:9093 --tls --user admin --password-file pw",
 		RunE: o.runLocally(func(c *cobra.Command, args []string) (result, error) {
 			p, err := o.newProfile(c)
 			if err != nil {
@@ -133,6 +134,7 @@ func (rows profileRows) table(t *table) {
 
 func profilesList(o *options, store profile.Store) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List the profiles", Args: none,
+		Example: "  kafka-gateway profiles list",
 		RunE: o.runLocally(func(*cobra.Command, []string) (result, error) {
 			names, listErr := store.Names()
 			current, err := store.Current()
@@ -148,7 +150,8 @@ func profilesList(o *options, store profile.Store) *cobra.Command {
 }
 
 func profilesUse(o *options, store profile.Store) *cobra.Command {
-	c := &cobra.Command{Use: "use PROFILE", Short: "Make a profile the current one"}
+	c := &cobra.Command{Use: "use PROFILE", Short: "Make a profile the current one",
+		Example: "  kafka-gateway profiles use prod\n  kafka-gateway profiles use --none"}
 	useNone := c.Flags().Bool("none", false, "leave no profile current")
 	c.Args = func(c *cobra.Command, args []string) error {
 		if *useNone {
@@ -167,6 +170,7 @@ func profilesUse(o *options, store profile.Store) *cobra.Command {
 
 func profilesDelete(o *options, store profile.Store) *cobra.Command {
 	return &cobra.Command{Use: "delete PROFILE...", Short: "Delete profiles, but not the files that they name", Args: requireNames("profile"),
+		Example: "  kafka-gateway profiles delete staging",
 		RunE: o.runLocally(func(_ *cobra.Command, args []string) (result, error) {
 			return changeProfiles(args, "deleted", store.Delete)
 		})}

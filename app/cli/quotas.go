@@ -78,7 +78,8 @@ func (rows quotaRows) table(t *table) {
 }
 
 func quotasList(o *options) *cobra.Command {
-	c := &cobra.Command{Use: "list", Aliases: []string{"describe"}, Short: "List the quotas of all or some entities", Args: none}
+	c := &cobra.Command{Use: "list", Aliases: []string{"describe"}, Short: "List the quotas of all or some entities", Args: none,
+		Example: "  kafka-gateway quotas list\n  kafka-gateway quotas list --name user=alice"}
 	entity := addEntityFlags(c)
 	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 		var filter []kadm.DescribeClientQuotaComponent

@@ -73,6 +73,9 @@ func groupsReset(o *options) *cobra.Command {
 		Long: "Reset the committed offsets of a group with no members. Give one of --to-earliest,\n" +
 			"--to-latest, --to-offset, --to-time, --by-duration and --shift-by. Without --execute,\nthe command only shows its plan.",
 		Args: requireOneName("group"),
+		Example: "  kafka-gateway groups reset billing --by-duration 2h\n" +
+			"  kafka-gateway groups reset billing --topic orders:3 --shift-by 1 --execute",
+		SuggestFor: []string{"seek", "reset-offsets", "skip"},
 	}
 	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if c.Flags().Changed("to-earliest") != to.earliest || c.Flags().Changed("to-latest") != to.latest {

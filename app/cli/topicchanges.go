@@ -40,6 +40,8 @@ func topicsCreate(o *options) *cobra.Command {
 		dryRun     bool
 	)
 	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: requireNames("topic"),
+		Example: "  kafka-gateway topics create orders --partitions 6 --set retention.ms=30d\n" +
+			"  kafka-gateway topics create customers --set cleanup.policy=compact --if-not-exists",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			configs, err := parseSetFlags(set)
 			if err != nil {
@@ -71,7 +73,10 @@ func topicsAlter(o *options) *cobra.Command {
 		partitions int32
 		set, unset []string
 	)
-	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: requireNames("topic")}
+	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: requireNames("topic"),
+		Example: "  kafka-gateway topics alter orders --set retention.bytes=10GiB --unset retention.ms\n" +
+			"  kafka-gateway topics alter orders --partitions 12",
+		SuggestFor: []string{"alter-config", "add-partitions"}}
 	alter := func(ctx context.Context, admin adminClient, args []string, dryRun bool) (result, error) {
 		values, err := parseSetFlags(set)
 		if err != nil {
@@ -145,7 +150,9 @@ func topicsTrim(o *options) *cobra.Command {
 		before     int64
 		dryRun     bool
 	)
-	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: requireOneName("topic")}
+	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: requireOneName("topic"),
+		Example:    "  kafka-gateway topics trim orders --partitions 0 --before 1000\n  kafka-gateway topics trim orders --before -1",
+		SuggestFor: []string{"trim-prefix", "delete-records", "empty", "purge"}}
 	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if !c.Flags().Changed("before") {
 			return nil, UsageError{errors.New("topics trim needs --before")}

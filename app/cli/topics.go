@@ -71,6 +71,7 @@ func topicsList(o *options) *cobra.Command {
 			}
 			return none(c, args) // rejects any argument
 		},
+		Example: "  kafka-gateway topics list\n  kafka-gateway topics list --regex 'orders-.*' --json",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, patterns []string) (result, error) {
 			list := admin.ListTopics
 			if internal {
@@ -214,6 +215,8 @@ func (all topicDetailsList) withHiddenConfigs() (topics []string) {
 func topicsDescribe(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "describe TOPIC...", Short: "Show the partitions, offsets, sizes and configs of topics",
 		Long: "Show the partitions, offsets, sizes and configs of topics.\n\n" + columnsHelp, Args: requireNames("topic"),
+		Example:    "  kafka-gateway topics describe orders payments",
+		SuggestFor: []string{"describe-storage"},
 		RunE: o.runWithAdmin(o.withSelectedTopics(topicDetailsList{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			found, err := admin.ListTopicsWithInternal(ctx, args...)
 			if err != nil {

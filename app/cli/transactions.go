@@ -52,6 +52,7 @@ func (rows transactionRows) table(t *table) {
 func transactionsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their latest transaction", Args: none,
+		Example: "  kafka-gateway transactions list --state Ongoing",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], transactionStates...); err != nil {
@@ -121,6 +122,7 @@ func transactionsDescribe(o *options) *cobra.Command {
 		Long: "Show the producer, start time and partitions of transactions.\n\n" +
 			"FIRST-OFFSET is the transaction's first record, where read_committed consumers wait.\n" +
 			`It requires READ permission on the topic and shows "-" without it.`,
+		Example: "  kafka-gateway transactions describe checkout-1",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
 			all, failures := transactionDetailsList{}, error(nil)
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
@@ -182,6 +184,7 @@ func transactionsAbort(o *options) *cobra.Command {
 		Long: "Abort open transactions in all their partitions, and fence their producers, which must\n" +
 			"then be restarted. An ID without an open transaction is left alone. If the producer\n" +
 			"commits at the same moment, its commit may come first and then stands.",
+		Example: "  kafka-gateway transactions abort checkout-1 --dry-run",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
 			var report changeReport
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {

@@ -36,6 +36,7 @@ func (rows credentialRows) table(t *table) {
 
 func usersList(o *options) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List users and their SCRAM mechanisms", Args: none,
+		Example: "  kafka-gateway users list",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			found, err := admin.DescribeUserSCRAMs(ctx)
 			if err != nil {
@@ -114,7 +115,8 @@ func usersCreate(o *options) *cobra.Command {
 		onlyMechanism string
 		iterations    int32
 	)
-	c := passwordCommand(o, &cobra.Command{Use: "create USER", Short: "Create a user"}, "created",
+	c := passwordCommand(o, &cobra.Command{Use: "create USER", Short: "Create a user",
+		Example: "  kafka-gateway users create alice\n  kafka-gateway users create billing --scram SCRAM-SHA-512 < billing.password"}, "created",
 		func(ctx context.Context, admin adminClient, user string) ([]kadm.CredInfo, error) {
 			switch _, err := credentialsOf(ctx, admin, user); {
 			case err == nil:
@@ -131,12 +133,14 @@ func usersCreate(o *options) *cobra.Command {
 }
 
 func usersUpdate(o *options) *cobra.Command {
-	return passwordCommand(o, &cobra.Command{Use: "update USER", Short: "Change a user's password"}, "updated", credentialsOf)
+	return passwordCommand(o, &cobra.Command{Use: "update USER", Short: "Change a user's password",
+		Example: "  kafka-gateway users update alice < new.password"}, "updated", credentialsOf)
 }
 
 func usersDelete(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{Use: "delete USER...", Short: "Delete users; their ACLs and quotas remain", Args: requireNames("user"),
+		Example: "  kafka-gateway users delete alice --if-exists",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			var report changeReport
 			for _, user := range args {

@@ -109,14 +109,30 @@ func NoArgs(c *cobra.Command, args []string) error {
 }
 
 func unknownCommandError(parent *cobra.Command, word string) error {
+	var hint string
+	if similar := suggestions(parent, word); len(similar) > 0 {
+		hint = " (did you mean " + strings.Join(similar, " or ") + "?)"
+	}
 	if parent.HasParent() {
-		return fmt.Errorf("unknown command %q of %s; it has %s", word, Name(parent), subcommandNames(parent))
+		return fmt.Errorf("unknown command %q of %s%s; it has %s", word, Name(parent), hint, subcommandNames(parent))
 	}
+	return fmt.Errorf("unknown command %q%s", word, hint)
+}
+
+// suggestions returns the commands that a user may mean by word, which parent does not have. They
+// are the subcommands that have a similar name or list the word in SuggestFor, or else a top-level
+// command of that name, as for rpk's "topic produce".
+func suggestions(parent *cobra.Command, word string) (names []string) {
 	parent.SuggestionsMinimumDistance = 2
-	if similar := parent.SuggestionsFor(word); len(similar) > 0 {
-		return fmt.Errorf("unknown command %q (did you mean %s?)", word, strings.Join(similar, " or "))
+	for _, name := range slices.Compact(parent.SuggestionsFor(word)) {
+		names = append(names, strings.TrimSpace(Name(parent)+" "+name))
 	}
-	return fmt.Errorf("unknown command %q", word)
+	for _, c := range parent.Root().Commands() {
+		if len(names) == 0 && c.IsAvailableCommand() && (c.Name() == word || c.HasAlias(word)) {
+			names = append(names, c.Name())
+		}
+	}
+	return names
 }
 
 func subcommandNames(parent *cobra.Command) string {
