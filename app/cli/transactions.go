@@ -34,10 +34,16 @@ var transactionStates = []string{stateEmpty, stateOngoing, statePrepareCommit, "
 
 // transactionRow is a transactional ID in a list.
 type transactionRow struct {
-	ID          string `json:"transactional_id"`
-	State       string `json:"state"`
-	ProducerID  int64  `json:"producer_id"`
-	Coordinator int32  `json:"coordinator"`
+	ID         string `json:"transactional_id"`
+	State      string `json:"state"`
+	ProducerID int64  `json:"producer_id"`
+	// ProducerIDString is for readers such as JavaScript, which round numbers above 2^53.
+	ProducerIDString int64 `json:"producer_id_string,string"`
+	Coordinator      int32 `json:"coordinator"`
+}
+
+func newTransactionRow(id, state string, producerID int64, coordinator int32) transactionRow {
+	return transactionRow{ID: id, State: state, ProducerID: producerID, ProducerIDString: producerID, Coordinator: coordinator}
 }
 
 type transactionRows []transactionRow
@@ -65,7 +71,7 @@ func transactionsList(o *options) *cobra.Command {
 			}
 			rows := transactionRows{}
 			for _, txn := range found.Sorted() {
-				rows = append(rows, transactionRow{txn.TxnID, txn.State, txn.ProducerID, txn.Coordinator})
+				rows = append(rows, newTransactionRow(txn.TxnID, txn.State, txn.ProducerID, txn.Coordinator))
 			}
 			return rows, err
 		})}
@@ -132,7 +138,7 @@ func transactionsDescribe(o *options) *cobra.Command {
 					continue
 				}
 				all = append(all, transactionDetails{
-					transactionRow{id, txn.State, txn.ProducerID, txn.Coordinator},
+					newTransactionRow(id, txn.State, txn.ProducerID, txn.Coordinator),
 					txn.ProducerEpoch, txn.TimeoutMillis, txn.StartTimestamp, transactionPartitions(ctx, admin, txn),
 				})
 			}

@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -46,6 +47,12 @@ func TestTransactions(t *testing.T) {
 	require.Contains(t, run("transactions list --state open"), "usage: --state: ")
 	require.Regexp(t, `^transactional-id stuck state Ongoing .* started 2\S+Z timeout 10m0s TOPIC PARTITION FIRST-OFFSET orders 0 0 orders 1 2 `+
 		`error: missing: TRANSACTIONAL_ID_NOT_FOUND`, run("transactions describe stuck missing"))
+
+	for _, line := range []string{"transactions list --state ongoing --json", "transactions describe stuck --json"} {
+		ids := regexp.MustCompile(`"producer_id": ?(\d+), ?"producer_id_string": ?"(\d+)"`).FindStringSubmatch(run(line))
+		require.Len(t, ids, 3, line)
+		require.Equal(t, ids[1], ids[2])
+	}
 
 	require.Equal(t, "stuck would be aborted in 2 partitions", run("transactions abort stuck --dry-run"))
 	require.Equal(t, "0 1", run("consume orders -p 1 -o :end --read-committed"))
