@@ -5,15 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/iggykafka/gateway/internal/feature/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -60,6 +61,21 @@ type resetTarget struct {
 	by               time.Duration
 }
 
+// target returns the position that the flags name.
+func (to resetTarget) target(flags *pflag.FlagSet) reset.Target {
+	switch {
+	case to.earliest:
+		return reset.ToEarliest()
+	case to.latest:
+		return reset.ToLatest()
+	case flags.Changed("to-offset"):
+		return reset.ToOffset(to.offset)
+	case flags.Changed("shift-by"):
+		return reset.ShiftBy(to.shift)
+	}
+	return reset.ToTime(to.at.Time) // --to-time and --by-duration both set it
+}
+
 func groupsReset(o *options) *cobra.Command {
 	var (
 		to        resetTarget
@@ -93,7 +109,7 @@ func groupsReset(o *options) *cobra.Command {
 		if asShare && !isShareGroup {
 			committed, isShareGroup = nil, true
 		}
-		plan, err := planReset(ctx, admin, c, args[0], committed, topicArgs, to)
+		plan, err := planReset(ctx, admin, args[0], committed, topicArgs, to.target(c.Flags()))
 		if err != nil {
 			return nil, err
 		}
@@ -120,42 +136,45 @@ func groupsReset(o *options) *cobra.Command {
 	return c
 }
 
-// planReset computes the new offset of each partition, within the partition's start and end offsets.
-func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group string, committed kadm.OffsetResponses, topicArgs []string, to resetTarget) (resetRows, error) {
+// planReset looks up the partitions to reset, and computes the new offset of each.
+func planReset(ctx context.Context, admin adminClient, group string, committed kadm.OffsetResponses, topicArgs []string, to reset.Target) (resetRows, error) {
 	topics, err := partitionsToReset(ctx, admin, group, committed, topicArgs)
 	if err != nil {
 		return nil, err
 	}
 	starts, ends, err := offsetBounds(ctx, admin, topics.Topics())
+	atTime := ends
+	if err == nil && to.Time != nil { // if no record is that recent, this returns the end offset
+		atTime, err = admin.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topics.Topics()...)
+	}
 	if err != nil {
 		return nil, err
 	}
-	targetOffset, err := to.resolve(ctx, admin, c, topics.Topics(), starts, ends)
-	if err != nil {
-		return nil, err
-	}
-	plan := resetRows{}
+	var partitions []reset.Partition
 	for _, topic := range topics.Sorted() {
-		for _, p := range topic.Partitions {
-			start, startErr := offsetIn(starts, topic.Topic, p)
-			end, endErr := offsetIn(ends, topic.Topic, p)
-			if err := cmp.Or(startErr, endErr); err != nil {
+		for _, index := range topic.Partitions {
+			p := reset.Partition{Topic: topic.Topic, Index: index, Committed: -1}
+			var startErr, endErr, timeErr error
+			p.Start, startErr = offsetIn(starts, p.Topic, index)
+			p.End, endErr = offsetIn(ends, p.Topic, index)
+			p.AtTime, timeErr = offsetIn(atTime, p.Topic, index)
+			if err := cmp.Or(startErr, endErr, timeErr); err != nil {
 				return nil, err
 			}
-			row := resetRow{Topic: topic.Topic, Partition: p, Before: -1}
-			if current, ok := committed.Lookup(topic.Topic, p); current.Err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplifyError(current.Err))
+			if current, ok := committed.Lookup(p.Topic, index); current.Err != nil {
+				return nil, fmt.Errorf("%s/%d: %w", p.Topic, index, simplifyError(current.Err))
 			} else if ok {
-				row.Before = current.At
+				p.Committed = current.At
 			}
-			if row.After, err = targetOffset(row); err != nil {
-				return nil, err
-			}
-			row.After = min(max(row.After, start), end)
-			plan = append(plan, row)
+			partitions = append(partitions, p)
 		}
 	}
-	return plan, nil
+	steps, err := to.Plan(partitions)
+	plan := resetRows{}
+	for _, s := range steps {
+		plan = append(plan, resetRow{Topic: s.Topic, Partition: s.Index, Before: s.Committed, After: s.New})
+	}
+	return plan, err
 }
 
 // offsetIn returns a partition's offset from a ListOffsets result. It returns −1 and an error if
@@ -187,32 +206,6 @@ func partitionsToReset(ctx context.Context, admin adminClient, group string, com
 		return nil, err
 	}
 	return parsePartitions(topicArgs, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
-}
-
-// resolve returns a function that computes a partition's target offset.
-func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(resetRow) (int64, error), error) {
-	listed := func(offsets kadm.ListedOffsets) func(resetRow) (int64, error) {
-		return func(row resetRow) (int64, error) { return offsetIn(offsets, row.Topic, row.Partition) }
-	}
-	switch flags := c.Flags(); {
-	case flags.Changed("to-earliest"):
-		return listed(starts), nil
-	case flags.Changed("to-latest"):
-		return listed(ends), nil
-	case flags.Changed("to-offset"):
-		return func(resetRow) (int64, error) { return to.offset, nil }, nil
-	case flags.Changed("shift-by"):
-		return func(row resetRow) (int64, error) {
-			if row.Before < 0 {
-				return 0, fmt.Errorf("%s/%d: the group has committed nothing that could be shifted", row.Topic, row.Partition)
-			}
-			return row.Before + min(to.shift, math.MaxInt64-row.Before), nil
-		}, nil
-	}
-	// The remaining flags, --to-time and --by-duration, both set to.at. If no record is that
-	// recent, the lookup returns the end offset, as Kafka's own tool does.
-	offsets, err := admin.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), topics...)
-	return listed(offsets), err
 }
 
 // commitOffsets commits the planned offsets. If the group has gained members in the meantime, the
