@@ -17,7 +17,7 @@ func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 		setHeaders(w.Header())
 		switch action := l.isAction(r); {
 		case loopback && !l.ours(r.Host, true):
-			http.Error(w, "the Host header does not match the admin listener: use the address of admin.listen, or localhost", http.StatusMisdirectedRequest)
+			http.Error(w, "the Host header does not match the admin listener: use the address of admin.listen, or localhost, or add the name to admin.action_hosts", http.StatusMisdirectedRequest)
 			return
 		case action && !l.ours(r.Host, loopback):
 			http.Error(w, "the Host header does not match the admin listener: add the name to admin.action_hosts", http.StatusMisdirectedRequest)
@@ -57,8 +57,8 @@ func setHeaders(h http.Header) {
 }
 
 // ours reports whether a Host header names the listener: localhost, a loopback
-// address, or the name in admin.listen. Off loopback, so do all addresses and
-// admin.action_hosts. Any other name could be a DNS rebinding attack.
+// address, or a name in admin.listen or admin.action_hosts. Off loopback, so do all
+// addresses. Any other name could be a DNS rebinding attack.
 func (l *Listener) ours(host string, loopback bool) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -68,10 +68,7 @@ func (l *Listener) ours(host string, loopback bool) bool {
 		return !loopback || ip.Unmap().IsLoopback()
 	}
 	configured, _, _ := net.SplitHostPort(l.cfg.Listen)
-	names := []string{"localhost", configured}
-	if !loopback {
-		names = append(names, strings.Split(l.cfg.ActionHosts, ",")...)
-	}
+	names := append(strings.Split(l.cfg.ActionHosts, ","), "localhost", configured)
 	return host != "" && slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(host, strings.TrimSpace(name)) })
 }
 

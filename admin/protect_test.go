@@ -23,7 +23,9 @@ func TestWhichPostsArrive(t *testing.T) {
 		{on, on, "localhost", "/console/plugin", http.StatusMethodNotAllowed},
 		{on, on, "localhost", "/posted", http.StatusMethodNotAllowed},
 		{on, on, "other.example", "/console/produce", http.StatusMisdirectedRequest},
-		{on, on, "console.example", "/console/produce", http.StatusMisdirectedRequest},
+		{on, on, "console.example", "/console/produce", http.StatusOK}, // through a proxy
+		{on, on, "console.example.other.example", "/console/produce", http.StatusMisdirectedRequest},
+		{on, on, "192.0.2.1:9644", "/console/produce", http.StatusMisdirectedRequest},
 		{on, off, "Console.example:9644", "/console/produce", http.StatusOK},
 		{on, off, "192.0.2.1:9644", "/console/produce", http.StatusOK},
 		{on, off, "console.example.other.example", "/console/produce", http.StatusMisdirectedRequest},
