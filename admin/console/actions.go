@@ -37,26 +37,32 @@ func (a Actions) reasonsOff() []string {
 	return a.Off()
 }
 
-// action is a form, and the one Kafka request that submitting it sends. That request decides
-// whether the user is permitted.
+// action is a form, and the Kafka request that submitting it sends. That request decides whether
+// the user is permitted.
 type action struct {
 	Path, Title string
-	// On is the view that links to it: topics, topic or group.
+	// On is what the URL names, and the view that links to the action: topics, topic or group.
 	On string
-	// op is the permission without which the link is hidden.
+	// op is the permission without which the link is hidden. It is ofRecord if a record's page
+	// has the link instead.
 	op      kmsg.ACLOperation
 	load    func(*Console, context.Context, *http.Request, *actionPage) error
 	perform func(*actionPage, context.Context, kmsg.Requestor) error
 }
 
+const ofRecord = kmsg.ACLOperationUnknown
+
 func allActions() []action {
 	return []action{
 		{"create-topic", "Create a topic", "topics", kmsg.ACLOperationCreate, (*Console).loadNewTopic, (*actionPage).createTopic},
-		{"produce", "Produce a record", "topic", kmsg.ACLOperationWrite, (*Console).loadTopic, (*actionPage).produce},
+		{"produce", "Produce a record", "topic", write, (*Console).loadProduce, (*actionPage).produce},
+		{"send-again", "Send a record again", "topic", ofRecord, (*Console).loadResend, (*actionPage).resend},
 		{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs, (*Console).loadConfigs, (*actionPage).editConfigs},
 		{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter, (*Console).loadTopic, (*actionPage).addPartitions},
+		{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete, (*Console).loadLeaders, (*actionPage).emptyTopic},
 		{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete, (*Console).loadTopic, (*actionPage).deleteTopic},
 		{"reset-offsets", "Reset offsets", "group", read, (*Console).loadReset, (*actionPage).resetOffsets},
+		{"skip-record", "Skip a record", "group", ofRecord, (*Console).loadSkip, (*actionPage).skipRecord},
 		{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete, (*Console).loadGroup, (*actionPage).deleteGroup},
 	}
 }
@@ -68,10 +74,10 @@ func (c *Console) actionLinks(ctx context.Context, view, name string) (links []c
 	}
 	for _, a := range allActions() {
 		switch {
-		case a.On != view:
+		case a.On != view, a.op == ofRecord:
 		case view == "topic" && viewer.May(ctx, a.op, viewer.Topic(name)), view == "group" && viewer.May(ctx, a.op, viewer.Group(name)):
 			links = append(links, choice{Label: a.Title, Link: link(a.Path, name)})
-		case view == "topics" && (viewer.May(ctx, a.op, security.Cluster) || viewer.From(ctx).AuthorizeAny(ctx, a.op, kmsg.ACLResourceTypeTopic)):
+		case view == "topics" && (viewer.May(ctx, a.op, security.Cluster) || viewer.MayAny(ctx, a.op, kmsg.ACLResourceTypeTopic)):
 			links = append(links, choice{Label: a.Title, Link: Root + a.Path})
 		}
 	}
@@ -81,7 +87,7 @@ func (c *Console) actionLinks(ctx context.Context, view, name string) (links []c
 type actionPage struct {
 	action
 	Name      string     // of the topic or group
-	Form      url.Values // as it was typed; a link cannot fill it in
+	Form      url.Values // as it was typed; a link can fill it in only with a stored record
 	Submitted bool
 	Off       []string
 	// Done reports a success, and Next is the page that shows its effect. Both are void if there
@@ -91,9 +97,14 @@ type actionPage struct {
 	Problem error
 
 	Topic   backend.Topic
-	Configs []configRow
+	Configs configForm
 	Group   groupPage
 	Reset   resetPlan
+	// Source is the record that is sent again or edited, if there is one.
+	Source  *sourceRecord
+	Schemas topicSchemas
+	// led has the topic's partitions, by their leader.
+	led map[int32][]int32
 }
 
 // act builds an action's form and, for a POST, performs it.
@@ -110,7 +121,7 @@ func (c *Console) act(a action) builder {
 		}
 		if unreadable != nil {
 			p.Problem = fmt.Errorf("the form cannot be read: %w", unreadable)
-		} else if p.Submitted {
+		} else if p.Submitted && p.Problem == nil {
 			ctx, cancel := context.WithTimeout(asUser(r), userclient.Timeout) // longer than that of a page
 			defer cancel()
 			p.Problem = a.perform(p, ctx, c.Actions.Client)
@@ -154,6 +165,38 @@ func resultOf[Result any](results []Result, fields func(Result) (code int16, mes
 	return kafkaError(fields(results[0]))
 }
 
+// tally counts the partitions in which an action has succeeded, and keeps the first failure.
+type tally struct {
+	done    int
+	failure error
+}
+
+func (t *tally) add(topic string, index int32, err error) {
+	if err == nil {
+		t.done++
+	}
+	t.failure = cmp.Or(t.failure, inPartition(topic, index, err))
+}
+
+// check fails unless all partitions are done. verb says what was done to them.
+func (t *tally) check(partitions int, verb string) error {
+	switch failure := cmp.Or(t.failure, errNoResult); {
+	case t.done >= partitions:
+		return nil
+	case t.done > 0:
+		return fmt.Errorf("only %d of %d partitions were %s; %w", t.done, partitions, verb, failure)
+	default:
+		return failure
+	}
+}
+
+func inPartition(topic string, index int32, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s/%d: %w", topic, index, err)
+}
+
 func kafkaError(code int16, message *string) error {
 	if code == 0 {
 		return nil
@@ -183,7 +226,8 @@ func (p *actionPage) Uncertain() bool {
 
 func (p *actionPage) status() int {
 	switch {
-	case len(p.Off) > 0, p.failedWith(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed):
+	case len(p.Off) > 0, errors.As(p.Problem, new(*viewer.Denied)),
+		p.failedWith(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed):
 		return http.StatusForbidden
 	case p.Problem == nil:
 		return http.StatusOK

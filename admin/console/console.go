@@ -110,6 +110,7 @@ type Console struct {
 	Sources
 	views    *views
 	mux      *http.ServeMux
+	readers  semaphore              // for all that reads records
 	registry *schemas.Registry      // nil: records are not decoded
 	replicas replicastatus.Reporter // may be nil
 	// These are nil if this gateway is the only active one.
@@ -125,6 +126,7 @@ func New(s Sources) (*Console, error) {
 	}
 	c := &Console{Sources: s, views: newViews(s.Now), mux: http.NewServeMux(), gateways: topology.GatewaysOf(s.Store)}
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
+	c.readers = readers
 	records := func(build builder) builder {
 		return c.sensitive("Record contents", requires(kmsg.Fetch, read, viewer.Topic, build))
 	}
@@ -149,10 +151,15 @@ func New(s Sources) (*Console, error) {
 	handle("quotas", "quotas", slots, c.sensitive("Quotas", requires(kmsg.DescribeClientQuotas, describeConfigs, cluster, c.quotas)))
 	handle("replica", "replica", slots, ofGateway(c.replica))
 	handle("apis", "apis", nil, ofGateway(c.apis))
+	sameOrigin := new(http.CrossOriginProtection)
+	sameOrigin.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "a cross-origin request is refused; a proxy must pass on the browser's Host header with its port, "+
+			"and admin.action_hosts must list that name", http.StatusForbidden)
+	}))
 	acting := make(semaphore, pagesAtOnce) // a slow action must not hold up the pages
 	for _, a := range allActions() {
 		handle(a.Path, "action", slots, c.act(a))
-		c.mux.Handle("POST "+Root+a.Path, new(http.CrossOriginProtection).Handler(c.page("action", acting, c.act(a))))
+		c.mux.Handle("POST "+Root+a.Path, sameOrigin.Handler(c.page("action", acting, c.act(a))))
 	}
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
 	c.mux.Handle("GET "+Root, c.page("", nil, func(context.Context, *http.Request) (any, error) {
@@ -185,6 +192,17 @@ type builder func(context.Context, *http.Request) (any, error)
 // semaphore limits how many pages are built and rendered at once. Nil means no limit.
 type semaphore chan struct{}
 
+func (s semaphore) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s semaphore) release() { <-s }
+
 // response is a rendered page or a file. Its status is 0 if the browser has disconnected.
 type response struct {
 	status int
@@ -214,12 +232,10 @@ func (c *Console) load(r *http.Request, view string, slots semaphore, build buil
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	if slots != nil {
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		case <-ctx.Done():
-			return c.render(r, view, nil, ctx.Err())
+		if err := slots.acquire(ctx); err != nil {
+			return c.render(r, view, nil, err)
 		}
+		defer slots.release()
 	}
 	data, err := build(ctx, r)
 	if file, ok := data.(attachment); ok && err == nil {

@@ -31,7 +31,7 @@ func (a attachment) response() response {
 
 // download returns the raw key or value of a record, or the whole record as JSON.
 func (c *Console) download(ctx context.Context, r *http.Request) (any, error) {
-	q, err := c.messageRequest(ctx, r)
+	q, err := c.messageRequest(ctx, r.URL.Query())
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -58,7 +59,8 @@ type offsetRow struct {
 	Share     float64
 	Metadata  string
 	At        time.Time
-	shared    bool // Lag comes from the state of a share partition
+	Record    string // link to the record that the group reads next, if there is one
+	shared    bool   // Lag comes from the state of a share partition
 }
 
 var historyColumns = columns[coordinator.Rebalance]{
@@ -190,6 +192,13 @@ func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, ro
 		return err
 	}
 	p.Lag = sum(e, rows)
+	shown := c.Sensitive.Off != nil && len(c.Sensitive.Off()) == 0 && link("group", p.Name) != ""
+	for i, row := range p.Offsets {
+		if row.Known && row.Lag > 0 && row.Topic != "" && shown && viewer.May(ctx, read, viewer.Topic(row.Topic)) {
+			query := recordQuery(row.Topic, row.Partition.Index, max(row.Offset, 0))
+			p.Offsets[i].Record = linkWith("message", query, "next", "1", "group", p.Name)
+		}
+	}
 	setShares(len(p.Offsets), func(i int) (int64, *float64) { return p.Offsets[i].Lag, &p.Offsets[i].Share })
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/feature/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -43,12 +44,7 @@ func (p *actionPage) deleteGroup(ctx context.Context, client kmsg.Requestor) err
 type resetPlan struct {
 	positions []offsetRow
 	Topics    []string // to choose from
-	Rows      []resetRow
-}
-
-type resetRow struct {
-	offsetRow
-	New int64
+	Rows      []reset.Step
 }
 
 func (c *Console) loadReset(ctx context.Context, r *http.Request, p *actionPage) error {
@@ -58,87 +54,140 @@ func (c *Console) loadReset(ctx context.Context, r *http.Request, p *actionPage)
 	if !p.Submitted {
 		p.Form = r.URL.Query() // a preview changes nothing
 	}
-	var chosen []offsetRow
 	for _, row := range p.Reset.positions {
-		if row.Topic == "" { // deleted
-			continue
-		}
-		if p.Reset.Topics = append(p.Reset.Topics, row.Topic); row.Topic == cmp.Or(p.Form.Get("topic"), row.Topic) {
-			chosen = append(chosen, row)
+		if row.Topic != "" { // not deleted
+			p.Reset.Topics = append(p.Reset.Topics, row.Topic)
 		}
 	}
 	p.Reset.Topics = slices.Compact(p.Reset.Topics)
 	if !p.Submitted && p.Form.Has("to") && p.Group.Members == 0 {
-		p.Reset.Rows, p.Problem = c.planReset(ctx, chosen, p.Form.Get("to"), strings.TrimSpace(p.Form.Get("value")))
+		p.Reset.Rows, p.Problem = c.previewReset(ctx, p.Reset.positions, p.Form)
 	}
 	return nil
 }
 
-// planReset computes each partition's new offset, within the partition's bounds.
-func (c *Console) planReset(ctx context.Context, chosen []offsetRow, to, value string) ([]resetRow, error) {
-	target, err := c.resetTarget(to, value)
-	if to == "shift" { // a partition without an offset has nothing to shift
+func (c *Console) previewReset(ctx context.Context, positions []offsetRow, form url.Values) ([]reset.Step, error) {
+	target, err := resetTarget(form.Get("to"), strings.TrimSpace(form.Get("value")))
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := choosePartitions(positions, form)
+	if err != nil {
+		return nil, err
+	}
+	if form.Get("to") == "shift" && form.Get("partition") == "" { // a partition without an offset has nothing to shift
 		chosen = slices.DeleteFunc(chosen, func(row offsetRow) bool { return row.Offset < 0 })
 	}
-	switch {
-	case err != nil:
-		return nil, err
-	case len(chosen) == 0:
+	return c.planReset(ctx, chosen, target)
+}
+
+// choosePartitions returns the positions that the fields topic and partition select. The latter is a
+// list such as 0,2. An empty field selects all.
+func choosePartitions(positions []offsetRow, form url.Values) (chosen []offsetRow, _ error) {
+	positions = slices.DeleteFunc(slices.Clone(positions), func(row offsetRow) bool {
+		return row.Topic == "" || row.Topic != cmp.Or(form.Get("topic"), row.Topic)
+	})
+	if strings.TrimSpace(form.Get("partition")) == "" || len(positions) == 0 {
+		return positions, nil
+	}
+	topic := positions[0].Topic
+	if topic != positions[len(positions)-1].Topic {
+		return nil, errors.New("partitions: choose their topic too")
+	}
+	for field := range strings.SplitSeq(form.Get("partition"), ",") {
+		index, err := parse.Int(field, 32)
+		named := func(row offsetRow) bool { return int64(row.Partition.Index) == index }
+		switch at := slices.IndexFunc(positions, named); {
+		case err != nil:
+			return nil, fmt.Errorf("partitions: %w", err)
+		case at < 0:
+			return nil, fmt.Errorf("partitions: the group has no partition %d of %s", index, topic)
+		case !slices.ContainsFunc(chosen, named):
+			chosen = append(chosen, positions[at])
+		}
+	}
+	return chosen, nil
+}
+
+func resetTarget(to, value string) (reset.Target, error) {
+	switch to {
+	case "earliest", "latest":
+		if value != "" {
+			return reset.Target{}, fmt.Errorf("the %s offset takes no value", to)
+		} else if to == "earliest" {
+			return reset.ToEarliest(), nil
+		}
+		return reset.ToLatest(), nil
+	case "offset":
+		offset, err := parseOffset(value)
+		return reset.ToOffset(offset), err
+	case "time":
+		at, err := parse.Time(value)
+		return reset.ToTime(at), err
+	case "shift":
+		by, err := parse.Int(value, 64)
+		return reset.ShiftBy(by), err
+	}
+	return reset.Target{}, fmt.Errorf("%q is not a position to reset to", to)
+}
+
+// planReset looks up the chosen partitions, and computes the new offset of each.
+func (c *Console) planReset(ctx context.Context, chosen []offsetRow, target reset.Target) ([]reset.Step, error) {
+	if len(chosen) == 0 {
 		return nil, errors.New("the group has no offsets to reset")
-	case len(chosen) > maxReset:
+	} else if len(chosen) > maxReset {
 		return nil, fmt.Errorf("a reset is limited to %d partitions; choose a topic, or use the command groups reset", maxReset)
 	}
-	rows := make([]resetRow, len(chosen))
-	err = each(ctx, len(rows), func(ctx context.Context, i int) error {
+	partitions := make([]reset.Partition, len(chosen))
+	err := each(ctx, len(chosen), func(ctx context.Context, i int) error {
 		row := chosen[i]
 		bounds, err := c.Store.Bounds(ctx, row.Partition)
-		if row.End = bounds.End; err == nil {
-			var offset int64
-			offset, err = target(ctx, row)
-			rows[i] = resetRow{row, min(max(offset, bounds.Start), bounds.End)}
+		partitions[i] = reset.Partition{Topic: row.Topic, Index: row.Partition.Index, Committed: row.Offset, Start: bounds.Start, End: bounds.End}
+		if err == nil && target.Time != nil {
+			partitions[i].AtTime, err = c.offsetAt(ctx, row.Partition, target.Time.UnixMilli(), bounds.End)
 		}
 		return inPartition(row.Topic, row.Partition.Index, err)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return rows, nil
+	return target.Plan(partitions)
 }
 
-func (c *Console) resetTarget(to, value string) (func(context.Context, offsetRow) (int64, error), error) {
-	fixed := func(offset int64) func(context.Context, offsetRow) (int64, error) {
-		return func(context.Context, offsetRow) (int64, error) { return offset, nil }
+// loadSkip plans a reset past the one record that the URL names. It does so for a group with members
+// too, so that the user sees what stopping them is for.
+func (c *Console) loadSkip(ctx context.Context, r *http.Request, p *actionPage) error {
+	if err := c.loadGroup(ctx, r, p); err != nil {
+		return err
 	}
-	switch to {
-	case "earliest", "latest":
-		if value != "" {
-			return nil, fmt.Errorf("the %s offset takes no value", to)
-		} else if to == "earliest" {
-			return fixed(0), nil
-		}
-		return fixed(math.MaxInt64), nil
-	case "offset":
-		offset, err := parseOffset(value)
-		return fixed(offset), err
-	case "time":
-		at, err := parse.Time(value)
-		return func(ctx context.Context, row offsetRow) (int64, error) {
-			return c.offsetAt(ctx, row.Partition, at.UnixMilli(), row.End)
-		}, err
-	case "shift":
-		by, err := parse.Int(value, 64)
-		return func(_ context.Context, row offsetRow) (int64, error) {
-			return row.Offset + min(by, math.MaxInt64-row.Offset), nil
-		}, err
+	query := r.URL.Query()
+	offset, err := parseOffset(query.Get("offset"))
+	chosen, _ := choosePartitions(p.Reset.positions, query)
+	if err != nil || len(chosen) != 1 {
+		return &missing{"The URL does not name an offset in one of the group's partitions."}
 	}
-	return nil, fmt.Errorf("%q is not a position to reset to", to)
+	p.Reset.Rows, p.Problem = c.planReset(ctx, chosen, reset.Past(offset))
+	return nil
 }
 
-func inPartition(topic string, index int32, err error) error {
-	if err == nil {
-		return nil
+// Skipped describes the preview of a skip.
+func (p resetPlan) Skipped() (s struct{ Offset, Others int64 }) {
+	step := p.Rows[0]
+	s.Offset = step.New - 1
+	s.Others = s.Offset - max(step.Committed, step.Start)
+	return s
+}
+
+// skipRecord refuses if the group has moved since the preview, which then no longer says what is skipped.
+func (p *actionPage) skipRecord(ctx context.Context, client kmsg.Requestor) error {
+	step := p.Reset.Rows[0]
+	if p.Form.Get("from") != fmt.Sprint(step.Committed) {
+		return errors.New("the group has moved since the preview, so nothing was skipped; check this new preview")
 	}
-	return fmt.Errorf("%s/%d: %w", topic, index, err)
+	p.Form.Set("offsets", fmt.Sprintln(step.Topic, step.Index, step.New))
+	err := p.resetOffsets(ctx, client)
+	p.Done = fmt.Sprintf("The record was skipped. When you start the group's members, they continue at offset %d of partition %d.", step.New, step.Index)
+	return err
 }
 
 // previewedCommit parses the field with a line "TOPIC PARTITION OFFSET" for each row of the preview.
@@ -171,24 +220,16 @@ func (p *actionPage) resetOffsets(ctx context.Context, client kmsg.Requestor) er
 	if p.Group.Type == coordinator.TypeShare {
 		send = alterShareOffsets
 	}
-	done, failure := 0, error(nil)
+	var results tally
 	err = send(ctx, client, req, func(topic string, index int32, code int16) {
-		switch code {
-		case 0:
-			done++
-		case kerr.UnknownMemberID.Code:
-			failure = kafkaError(code, new("The group has members. Stop them first."))
-		default:
-			failure = cmp.Or(failure, inPartition(topic, index, kafkaError(code, nil)))
+		var message *string
+		if code == kerr.UnknownMemberID.Code {
+			message = new("The group has members. Stop them first.")
 		}
+		results.add(topic, index, kafkaError(code, message))
 	})
-	switch p.Done = "The offsets of " + plural(done, "partition", "partitions") + " were reset."; {
-	case err != nil, done >= partitions:
-		return err
-	case done > 0:
-		return fmt.Errorf("only %d of %d partitions were reset; %w", done, partitions, cmp.Or(failure, errNoResult))
-	}
-	return cmp.Or(failure, errNoResult)
+	p.Done = "The offsets of " + plural(results.done, "partition", "partitions") + " were reset."
+	return cmp.Or(err, results.check(partitions, "reset"))
 }
 
 // partitionResult receives the error code of each partition in a response.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -34,10 +33,15 @@ const (
 // messageQuery is the query string of the message browser.
 type messageQuery struct {
 	partitions []int32
-	start      start
-	offset     int64
-	time       time.Time
-	format     payload.Format
+	// sweeping is set if partitions is one of the ranges in which a search covers a topic that has
+	// too many to merge.
+	sweeping bool
+	// earlier is what the previous steps of a search have done.
+	earlier searchTotals
+	start   start
+	offset  int64
+	time    time.Time
+	format  payload.Format
 	// positions has an offset for each partition if the request follows a pager link. The
 	// page then lies before or after these offsets.
 	positions []int64
@@ -57,13 +61,14 @@ type messageRequest struct {
 }
 
 // messageRequest looks up the topic that a request names, and parses the other parameters.
-func (c *Console) messageRequest(ctx context.Context, r *http.Request) (q messageRequest, err error) {
-	q.values = r.URL.Query()
+func (c *Console) messageRequest(ctx context.Context, values url.Values) (q messageRequest, err error) {
+	q.values = values
 	if q.topic, err = c.Store.Topic(ctx, q.values.Get("name")); err != nil {
 		return q, err
 	}
 	q.messageQuery, q.invalid = parseMessageQuery(q.values, q.topic)
-	q.values.Del("since") // it does not apply to the page's links
+	q.values.Del("since") // these do not apply to the page's links
+	q.values.Del("earlier")
 	return q, nil
 }
 
@@ -79,6 +84,17 @@ func parseMessageQuery(values url.Values, t backend.Topic) (q messageQuery, err 
 	}
 	if q.search, err = parseSearch(values); err != nil {
 		return q, err
+	}
+	if q.sweeping = q.search.Text != "" && t.Partitions > maxMerged && strings.TrimSpace(values.Get("partition")) == ""; q.sweeping {
+		if q.partitions, err = parsePartitions(values.Get("first"), t); err != nil {
+			return q, err
+		}
+		for next := q.partitions[0] + 1; next < t.Partitions && len(q.partitions) < maxMerged; next++ {
+			q.partitions = append(q.partitions, next)
+		}
+	}
+	if totals, err := parsePositions(values.Get("earlier"), 2); err == nil {
+		q.earlier = searchTotals{totals[0], totals[1]}
 	}
 	q.backward = q.start == atNewest
 	switch {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/payload"
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -48,10 +47,12 @@ func newField(f browse.Field, format payload.Format) field {
 	return shown
 }
 
-func newMessageRow(t backend.Topic, e browse.Entry, format payload.Format) messageRow {
+func newMessageRow(q messageRequest, e browse.Entry) messageRow {
+	format := q.format
 	row := messageRow{Entry: e, Key: newField(e.Key, format), Value: newField(e.Value, format)}
 	row.NotJSON = format == payload.JSON && row.Value.Format != payload.JSON && e.Value.Size > 0 && row.Value.Shown == row.Value.Size
-	query := url.Values{"name": {t.Name}, "partition": {fmt.Sprint(e.Partition)}, "offset": {strconv.FormatInt(e.Offset, 10)}}
+	query := recordQuery(q.topic.Name, e.Partition, e.Offset)
+	query["group"] = q.values["group"]
 	if format != payload.Auto {
 		query.Set("format", string(format))
 	}
@@ -65,11 +66,16 @@ func newMessageRow(t backend.Topic, e browse.Entry, format payload.Format) messa
 	return row
 }
 
+// recordQuery returns the parameters that name a record.
+func recordQuery(topic string, partition int32, offset int64) url.Values {
+	return url.Values{"name": {topic}, "partition": {fmt.Sprint(partition)}, "offset": {strconv.FormatInt(offset, 10)}}
+}
+
 // messageRows renders entries. It marks gaps if all entries are from one partition.
-func messageRows(t backend.Topic, entries []browse.Entry, format payload.Format, markGaps bool) []messageRow {
+func messageRows(q messageRequest, entries []browse.Entry, markGaps bool) []messageRow {
 	rows := make([]messageRow, len(entries))
 	for i, e := range entries {
-		rows[i] = newMessageRow(t, e, format)
+		rows[i] = newMessageRow(q, e)
 		if i == 0 || !markGaps {
 			continue
 		}

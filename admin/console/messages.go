@@ -70,19 +70,22 @@ func (p messagesPage) status() int {
 }
 
 func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
-	q, err := c.messageRequest(ctx, r)
+	q, err := c.messageRequest(ctx, r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
 	t := q.topic
 	p := messagesPage{
 		Name: t.Name, LastPartition: t.Partitions - 1, Form: q.values, Plugins: c.Sensitive.FetchPlugins,
-		Formats: q.formatChoices("messages"), Merged: len(q.partitions) > 1, NewestFirst: q.start == atNewest,
+		Formats: q.formatChoices("messages"), Merged: len(q.partitions) > 1 || q.sweeping, NewestFirst: q.start == atNewest,
 	}
 	for i := 0; i < int(t.Partitions) && t.Partitions <= maxMerged; i++ {
 		p.Partitions = append(p.Partitions, strconv.Itoa(i))
 	}
-	restart := url.Values{"name": {t.Name}, "partition": q.values["partition"], "format": q.values["format"], "search": q.values["search"], "in": q.values["in"]}
+	restart := url.Values{}
+	for _, kept := range []string{"name", "partition", "format", "search", "in", "group"} {
+		restart[kept] = q.values[kept]
+	}
 	p.Starts = []choice{
 		{"Newest", linkWith("messages", restart), q.start == atNewest && q.positions == nil},
 		{"Oldest", linkWith("messages", restart, "from", string(atOldest)), q.start == atOldest && q.positions == nil},
@@ -101,13 +104,13 @@ func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
 		slices.Reverse(page.Entries)
 	}
 	searching := q.search.Text != ""
-	p.Rows, p.Limited = messageRows(t, page.Entries, q.format, !p.Merged && !searching), page.Limited && !searching
+	p.Rows, p.Limited = messageRows(q, page.Entries, !p.Merged && !searching), page.Limited && !searching
 	p.describe(q.messageQuery, query.Partitions)
 	p.linkNeighbors(query, page.Next)
 	if searching {
-		p.Search = newSearchProgress(query, page, p.Older, p.Newer)
+		p.Search = newSearchProgress(q, query, page)
 	}
-	if q.start == atNewest && q.positions == nil {
+	if q.start == atNewest && q.positions == nil && !q.sweeping {
 		p.linkFollow(query)
 	}
 	if q.since != nil {
@@ -206,12 +209,17 @@ func (c *Console) offsetAt(ctx context.Context, p backend.Partition, ms, end int
 func (p *messagesPage) describe(q messageQuery, partitions []browse.Partition) {
 	first := partitions[0]
 	switch {
+	case q.sweeping:
+		p.Summary = fmt.Sprintf("Partitions %d to %d of %d", first.Index, partitions[len(partitions)-1].Index, p.LastPartition+1)
 	case p.Merged:
 		p.Summary = fmt.Sprintf("All %d partitions", len(partitions))
 	case first.Start == first.End:
 		p.Summary = fmt.Sprintf("Partition %d", first.Index)
 	default:
 		p.Summary = fmt.Sprintf("Partition %d (offsets %d to %d)", first.Index, first.Start, first.End-1)
+	}
+	if p.Partitions == nil && !q.sweeping && p.Form.Get("partition") == "" {
+		p.Note = "The topic has too many partitions to merge, but a search covers all of them."
 	}
 	if q.start == atTime {
 		p.Note = "From " + preciseTime(q.time) + "."
@@ -220,7 +228,7 @@ func (p *messagesPage) describe(q messageQuery, partitions []browse.Partition) {
 		p.Note = fmt.Sprintf("Offset %d has been deleted.", q.offset)
 	}
 	switch {
-	case !slices.ContainsFunc(partitions, func(p browse.Partition) bool { return p.Start < p.End }):
+	case !q.sweeping && !slices.ContainsFunc(partitions, func(p browse.Partition) bool { return p.Start < p.End }):
 		p.Empty = "There are no records."
 	case q.search.Text != "":
 		p.Empty = "No records match in the part that was searched."
@@ -259,66 +267,4 @@ func (p *messagesPage) linkFollow(q browse.Query) {
 		ends = append(ends, partition.End)
 	}
 	p.Follow = linkWith("messages", p.Form, "since", formatPositions(ends))
-}
-
-type messagePage struct {
-	Name      string
-	Row       messageRow
-	Formats   []choice
-	Plugins   []string
-	Context   string // link to the list that starts with this record
-	Downloads []choice
-}
-
-// message shows one record, with higher limits than the list has.
-func (c *Console) message(ctx context.Context, r *http.Request) (any, error) {
-	q, err := c.messageRequest(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	decode, cancel := c.decoder(ctx)
-	defer cancel()
-	e, err := c.entry(ctx, q, browse.Query{Limits: recordLimits, Decode: decode})
-	if err != nil {
-		return nil, err
-	}
-	p := messagePage{
-		Name: q.topic.Name, Row: newMessageRow(q.topic, e, q.format), Formats: q.formatChoices("message"), Plugins: c.Sensitive.FetchPlugins,
-		Context: linkWith("messages", q.values),
-	}
-	if q.format == payload.Auto && p.Row.Value.Format == payload.Text {
-		p.Row.Value = newField(e.Value, payload.JSON)
-	}
-	offer := func(label, part string, exists bool) {
-		if exists {
-			p.Downloads = append(p.Downloads, choice{Label: label, Link: linkWith("download", q.values, "part", part, "format", "")})
-		}
-	}
-	offer("Record as JSON", "", e.Kind == browse.Record)
-	offer("Raw key", "key", e.Kind == browse.Record && e.Key.Data != nil)
-	offer("Raw value", "value", e.Kind == browse.Record && e.Value.Data != nil)
-	return p, nil
-}
-
-// entry reads the one entry that a request names. query has its limits and its decoder.
-func (c *Console) entry(ctx context.Context, q messageRequest, query browse.Query) (browse.Entry, error) {
-	if q.invalid != nil || len(q.partitions) != 1 || q.start != atOffset {
-		return browse.Entry{}, &missing{"The URL does not name a valid partition, offset and format."}
-	}
-	_, page, err := c.browse(ctx, q.topic, func() (browse.Query, error) {
-		stable, err := c.stable(ctx, backend.Partition{Topic: q.topic.ID, Index: q.partitions[0]})
-		query.Entries, query.Partitions = 1, nil
-		if stable.Start <= q.offset && q.offset < stable.End {
-			stable.End = q.offset + 1
-			query.Partitions = []browse.Partition{{Index: q.partitions[0], Stable: stable, Position: q.offset}}
-		}
-		return query, err
-	})
-	if err != nil {
-		return browse.Entry{}, err
-	}
-	if len(page.Entries) == 0 {
-		return browse.Entry{}, &missing{fmt.Sprintf("Partition %d has no record at offset %d. It may have been deleted, compacted or filtered out.", q.partitions[0], q.offset)}
-	}
-	return page.Entries[0], nil
 }

@@ -139,7 +139,7 @@ func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatc
 			log.Warn("the console stays read-only, because admin.actions needs admin.basic_auth here", zap.Strings("reasons", reasons))
 		}
 	}))
-	return Actions{Off: off, Client: client}
+	return Actions{Off: off, Client: userclient.AuditResets(client, s.Audit)}
 }
 
 func (s secured) sensitive(t *dispatch.Table) Sensitive {

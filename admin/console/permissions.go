@@ -16,6 +16,7 @@ import (
 
 const (
 	read            = kmsg.ACLOperationRead
+	write           = kmsg.ACLOperationWrite
 	describe        = kmsg.ACLOperationDescribe
 	describeConfigs = kmsg.ACLOperationDescribeConfigs
 )

@@ -33,36 +33,61 @@ func parseSearch(values url.Values) (browse.Search, error) {
 	return s, nil
 }
 
-// searchProgress says how far a search has got. Its numbers are offsets.
+// searchTotals counts what a search has found, and the offsets that it has searched.
+type searchTotals struct{ Matches, Searched int64 }
+
+// searchProgress says how a search was read, and how far it has got.
 type searchProgress struct {
-	Matches int
-	// Searched is the part of this page, and Remaining lies between it and the end of the search.
-	Searched, Remaining int64
-	// Passed of the Total offsets of the partitions are behind the search.
-	Passed, Total int64
-	Direction     string // older or newer
-	Continue      string // link; empty at the end
+	browse.Search
+	// Step is the part of this page. Overall includes the previous steps, and is nil in the first.
+	Step    searchTotals
+	Overall *searchTotals
+	// Remaining offsets lie between this page and the end of its partitions, after which the search
+	// has MorePartitions to cover.
+	Remaining      int64
+	MorePartitions int32
+	// Passed is the share of the whole search that is behind it, from 0 to 1.
+	Passed    float64
+	Direction string // older or newer
+	Continue  string // link; empty at the end
 	// Undecoded is a reason why some records were searched only as raw bytes.
 	Undecoded string
 }
 
-func newSearchProgress(q browse.Query, page browse.Page, older, newer string) *searchProgress {
-	s := &searchProgress{Direction: "newer", Continue: newer, Remaining: remaining(q, page.Next)}
-	if q.Backward {
-		s.Direction, s.Continue = "older", older
-	}
+func newSearchProgress(r messageRequest, q browse.Query, page browse.Page) *searchProgress {
+	s := &searchProgress{Search: q.Search, Direction: "newer", Remaining: remaining(q, page.Next), Passed: 1}
+	var offsets int64
 	for i, p := range q.Partitions {
-		s.Searched += max(page.Next[i], p.Position) - min(page.Next[i], p.Position)
-		s.Total += p.End - p.Start
+		s.Step.Searched += max(page.Next[i], p.Position) - min(page.Next[i], p.Position)
+		offsets += p.End - p.Start
 	}
-	s.Passed = s.Total - s.Remaining
 	for _, e := range page.Entries {
 		if e.Kind == browse.Record {
-			s.Matches++
+			s.Step.Matches++
 		}
 	}
 	if page.Undecoded != nil {
 		s.Undecoded = page.Undecoded.Error()
+	}
+	overall := searchTotals{r.earlier.Matches + s.Step.Matches, r.earlier.Searched + s.Step.Searched}
+	if overall != s.Step {
+		s.Overall = &overall
+	}
+	s.Passed -= float64(s.Remaining) / float64(max(offsets, 1))
+	next := r.partitions[len(r.partitions)-1] + 1
+	if r.sweeping {
+		s.MorePartitions = r.topic.Partitions - next
+		s.Passed = (float64(r.partitions[0]) + s.Passed*float64(len(r.partitions))) / float64(r.topic.Partitions)
+	}
+	position := "after"
+	if q.Backward {
+		s.Direction, position = "older", "before"
+	}
+	from := []string{"before", "", "after", "", "earlier", formatPositions([]int64{overall.Matches, overall.Searched})}
+	if s.Remaining > 0 {
+		s.Continue = linkWith("messages", r.values, append(from, position, formatPositions(page.Next))...)
+	} else if s.MorePartitions > 0 {
+		s.Continue = linkWith("messages", r.values, append(from, "first", fmt.Sprint(next))...)
 	}
 	return s
 }

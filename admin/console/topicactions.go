@@ -2,21 +2,16 @@ package console
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/userclient"
-	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -27,48 +22,6 @@ func (c *Console) loadTopic(ctx context.Context, _ *http.Request, p *actionPage)
 	p.Topic, err = c.Store.Topic(ctx, p.Name)
 	p.Next = choice{Label: "Back to the topic", Link: link("topic", p.Name)}
 	return err
-}
-
-// loadNewTopic lists the configs without their defaults, which the user may not be allowed to see.
-func (c *Console) loadNewTopic(_ context.Context, _ *http.Request, p *actionPage) error {
-	for _, row := range c.configs(backend.Topic{}) {
-		p.Configs = append(p.Configs, configRow{Name: row.Name, Documentation: row.Documentation})
-	}
-	return nil
-}
-
-func (c *Console) loadConfigs(ctx context.Context, r *http.Request, p *actionPage) error {
-	if err := viewer.From(ctx).Require(ctx, kmsg.DescribeConfigs, describeConfigs, viewer.Topic(p.Name)); err != nil {
-		return err
-	}
-	err := c.loadTopic(ctx, r, p)
-	// Clearing a mirror's source would promote it.
-	p.Configs = slices.DeleteFunc(c.configs(p.Topic), func(row configRow) bool { return row.Name == topicconfig.MirrorSource })
-	for _, row := range p.Configs {
-		if row.Own && !p.Submitted {
-			p.Form.Set("set."+row.Name, row.Value)
-			p.Form.Set("was."+row.Name, row.Value)
-		}
-	}
-	return err
-}
-
-// changedConfigs returns the fields that differ from what the form has shown, so that a change
-// that someone else has made meanwhile is not undone. An empty field deletes the override.
-func (p *actionPage) changedConfigs() (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, err error) {
-	for _, row := range p.Configs {
-		switch value := strings.TrimSpace(p.Form.Get("set." + row.Name)); value {
-		case p.Form.Get("was." + row.Name):
-		case "":
-			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete})
-		default:
-			if value, err = parse.KafkaConfig(row.Name, value); err != nil {
-				return nil, fmt.Errorf("%s: %w", row.Name, err)
-			}
-			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
-		}
-	}
-	return changes, nil
 }
 
 // number parses a field that is not negative. An empty one is −1.
@@ -150,57 +103,46 @@ func (p *actionPage) deleteTopic(ctx context.Context, client kmsg.Requestor) err
 	return resultOf(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 
-// typedRecord returns the record in the form. Browsers submit line breaks as CRLF.
-func (p *actionPage) typedRecord() (r record.Record, _ error) {
-	if key := p.Form.Get("key"); key != "" {
-		r.Key = []byte(key)
-	}
-	if !p.Form.Has("tombstone") {
-		r.Value = []byte(strings.ReplaceAll(p.Form.Get("value"), "\r\n", "\n"))
-	} else if p.Form.Get("value") != "" {
-		return r, errors.New("value: a tombstone has none")
-	}
-	for line := range strings.Lines(p.Form.Get("headers")) {
-		name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
-		if ok {
-			r.Headers.Append([]byte(name), []byte(value))
-		} else if name != "" {
-			return r, fmt.Errorf("headers: write NAME:VALUE, not %q", name)
+// loadLeaders groups the topic's partitions by their leader, because only that deletes their records.
+func (c *Console) loadLeaders(ctx context.Context, r *http.Request, p *actionPage) error {
+	err := c.loadTopic(ctx, r, p)
+	p.led = map[int32][]int32{}
+	for index := range p.Topic.Partitions {
+		var leader int32
+		if c.gateways != nil {
+			leader = c.gateways.Leader(backend.Partition{Topic: p.Topic.ID, Index: index}).ID
 		}
+		p.led[leader] = append(p.led[leader], index)
 	}
-	return r, nil
+	return err
 }
 
-func (p *actionPage) produce(ctx context.Context, client kmsg.Requestor) error {
-	r, err := p.typedRecord()
-	if err != nil {
+func (p *actionPage) emptyTopic(ctx context.Context, client kmsg.Requestor) error {
+	if err := p.confirm(); err != nil {
 		return err
 	}
-	partition, err := p.number("partition")
-	switch {
-	case err != nil:
-		return err
-	case partition >= p.Topic.Partitions:
-		return fmt.Errorf("partition: %d does not exist; the topic's last partition is %d", partition, p.Topic.Partitions-1)
-	case partition < 0: // by the key's hash, as in the Java client, or else at random
-		partition = int32(kgo.StickyKeyPartitioner(nil).ForTopic(p.Name).Partition(&kgo.Record{Key: r.Key}, int(p.Topic.Partitions))) // #nosec G115 -- below Partitions
-	}
-	var batch record.Builder
-	batch.Begin(nil, record.Start{BaseTimestamp: time.Now().UnixMilli()})
-	batch.Add(&r)
-	resp, err := (&kmsg.ProduceRequest{Version: 12, Acks: -1, TimeoutMillis: requestMillis, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: p.Name, TopicID: p.Topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch.Finish(-1)}}},
-	}}).RequestWith(ctx, client)
-	if err != nil {
-		return err
-	} else if len(resp.Topics) == 0 {
-		return errNoResult
-	}
-	return resultOf(resp.Topics[0].Partitions, func(stored kmsg.ProduceResponseTopicPartition) (int16, *string) {
-		p.Done = fmt.Sprintf("The record was stored in partition %d at offset %d.", partition, stored.BaseOffset)
-		if viewer.May(ctx, read, viewer.Topic(p.Name)) {
-			p.Next = choice{Label: "Open the record", Link: fmt.Sprintf("%s&partition=%d&offset=%d", link("message", p.Name), partition, stored.BaseOffset)}
+	var results tally
+	for _, indexes := range p.led {
+		t := kmsg.DeleteRecordsRequestTopic{Topic: p.Name}
+		for _, index := range indexes {
+			t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: index, Offset: -1}) // up to the end
 		}
-		return stored.ErrorCode, stored.ErrorMessage
-	})
+		atLeader := userclient.ToLeaderOf(ctx, backend.Partition{Topic: p.Topic.ID, Index: indexes[0]})
+		resp, err := (&kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: requestMillis, Topics: []kmsg.DeleteRecordsRequestTopic{t}}).RequestWith(atLeader, client)
+		if err != nil {
+			results.add(p.Name, indexes[0], err)
+			continue
+		}
+		for _, t := range resp.Topics {
+			for _, result := range t.Partitions {
+				var message *string
+				if result.ErrorCode == kerr.PolicyViolation.Code {
+					message = new("A topic cannot be emptied if its cleanup.policy lacks delete, or if it is a mirror.")
+				}
+				results.add(p.Name, result.Partition, kafkaError(result.ErrorCode, message))
+			}
+		}
+	}
+	p.Done = "The topic was emptied."
+	return results.check(int(p.Topic.Partitions), "emptied")
 }

@@ -1,5 +1,5 @@
 // What pages can do with script, and do without it otherwise: choose the colours,
-// keep the message browser's form consistent, follow a topic, and renew the live page.
+// keep the message browser's form consistent, continue a search, follow a topic, and renew the live page.
 "use strict";
 
 (() => {
@@ -23,6 +23,26 @@
   if (!offset) return;
   offset.addEventListener("input", () => { time.value = ""; });
   time.addEventListener("input", () => { offset.value = ""; });
+})();
+
+(() => {
+  // A search takes its steps by itself while the address ends in #until, and stops at a match.
+  const until = document.getElementById("until");
+  if (!until) return;
+  const pause = 400; // ms in which the user can see the progress, and stop
+  const step = () => location.replace(`${document.getElementById("continue").href}#until`);
+  let timer = location.hash === "#until" && until.dataset.matches === "0" ? setTimeout(step, pause) : 0;
+  const show = () => until.setAttribute("aria-pressed", String(timer !== 0));
+  until.addEventListener("click", () => {
+    if (timer) {
+      clearTimeout(timer);
+      window.stop();
+    }
+    timer = timer ? 0 : setTimeout(step);
+    show();
+  });
+  show();
+  until.hidden = false;
 })();
 
 (() => {

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"math/big"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,61 +18,110 @@ var errTooDeep = errors.New("JSON is nested too deeply")
 
 // comparison is a search of the form PATH=VALUE, such as user.id=42. Like any search, it ignores case.
 type comparison struct {
-	path   string // in lower case, with a dot before each name
+	path   string // in lower case, with a dot before each name, or two if it may be at any depth
 	value  string
 	quoted bool // only a string can be equal
 }
 
-// parseComparison returns nil for any other text.
+var (
+	// equality matches PATH=VALUE, also with == or ===, but not with an operator such as != or >=.
+	equality = regexp.MustCompile(`(?s)^([^=]*[^=!<>~])={1,3}(.*)$`)
+	// member matches PATH:VALUE, and "NAME": VALUE as it is copied from a document.
+	member = regexp.MustCompile(`(?s)^("[^"]+"|[\pL_$.][^\s:=]*)\s*:(.+?),?$`)
+	// subscript matches [], [*], [0], ['name'] and ["name"], each with an optional dot before it.
+	subscript = regexp.MustCompile(`\.?\[\s*(?:\*|(\d+)|'([^']*)'|"([^"]*)")?\s*\]`)
+)
+
+// parseComparison accepts the paths of JSONPath, jq and JavaScript. It returns nil for any other text.
 func parseComparison(text string) *comparison {
-	path, value, ok := strings.Cut(text, "=")
-	if path = strings.TrimSpace(path); !ok || path == "" {
-		return nil
+	text = strings.TrimSpace(text)
+	parts := member.FindStringSubmatch(text)
+	if parts == nil {
+		if parts = equality.FindStringSubmatch(text); parts == nil {
+			return nil
+		}
 	}
-	c := &comparison{path: "." + strings.ToLower(path), value: strings.TrimSpace(value)}
-	c.quoted = strings.HasPrefix(c.value, `"`) && json.Unmarshal([]byte(c.value), &c.value) == nil
+	path, _ := unquote(strings.TrimSpace(parts[1]))
+	path = subscript.ReplaceAllStringFunc(strings.ToLower(path), func(s string) string {
+		if name := strings.Join(subscript.FindStringSubmatch(s)[1:], ""); name != "" {
+			return "." + name
+		}
+		return "" // a path applies to every element of an array anyway
+	})
+	if path == "$" || strings.HasPrefix(path, "$.") { // but $ref is a name
+		path = path[1:]
+	} else if path != "" && path[0] != '.' {
+		path = "." + path
+	}
+	c := &comparison{path: path}
+	c.value, c.quoted = unquote(strings.TrimSpace(parts[2]))
 	return c
 }
 
-// holdsIn reports whether a JSON document has the value at the path. It reads a token at a time,
+// unquote returns the contents of a JSON string or of single quotes, and any other text as it is.
+func unquote(text string) (_ string, quoted bool) {
+	if len(text) > 1 && text[0] == '\'' && text[len(text)-1] == '\'' {
+		return text[1 : len(text)-1], true
+	}
+	quoted = strings.HasPrefix(text, `"`) && json.Unmarshal([]byte(text), &text) == nil
+	return text, quoted
+}
+
+// holdsIn reports whether a JSON document has the value at the path. The path may also begin with
+// part, which is .key or .value and names the document itself. holdsIn reads a token at a time,
 // because a decoded document can be many times larger than its text.
-func (c *comparison) holdsIn(document []byte) bool {
+func (c *comparison) holdsIn(part string, document []byte) bool {
+	if c.path == part && strings.EqualFold(string(document), c.value) && document != nil {
+		return true // a plain key is not JSON
+	}
 	d := json.NewDecoder(bytes.NewReader(document))
 	d.UseNumber()
-	found, _ := c.find(d, c.path, 0)
+	found, _ := c.find(d, append(within([]string{c.path}, part), c.path), 0)
 	return found
 }
 
-// find reads the next value. path is the part of c.path that lies within it. In an array, the path
+// within returns what remains of paths inside the member or element step, such as .id or .0.
+func within(paths []string, step string) (inner []string) {
+	for _, path := range paths {
+		if strings.HasPrefix(path, "..") {
+			inner, path = append(inner, path), path[1:]
+		}
+		if rest, named := strings.CutPrefix(path, step); named && (rest == "" || rest[0] == '.') {
+			inner = append(inner, rest)
+		}
+	}
+	return inner
+}
+
+// find reads the next value. paths are the ends of c.path that can lie within it. In an array, a path
 // names an index, or else applies to every element.
-func (c *comparison) find(d *json.Decoder, path string, depth int) (found bool, err error) {
+func (c *comparison) find(d *json.Decoder, paths []string, depth int) (found bool, err error) {
+	if len(paths) == 0 {
+		return false, d.Decode(new(json.RawMessage))
+	}
 	token, err := d.Token()
 	opening, nested := token.(json.Delim)
 	switch {
 	case err != nil:
 		return false, err
 	case !nested:
-		return path == "" && c.equals(token), nil
+		return slices.Contains(paths, "") && c.equals(token), nil
 	case depth == maxDepth:
 		return false, errTooDeep
 	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths) // or they could double at each level
 	for i := 0; d.More(); i++ {
-		name := strconv.Itoa(i)
-		if opening == '{' {
-			if token, err = d.Token(); err != nil {
-				return false, err
-			}
-			name, _ = token.(string)
+		var inner []string
+		if opening == '[' {
+			inner = append(within(paths, "."+strconv.Itoa(i)), paths...)
+		} else if token, err = d.Token(); err != nil {
+			return false, err
+		} else {
+			name, _ := token.(string)
+			inner = within(paths, "."+strings.ToLower(name))
 		}
-		switch rest, named := strings.CutPrefix(path, "."+strings.ToLower(name)); {
-		case named && (rest == "" || rest[0] == '.'):
-			found, err = c.find(d, rest, depth+1)
-		case opening == '[':
-			found, err = c.find(d, path, depth+1)
-		default:
-			err = d.Decode(new(json.RawMessage))
-		}
-		if found || err != nil {
+		if found, err = c.find(d, inner, depth+1); found || err != nil {
 			return found, err
 		}
 	}

@@ -28,6 +28,23 @@ type Search struct {
 	Scope Scope
 }
 
+// Reading is how the text of a search is understood as a comparison.
+type Reading struct {
+	// Path is in JSONPath's notation, such as $.user.id.
+	Path, Value string
+	// OnlyStrings is set if the value was quoted, so that a number does not equal it.
+	OnlyStrings bool
+}
+
+// Comparison returns nil if the search is only for a text.
+func (s Search) Comparison() *Reading {
+	c := parseComparison(s.Text)
+	if c == nil || s.Scope == InHeaders {
+		return nil
+	}
+	return &Reading{"$" + c.path, c.value, c.quoted}
+}
+
 func (s Search) covers(scope Scope) bool { return s.Scope == Anywhere || s.Scope == scope }
 
 // Decoder converts a key or value to JSON; see [schemas.Registry.Decode].
@@ -51,7 +68,7 @@ func (c *contents) searching() bool { return len(c.needle) > 0 }
 
 // copy fills in the entry's fields, and reports false if the search does not select the record.
 func (c *contents) copy(e *Entry, r *record.Record) bool {
-	key, value := wholeField{raw: r.Key, header: schemas.KeyHeader}, wholeField{raw: r.Value, header: schemas.ValueHeader}
+	key, value := wholeField{raw: r.Key, part: ".key", header: schemas.KeyHeader}, wholeField{raw: r.Value, part: ".value", header: schemas.ValueHeader}
 	if c.searching() && !c.inHeaders(r) && !c.inField(InKeys, &key, r) && !c.inField(InValues, &value, r) {
 		return false
 	}
@@ -66,6 +83,7 @@ func (c *contents) copy(e *Entry, r *record.Record) bool {
 // wholeField is a key or value that is decoded when first needed.
 type wholeField struct {
 	raw    []byte
+	part   string // how a comparison's path can name it
 	header string // the name of the header that can identify its schema
 
 	tried   bool
@@ -124,7 +142,7 @@ func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 	if c.decode(f, r); c.undecoded == nil {
 		c.undecoded = f.err
 	}
-	selects := func(text []byte) bool { return c.in(text) || c.comparison != nil && c.comparison.holdsIn(text) }
+	selects := func(text []byte) bool { return c.in(text) || c.comparison != nil && c.comparison.holdsIn(f.part, text) }
 	return f.decoded != nil && selects(f.decoded.JSON) || selects(f.raw)
 }
 

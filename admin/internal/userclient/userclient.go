@@ -68,16 +68,22 @@ type (
 // remoteRequest is failed by earlier releases.
 const remoteRequest peer.Method[request, response] = "console.Request"
 
-// Join makes the client send a record to its partition's leader, and serves the clients of other
+// Join makes the client heed [ToLeaderOf], and serves the clients of other
 // gateways. The dispatcher itself forwards topic changes, and only the controller shows groups.
 func (c *Client) Join(r roles.Roles, peers *peer.Node) {
 	remoteRequest.Handle(peers, func(ctx context.Context, req request) (response, error) { return c.serve(ctx, req), nil })
 	c.leaders = &router.Router{Roles: r, Peers: peers, Timeout: Timeout, Wait: router.MoveTime}
 }
 
-// Request sends req at its version, or at the nearest that the gateway serves. A Produce request
-// must have one partition, and its topic's ID. An error that matches backend.ErrOutcomeUnknown, or
-// that of ctx, leaves open whether the request took effect.
+type partitionKey struct{}
+
+// ToLeaderOf returns a context whose requests go to the leader of a partition.
+func ToLeaderOf(ctx context.Context, p backend.Partition) context.Context {
+	return context.WithValue(ctx, partitionKey{}, p)
+}
+
+// Request sends req at its version, or at the nearest that the gateway serves. An error that matches
+// backend.ErrOutcomeUnknown, or that of ctx, leaves open whether the request took effect.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	who := viewer.From(ctx).Who
 	at := slices.IndexFunc(c.specs, func(s handler.Spec) bool { return s.Key == req.Key() })
@@ -90,10 +96,9 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	req.SetVersion(max(c.specs[at].Min, min(req.GetVersion(), c.specs[at].Max)))
 	sent := request{who, kmsg.NewRequestFormatter(kmsg.FormatterClientID(who.ClientID)).AppendRequest(nil, req, 0)[wire.PrefixSize:]}
 	var got response
-	if produce, ok := req.(*kmsg.ProduceRequest); ok && c.leaders != nil {
-		t := produce.Topics[0]
+	if p, ok := ctx.Value(partitionKey{}).(backend.Partition); ok && c.leaders != nil {
 		var err error
-		if got, err = router.ToLeader(ctx, *c.leaders, backend.Partition{Topic: t.TopicID, Index: t.Partitions[0].Partition}, remoteRequest, sent); err != nil {
+		if got, err = router.ToLeader(ctx, *c.leaders, p, remoteRequest, sent); err != nil {
 			return nil, fmt.Errorf("the partition's leader is unavailable, or runs an earlier release: %w", err)
 		}
 	} else {

@@ -87,6 +87,11 @@ func May(ctx context.Context, op kmsg.ACLOperation, on security.Resource) bool {
 	return From(ctx).Authorize(ctx, op, on, true)
 }
 
+// MayAny reports whether the user of ctx has a permission on some resource of a type.
+func MayAny(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
+	return From(ctx).AuthorizeAny(ctx, op, on)
+}
+
 // Filter returns the items whose resources the user of ctx may describe. It does not modify items,
 // but may return it.
 func Filter[T any](ctx context.Context, items []T, resource func(T) security.Resource) []T {

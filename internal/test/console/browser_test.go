@@ -147,6 +147,11 @@ var (
 		{"reset", "/console/reset-offsets?name=nightly-export&to=shift&value=-5000", "Reset offsets"},
 	}...)
 	browsedPages = append(slices.Clone(picturedPages), []struct{ name, path, heading string }{
+		{"search", "/console/messages?name=orders&search=items[].sku==88", "orders"},
+		{"skip", "/console/skip-record?name=nightly-export&topic=orders&partition=0&offset=184300", "Skip a record"},
+		{"resend", "/console/send-again?name=orders&partition=0&offset=184300", "Send a record again"},
+		{"edit", "/console/produce?name=orders&source=orders&partition=0&offset=184300", "Produce a record"},
+		{"empty", "/console/empty-topic?name=orders", "Empty the topic"},
 		{"create", "/console/create-topic", "Create a topic"},
 		{"configs", "/console/edit-configs?name=orders", "Edit configs"},
 		{"partitions", "/console/add-partitions?name=orders", "Add partitions"},

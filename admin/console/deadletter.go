@@ -1,0 +1,70 @@
+package console
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+	"strconv"
+
+	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/topicname"
+)
+
+// deadLetterPrefixes begin the headers "topic", "partition" and "offset" with which a dead letter names
+// its original. They are those of share groups, Kafka Connect, Kafka Streams, Spring Kafka, Spring Cloud
+// Stream and Quarkus.
+var deadLetterPrefixes = []string{"__dlq.errors.", "__connect.errors.", "__streams.errors.", "kafka_dlt-original-", "x-original-", "dead-letter-"}
+
+// origin is where a dead letter says that it comes from. Any producer can write such headers, so the
+// console only ever offers it.
+type origin struct {
+	Topic     string
+	Partition int32 // negative if it is unknown
+	// Link leads to the original record, if its offset is known and the user may read it.
+	Link string
+	// Copied is false for a letter that only reports its original, and has neither key nor value.
+	Copied bool
+}
+
+// originOf returns nil unless an entry is a dead letter.
+func originOf(ctx context.Context, e browse.Entry) *origin {
+	for _, prefix := range deadLetterPrefixes {
+		topic := string(lastHeader(e, prefix+"topic"))
+		if topicname.Check(topic) != nil {
+			continue
+		}
+		o := &origin{Topic: topic, Partition: -1, Copied: e.Key.Data != nil || e.Value.Data != nil}
+		if index := headerNumber(lastHeader(e, prefix+"partition")); index >= 0 && index <= math.MaxInt32 {
+			o.Partition = int32(index)
+		}
+		if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
+			o.Link = linkWith("message", recordQuery(topic, o.Partition, offset))
+		}
+		return o
+	}
+	return nil
+}
+
+// lastHeader returns the value of an entry's last header of a name, or nil.
+func lastHeader(e browse.Entry, name string) (value []byte) {
+	for _, h := range e.Headers {
+		if string(h.Name.Data) == name {
+			value = h.Value.Data
+		}
+	}
+	return value
+}
+
+// headerNumber reads decimal digits, or Spring's big-endian integers. It is negative for anything else.
+func headerNumber(value []byte) int64 {
+	switch n, err := strconv.ParseInt(string(value), 10, 64); {
+	case err == nil:
+		return n
+	case len(value) == 4:
+		return int64(binary.BigEndian.Uint32(value))
+	case len(value) == 8:
+		return int64(binary.BigEndian.Uint64(value)) // #nosec G115 -- an overflow is negative
+	}
+	return -1
+}

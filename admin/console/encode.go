@@ -1,0 +1,59 @@
+package console
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+)
+
+// topicSchemas encodes the keys and values that are typed for a topic. The zero value leaves them as they are.
+type topicSchemas struct{ Key, Value subjectSchema }
+
+// subjectSchema is the latest version of a subject.
+type subjectSchema struct {
+	Subject string
+	encoder *schemas.Encoder
+	// Missing is set if the registry says that there is no such subject, and Unknown if it does not say.
+	Missing bool
+	Unknown error
+}
+
+// schemasOf looks up the subjects TOPIC-key and TOPIC-value. Only a submitted form waits long for them.
+func (c *Console) schemasOf(ctx context.Context, topic string, submitted bool) (s topicSchemas) {
+	wait := schemaWait
+	if submitted {
+		wait = registryTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	s.Value = c.latestSchema(ctx, topic+"-value")
+	s.Key = c.latestSchema(ctx, topic+"-key")
+	return s
+}
+
+func (c *Console) latestSchema(ctx context.Context, subject string) subjectSchema {
+	encoder, err := c.registry.Encoder(ctx, subject, schemas.Latest, "")
+	if err == nil {
+		return subjectSchema{Subject: subject, encoder: encoder}
+	}
+	if missing, _ := c.registry.LacksSubject(ctx, subject); missing {
+		return subjectSchema{Subject: subject, Missing: true}
+	}
+	return subjectSchema{Subject: subject, Unknown: fmt.Errorf("the schema of %s is unknown: %s", subject, err.Error())}
+}
+
+// Encodes reports whether the subject has a schema.
+func (s subjectSchema) Encodes() bool { return s.encoder != nil }
+
+// encode converts JSON to the schema, if there is one. A text that was decoded with source keeps that type.
+func (s subjectSchema) encode(text []byte, source schemas.Schema) ([]byte, error) {
+	if s.encoder == nil {
+		return text, s.Unknown
+	}
+	data, err := s.encoder.EncodeAs(text, source)
+	if err != nil {
+		return nil, fmt.Errorf("it does not match the subject %s: %w", s.Subject, err)
+	}
+	return data, nil
+}

@@ -1,0 +1,147 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+)
+
+// maxEditable is the longest text that a record puts into a form, in bytes.
+const maxEditable = 1 << 20
+
+// sourceRecord is a whole stored record, as a consumer receives it, that an action sends again. The
+// action reads it again when its form is submitted, so its bytes never pass through the browser.
+type sourceRecord struct {
+	browse.Entry
+	Topic, Link string
+	Origin      *origin // nil unless the record is a dead letter
+	Plugins     []string
+	editable
+}
+
+// editable is a record as far as a form can hold it.
+type editable struct {
+	key, value, headers string
+	// schema is set if the value is decoded.
+	schema schemas.Schema
+	// ValueNote says what the form lacks of the value.
+	ValueNote string
+	// KeptKey and KeptHeaders are not text, and are copied around the form.
+	KeptKey     []byte
+	KeptHeaders []browse.Header
+}
+
+// KeepsKey reports whether an empty field stands for the record's own key.
+func (e editable) KeepsKey() bool { return e.KeptKey != nil }
+
+// readSource reads the record at the URL's partition and offset. It needs all that a record's page needs.
+func (c *Console) readSource(ctx context.Context, r *http.Request, topic string) (s *sourceRecord, _ error) {
+	_, err := c.sensitive("Record contents", func(ctx context.Context, r *http.Request) (any, error) {
+		if err := viewer.From(ctx).Require(ctx, kmsg.Fetch, read, viewer.Topic(topic)); err != nil {
+			return nil, err
+		}
+		if err := c.readers.acquire(ctx); err != nil {
+			return nil, err
+		}
+		defer c.readers.release()
+		values := url.Values{"name": {topic}, "partition": r.URL.Query()["partition"], "offset": r.URL.Query()["offset"]}
+		q, err := c.messageRequest(ctx, values)
+		if err != nil {
+			return nil, err
+		}
+		e, err := c.entry(ctx, q, browse.Query{Limits: downloadLimits})
+		s = &sourceRecord{Entry: e, Topic: topic, Link: linkWith("message", values), Origin: originOf(ctx, e), Plugins: c.Sensitive.FetchPlugins}
+		return nil, err
+	})(ctx, r)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Kind != browse.Record:
+		return nil, &missing{fmt.Sprintf("Offset %d has no record to send: %s.", s.Offset, s.Kind)}
+	case len(s.Headers) < s.HeaderCount:
+		return nil, &missing{"The record has too many headers to be sent again."}
+	}
+	return s, nil
+}
+
+// partitionIn returns the partition of a topic that the record has come from, or −1.
+func (s *sourceRecord) partitionIn(t backend.Topic) int32 {
+	switch {
+	case t.Name == s.Topic:
+		return s.Partition
+	case s.Origin != nil && t.Name == s.Origin.Topic && s.Origin.Partition < t.Partitions:
+		return s.Origin.Partition
+	}
+	return -1
+}
+
+// makeEditable sorts the record's parts into those that a form can hold, and those that are kept.
+func (c *Console) makeEditable(ctx context.Context, s *sourceRecord) {
+	if key := s.Key.Data; len(key) > 0 && isText(key, "") && lastHeader(s.Entry, schemas.KeyHeader) == nil {
+		s.key = string(key)
+	} else {
+		s.KeptKey = key
+	}
+	var lines strings.Builder
+	for _, h := range s.Headers {
+		name, value := string(h.Name.Data), string(h.Value.Data)
+		survives := h.Value.Data != nil && !strings.Contains(name, ":") && name == strings.TrimSpace(name) && value == strings.TrimSpace(value)
+		switch line := name + ": " + value; {
+		case name == schemas.ValueHeader: // consumers would prefer it to the new value's schema
+		case survives && name != schemas.KeyHeader && isText([]byte(line), "") && lines.Len()+len(line) < maxEditable:
+			lines.WriteString(line + "\n")
+		default:
+			s.KeptHeaders = append(s.KeptHeaders, h)
+		}
+	}
+	s.headers = lines.String()
+
+	value, failure := s.Value.Data, "it is not text, or is too long"
+	decode, cancel := c.decoder(ctx)
+	defer cancel()
+	if decode != nil {
+		if decoded, err := decode(value, lastHeader(s.Entry, schemas.ValueHeader)); err != nil {
+			failure = err.Error()
+		} else if decoded != nil {
+			value, s.schema = decoded.JSON, decoded.Schema
+			if decoded.Incomplete != nil {
+				s.ValueNote = "The value was not decoded in full: " + decoded.Incomplete.Error()
+			}
+		}
+	}
+	if isText(value, "\t\r\n") {
+		s.value = string(value)
+	} else {
+		s.ValueNote = "The form cannot hold the record's value, so type a new one: " + failure
+	}
+}
+
+// isText reports whether a form can show data. Of the control characters, it may have the allowed ones.
+func isText(data []byte, allowed string) bool {
+	return len(data) <= maxEditable && utf8.Valid(data) &&
+		!strings.ContainsFunc(string(data), func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune(allowed, r) })
+}
+
+// fill puts the record into the form for producing to a topic.
+func (s *sourceRecord) fill(form url.Values, t backend.Topic) {
+	form.Set("key", s.key)
+	form.Set("value", s.value)
+	form.Set("headers", s.headers)
+	if s.Value.Data == nil {
+		form.Set("tombstone", "on")
+	}
+	if partition := s.partitionIn(t); partition >= 0 {
+		form.Set("partition", fmt.Sprint(partition))
+	}
+}
