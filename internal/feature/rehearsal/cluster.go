@@ -19,6 +19,9 @@ import (
 // A topic has a partition for each broker, so that any broker's failure is noticed, within these limits.
 const minPartitions, maxPartitions = 3, 30
 
+// fenceTimeout leaves most of the final read's time to the read itself.
+const fenceTimeout = 5 * time.Second
+
 // keepRecords overrides the defaults with which a cluster would delete records, as that would look
 // like their loss. A topic that is left behind still empties after a week.
 var keepRecords = map[string]*string{"cleanup.policy": new("delete"), "retention.ms": new("604800000"), "retention.bytes": new("-1")}
@@ -107,7 +110,7 @@ func (c *cluster) createTopic(ctx context.Context, replicas int16, configs map[s
 func (c *cluster) readLog(ctx context.Context) (log []anomaly.Record, err error) {
 	// A new producer ends the transaction that the last one may have left open. If that fails, the
 	// read waits for the transaction's timeout.
-	_ = within(ctx, MinPause, func(ctx context.Context) error {
+	_ = within(ctx, fenceTimeout, func(ctx context.Context) error {
 		return c.withClient(ctx, func(client *kgo.Client) error {
 			_, _, err := client.ProducerID(ctx)
 			return err

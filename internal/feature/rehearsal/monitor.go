@@ -34,9 +34,9 @@ type progress struct {
 // monitor finds interruptions and measures pauses. It is a hook of the clients.
 //
 // An interruption begins with evidence that something broke: a connection that was in constant use
-// has failed, a partition has another leader, or an activity has waited for MinPause. Idle
-// connections and dials do not count, because they also fail on a healthy cluster. It ends when
-// every activity has completed work that began after the latest evidence.
+// has failed, or a partition has another leader or has accepted no write for minPause. Idle
+// connections, dials and slow transactions do not count, because they also occur on a healthy
+// cluster. It ends when every activity has completed work that began after the latest evidence.
 type monitor struct {
 	period time.Duration // the clients' own rest between rounds, which is no pause
 
@@ -157,13 +157,13 @@ func (m *monitor) refused() error {
 func (m *monitor) poll() (events []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.polled) > MinPause/2 { // This process was suspended, which says nothing about the cluster.
+	if time.Since(m.polled) > minPause/2 { // This process was suspended, which says nothing about the cluster.
 		m.restartPauses()
 	}
 	m.polled = time.Now()
 	for a := range m.progress {
-		if m.measure(a) >= MinPause {
-			m.interrupt(fmt.Sprintf("a client has waited for %v", MinPause))
+		if m.measure(a) >= minPause && a.work == writes {
+			m.interrupt(fmt.Sprintf("partition %d accepted no write for %v", a.partition, minPause))
 		}
 	}
 	if !m.evidence.IsZero() && m.waiting(m.evidence) == nil {

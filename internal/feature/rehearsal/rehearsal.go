@@ -26,8 +26,9 @@ import (
 const (
 	// MaxDuration keeps the rounds of the slowest rehearsal a few seconds apart.
 	MaxDuration = 24 * time.Hour
-	// MinPause is how long a client must wait before that alone counts as an interruption.
-	MinPause = 5 * time.Second
+
+	// minPause is how long writes must wait before that alone counts as an interruption.
+	minPause = 5 * time.Second
 
 	maxRecords = 300_000
 	// minPeriod is the shortest time between two rounds of a client. In a round, a producer writes

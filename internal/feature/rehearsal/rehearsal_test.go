@@ -83,9 +83,15 @@ func TestWhatInterrupts(t *testing.T) {
 		"an idle connection closes": {request(kmsg.Metadata, io.EOF), 0},
 		"a partition moves":         {writeTo(2), 1},
 		"a partition stays":         {writeTo(1), 0},
-		"a long pause":              {wait(2 * MinPause), 1},
-		"a short pause":             {wait(MinPause - time.Second), 0},
-		"the command is suspended":  {func(*monitor) { time.Sleep(time.Minute) }, 0},
+		"a long pause":              {wait(2 * minPause), 1},
+		"only writes make progress": {func(m *monitor) {
+			for range 10 {
+				wait(time.Second)(m)
+				m.completed(activity{work: writes}, time.Now())
+			}
+		}, 0},
+		"a short pause":            {wait(minPause - time.Second), 0},
+		"the command is suspended": {func(*monitor) { time.Sleep(time.Minute) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -95,7 +95,7 @@ func (r *Report) judge(history anomaly.History, stalled, unread error) {
 	case unread != nil:
 		r.Reason = fmt.Sprintf("the topic could not be read to its end: %v", unread)
 	case len(r.Interruptions) == 0:
-		r.Reason = fmt.Sprintf("nothing was interrupted: no connection failed, no partition moved, and no client waited for %v", MinPause)
+		r.Reason = fmt.Sprintf("nothing was interrupted: no connection failed, no partition moved, and no write waited for %v", minPause)
 	case !r.Interruptions[len(r.Interruptions)-1].Recovered:
 		r.Reason = "the last interruption began as the rehearsal ended"
 	default:
