@@ -95,12 +95,17 @@ func recordServer(t *testing.T, p program, fixture string, server *iggytest.Proc
 	recordExpected(t, p, fixture, iggyFlags(saveServer(t, fixture, server)))
 }
 
-// saveServer stops a real server and records its data. It returns a server with a copy.
-func saveServer(t *testing.T, fixture string, server *iggytest.Process) iggytest.Server {
+// zipServer stops a real server and records its data directory.
+func zipServer(t *testing.T, fixture string, server *iggytest.Process) {
 	server.Stop()
 	// This directory has the server's configuration, with the paths of this run.
 	require.NoError(t, os.RemoveAll(filepath.Join(server.Data(), "runtime")))
 	zipDir(t, server.Data(), filepath.Join(fixture, dataFile))
+}
+
+// saveServer stops a real server and records its data, also as a dump. It returns a server with a copy.
+func saveServer(t *testing.T, fixture string, server *iggytest.Process) iggytest.Server {
+	zipServer(t, fixture, server)
 
 	// A restart changes the creation times of topics, so the dump follows one.
 	restored := openReal(t, fixture)

@@ -21,12 +21,13 @@ const (
 	V030 = "6c5973b8"
 	V040 = "258142ec"
 	V050 = "ee15767d"
+	V060 = "a848bc3b"
 	// Latest is the commit of release.Latest.
-	Latest = V050
+	Latest = V060
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050}
+var All = []string{V010, V020, V030, V040, V050, V060}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {
