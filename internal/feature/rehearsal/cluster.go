@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -65,9 +64,14 @@ func (c *cluster) withClient(ctx context.Context, use func(*kgo.Client) error, o
 	if err != nil {
 		return err
 	}
-	closeClient := sync.OnceFunc(client.CloseAllowingRebalance)
-	defer closeClient()
-	defer context.AfterFunc(ctx, closeClient)()
+	inUse, done := context.WithCancel(ctx)
+	closed := make(chan struct{})
+	context.AfterFunc(inUse, func() {
+		defer close(closed)
+		client.CloseAllowingRebalance()
+	})
+	defer func() { <-closed }()
+	defer done()
 	return use(client)
 }
 
