@@ -32,7 +32,7 @@ func (e *Endpoint) serve(ln net.Listener, log *zap.Logger, httpLog *stdlog.Logge
 	e.server = &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			l := e.current.Load()
-			l.protect(l.mux, e.addr.IP.IsLoopback()).ServeHTTP(w, r)
+			l.protect(l.checkEveryHost(l.mux), e.addr.IP.IsLoopback()).ServeHTTP(w, r)
 		}),
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       headerTimeout,

@@ -50,6 +50,7 @@ type Listener struct {
 	auth    *basicAuth
 	network network.Network
 	proxies proxyheader.Networks
+	dev     bool // development mode is on
 
 	addr     atomic.Pointer[net.TCPAddr]
 	endpoint *Endpoint

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/security/scram"
 	"github.com/iggykafka/gateway/security/ssl"
@@ -21,18 +22,23 @@ import (
 // Config and a *zap.Logger. If listed first, it starts first and stops last, so
 // that health checks also work during startup and shutdown.
 var Module = fx.Module("admin",
-	fx.Provide(fx.Annotate(provide, fx.ParamTags("", "", "", `optional:"true"`, `optional:"true"`, `optional:"true"`, `optional:"true"`))),
+	fx.Provide(fx.Annotate(provide, fx.ParamTags("", "", "", `optional:"true"`, `optional:"true"`, `optional:"true"`, `optional:"true"`, `optional:"true"`))),
+	fx.Provide(func(l *Listener) devmode.AddressOut {
+		return devmode.AddressOut{Address: devmode.Address{Name: "admin", Get: l.URL}}
+	}),
 	// Two steps, so that the routes' dependencies start after the listener.
 	fx.Invoke(func(*Listener) {}),
 	fx.Invoke(mount),
 )
 
-func provide(lc fx.Lifecycle, c Config, log *zap.Logger, protocols *ssl.Protocols, on network.Network, kafka server.Config, shared *Endpoint) *Listener {
+func provide(
+	lc fx.Lifecycle, c Config, log *zap.Logger, protocols *ssl.Protocols, on network.Network, kafka server.Config, shared *Endpoint, dev devmode.Mode,
+) *Listener {
 	l := New(c, log)
 	if shared != nil {
 		l.endpoint, l.shared = shared, true
 	}
-	l.network, l.proxies = on, trustedProxies(kafka)
+	l.network, l.proxies, l.dev = on, trustedProxies(kafka), dev.On
 	if c.Listen != "" && c.Certificate != "" && protocols != nil {
 		var files io.Closer
 		lc.Append(fx.StartStopHook(func() (err error) {

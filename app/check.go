@@ -76,6 +76,7 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	}
 	l.checkAuthorization(r.Reject)
 	l.checkScaleOut(choices, r)
+	r.RejectLines(l.checkAdvertised())
 	for _, listener := range l.Server.All() {
 		if !r.Rejected("admin.listen") && server.AddressesConflict(l.Admin.Listen, listener.Listen) {
 			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, listener.Section, listener.Listen)

@@ -28,7 +28,12 @@ const memoryFactor = 3
 // the findings of doctor's other checks.
 func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
 	available, known := doctor.AvailableMemory()
+	var mode doctor.Report
+	if l.Dev {
+		mode = doctor.Report{{Check: "mode", Status: doctor.Fail, Text: "development mode is on (" + l.origin["dev"] + ")", Remedy: "remove the key dev"}}
+	}
 	return slices.Concat(
+		mode,
 		l.checkEncryption(s).findings("encryption", "the Kafka listeners and any connection to Iggy are set to use TLS"),
 		l.checkAuthentication().findings("authentication", "every Kafka listener requires credentials"),
 		l.checkAccess(s).findings("authorization", "the authorizer denies by default, and the audit log is enabled"),

@@ -20,7 +20,8 @@ import (
 func (p program) commands(ctx context.Context) *cobra.Command {
 	p.name = cmp.Or(p.name, command.DefaultProgram)
 	flags := newConfigFlags(p)
-	serve := func(p program, l loaded, _ []string) error { return p.serve(ctx, l) }
+	var exitWithStdin bool
+	serve := func(p program, l loaded, _ []string) error { return p.serve(ctx, l, exitWithStdin) }
 	// flags.command gives a command the configuration flags, and makes it call serve with the
 	// loaded configuration.
 	root := flags.command(&cobra.Command{
@@ -34,14 +35,20 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	root.SetOut(p.out)
 	root.SetErr(p.err)
 	addVersion(root, flags)
+	serveCommand := flags.command(&cobra.Command{
+		Use: "serve", Short: "Run the gateway (the default command); --dev suits tests",
+		Long: "Run the gateway. SIGTERM or SIGINT shuts it down gracefully; a second signal stops it\n" +
+			"immediately. --dev changes defaults for a laptop or a test, and logs which.",
+		Example: "  kafka-gateway serve --config gateway.yaml\n" +
+			"  kafka-gateway serve --storage.dir /var/lib/gateway --groups.coordinator durable\n" +
+			"  kafka-gateway serve --dev --listen 127.0.0.1:0 --exit-with-stdin",
+	}, serve)
+	for _, c := range []*cobra.Command{root, serveCommand} {
+		c.Flags().BoolVar(&exitWithStdin, "exit-with-stdin", false, "shut down when standard input closes, as it does when a test is killed")
+	}
+	root.Flags().Lookup("exit-with-stdin").Hidden = true
 	root.AddCommand(
-		flags.command(&cobra.Command{
-			Use: "serve", Short: "Run the gateway (the default command)",
-			Long: "Run the gateway. SIGTERM or SIGINT shuts it down gracefully; a second signal stops it\nimmediately.",
-			Example: "  kafka-gateway serve --config gateway.yaml\n" +
-				"  kafka-gateway serve --storage.dir /var/lib/gateway --groups.coordinator durable",
-		}, serve),
-		configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
+		serveCommand, configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
 	)
 	cli.AddCommands(root, p.environ)
 	// A signal cancels the commands that are Kafka clients. The others handle signals themselves.

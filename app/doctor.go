@@ -211,6 +211,9 @@ func (l loaded) listeners() (all []doctor.Listener) {
 		if len(offered) == 0 {
 			offered = l.SASL.Logins.Mechanisms
 		}
+		if configured.AdvertisesDynamically() {
+			configured.Advertise = "" // only a client can tell
+		}
 		listener := doctor.Listener{
 			Key: configured.Section + "listen", Listen: configured.Listen, Advertise: configured.Advertise, Protocol: configured.Protocol,
 			Plain: len(offered) == 0 || slices.Contains(offered, "PLAIN") || slices.Contains(offered, "OAUTHBEARER"),

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/fx/fxevent"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/settings"
@@ -26,9 +25,14 @@ import (
 //
 //	fx.New(app.Options(app.DefaultConfig(), log), gateway.Plugins()).Run()
 //
-// It lowers max_connections and storage.open_files to fit the limit on open files.
+// It lowers max_connections and storage.open_files to fit the limit on open files. With c.Dev, it
+// changes keys that have their default value.
 func Options(c Config, log *zap.Logger) fx.Option {
-	return loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}.options(log)
+	l, err := fromGo(c, nil)
+	if err != nil {
+		return fx.Error(err)
+	}
+	return l.options(log)
 }
 
 // build creates the fx application of a gateway from the loaded configuration l, without starting
@@ -57,7 +61,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			log,
 			c.Server, c.Admin, c.Metrics, c.Tracing, c.Telemetry, c.Groups, c.Transactions, chosen.Choice(c.Storage.Backend), c.Storage.Config, c.Iggy,
 			c.Topics, c.Fetch, c.Offsets, c.Authorization, c.Quotas, settings.Producer(c.Producer),
-			c.TLS, c.Audit, c.Mirror,
+			c.TLS, c.Audit, c.Mirror, l.devMode(),
 			c.SASL.Logins, c.SASL.Users, c.SASL.Plain, c.SASL.Iggy, c.SASL.OAuthBearer,
 			settings.Describe{PartitionsMax: c.DescribePartitionsMax},
 			&settings.Node{ID: c.NodeID, Rack: c.Rack},

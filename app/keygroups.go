@@ -9,7 +9,7 @@ import (
 
 // commonKeys are the configuration keys that most users need, in the order of "help keys".
 var commonKeys = []string{
-	"listen", "advertise", "protocol", "storage.backend", "storage.dir", "storage.sync",
+	"listen", "advertise", "protocol", "dev", "storage.backend", "storage.dir", "storage.sync",
 	"iggy.address", "iggy.token", "iggy.username", "iggy.password", "iggy.durability",
 	"groups.coordinator", "topics.auto_create", "topics.default_partitions",
 	"tls.certificate", "tls.key", "authorization.authorizer", "authorization.super_users", "admin.listen", "log.level",
@@ -23,7 +23,7 @@ var advancedKeys = []string{
 	"listeners.NAME.c*", "listeners.NAME.key", "listeners.NAME.m*",
 	"storage.open_files", "storage.retention_interval", "*.compaction.*",
 	"iggy.connections.*", "iggy.max_*", "iggy.protocol", "iggy.send_bytes", "iggy.poll_interval", "iggy.accept_*",
-	"topics.max_new_partitions", "groups.max_*", "groups.*_interval", "groups.retain_client_identity", "transactions.max_*",
+	"topics.max_new_partitions", "groups.max_*", "groups.*_interval", "groups.streams_*", "groups.retain_client_identity", "transactions.max_*",
 	"admin.schema_registry.c*", "admin.schema_registry.key", "metrics.lag_interval", "telemetry.max_*", "tls.expiry_warning",
 	"sasl.max_token_size", "sasl.max_logins*", "sasl.*failure_delay", "sasl.max_credentials", "sasl.iggy.*",
 	"sasl.oauthbearer.allow_*", "sasl.oauthbearer.jwks_refresh", "sasl.oauthbearer.clock_skew", "sasl.oauthbearer.scope_claim",

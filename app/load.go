@@ -2,6 +2,8 @@ package app
 
 import (
 	_ "embed"
+	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -39,13 +41,10 @@ type loaded struct {
 // empty. modules are the gateway's fx modules, which can add keys. If the configuration is invalid,
 // the error is a Faults.
 func load(path string, environ []string, flags map[string]string, modules ...fx.Option) (loaded, error) {
-	plugins, err := pluginSections(modules)
+	l, report, err := read(config.Sources{File: path, Environ: environ, Flags: flags}, modules)
 	if err != nil {
 		return loaded{}, err
 	}
-	l := loaded{Config: DefaultConfig(), plugins: plugins}
-	report := l.keyTree().Load(config.Sources{File: path, Environ: environ, Flags: flags})
-	l.origin = report.Origins
 	var choices map[string][]string // the valid values of keys that select a module, by key
 	if l.plugins.Validate(report) { // a plugin's constructors may rely on valid settings
 		choices = moduleChoices(l.withPlugins(modules))
@@ -55,6 +54,46 @@ func load(path string, environ []string, flags map[string]string, modules ...fx.
 		return l, Faults(problems)
 	}
 	return l, nil
+}
+
+// read is load without the checks of the values. The report has the problems that parsing found.
+func read(from config.Sources, modules []fx.Option) (loaded, *config.Report, error) {
+	plugins, err := pluginSections(modules)
+	if err != nil {
+		return loaded{}, nil, err
+	}
+	l := loaded{Config: DefaultConfig(), plugins: plugins}
+	report := l.keyTree().Load(from)
+	l.origin = report.Origins
+	err = l.applyDevDefaults(modules)
+	return l, report, err
+}
+
+// fromGo returns a configuration that a Go program has built. For [Config.Dev], a key counts as set
+// if it differs from its default.
+func fromGo(c Config, modules []fx.Option) (loaded, error) {
+	l := loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}
+	if c.Dev {
+		l.Server.Listeners = maps.Clone(c.Server.Listeners) // the caller's map must not change
+		l.origin = map[string]string{}
+		defaults := defaultValues()
+		for _, k := range l.keyTree().Keys() {
+			if k.String() != defaults[k.Name] {
+				l.origin[k.Name] = "set by the program"
+			}
+		}
+	}
+	err := l.applyDevDefaults(modules)
+	return l, errors.Join(err, l.checkAdvertised())
+}
+
+// defaultValues returns the default of each key.
+func defaultValues() map[string]string {
+	defaults := map[string]string{}
+	for _, k := range (&loaded{Config: DefaultConfig()}).keyTree().Keys() {
+		defaults[k.Name] = k.String()
+	}
+	return defaults
 }
 
 // withPlugins returns the modules together with the loaded settings of their plugins.

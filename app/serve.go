@@ -13,10 +13,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin"
-	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 )
 
@@ -31,8 +31,8 @@ const closeTimeout = 5 * time.Second
 var errSecondSignal = errors.New("ended by a second signal before all requests were answered")
 
 // serve runs a gateway until it gets a signal, ctx is canceled, or it fails. The error is meant
-// for the user, and may have several lines.
-func (p program) serve(ctx context.Context, l loaded) error {
+// for the user, and may have several lines. With exitWithStdin, the end of p.in stops it too.
+func (p program) serve(ctx context.Context, l loaded, exitWithStdin bool) error {
 	log, closeLog, err := p.openLog(l)
 	if err != nil {
 		return err
@@ -41,12 +41,16 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	if p.tune != nil { // tune sets the garbage collector's heap limit, and returns an undo function
 		defer p.tune(l.Server.MemoryBudget / 8 * 7)() // leave an eighth for stacks and other non-heap memory
 	}
+	l.logDevDefaults(log)
 	l.warnAboutSecurity(log)
 	l.warnAboutOtherBackend(log)
 	// Warn about environment variables meant for Apache Iggy's own gateway or for a Kafka broker.
 	logFindings(log, apacheVariables(p.environ))
 	logFindings(log, kafkaVariables(p.environ))
 	l.logLimits(log)
+	if exitWithStdin {
+		return untilInputCloses(ctx, p.in, log, func(ctx context.Context) error { return p.runGateway(ctx, l, log) })
+	}
 	return p.runGateway(ctx, l, log)
 }
 
@@ -56,7 +60,10 @@ func (p program) serve(ctx context.Context, l loaded) error {
 // built with [Options] cannot restart itself. Serve leaves signals, the standard log and the Go
 // runtime alone, so one process can call it several times.
 func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option) error {
-	l := loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}
+	l, err := fromGo(c, modules)
+	if err != nil {
+		return err
+	}
 	return program{out: io.Discard, modules: modules}.runGateway(ctx, l, log)
 }
 
@@ -100,13 +107,15 @@ type graph struct {
 	users  security.ScramCredentials // may be nil
 	iggy   *iggy.Store               // nil with another backend
 	failed chan struct{}             // receives when a module has a fatal error
+
+	addresses devmode.Addresses // those of the modules' own listeners
 }
 
 func (p program) buildGraph(l loaded, log *zap.Logger) (g *graph, err error) {
 	g = &graph{failed: make(chan struct{}, 1)}
 	g.app, err = l.build(log,
 		fx.Options(p.modules...),
-		fx.Populate(&g.server),
+		fx.Populate(&g.server, &g.addresses),
 		fx.Populate(fx.Annotate(&g.users, fx.ParamTags(`optional:"true"`))),
 		fx.Populate(fx.Annotate(&g.iggy, fx.ParamTags(`optional:"true"`))),
 		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{g.failed} }),
@@ -118,7 +127,11 @@ func (p program) buildGraph(l loaded, log *zap.Logger) (g *graph, err error) {
 // end of ctx or a fatal error.
 func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
 	l.warnAboutMissingUsers(ctx, log, g.users)
-	fmt.Fprintf(p.out, "kafka-gateway is ready on %s\n", addresses(g.server.Bound()))
+	ready := fmt.Sprintf("kafka-gateway is ready on %s\n", addresses(g.server.Bound()))
+	if l.Dev {
+		ready += addressLine(g.server.Bound(), g.addresses.All)
+	}
+	fmt.Fprint(p.out, ready) // in one write, because a reader may close the pipe after the first line
 	select {
 	case s := <-p.signals:
 		log.Info("stopping", zap.Stringer("signal", s))

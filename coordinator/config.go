@@ -28,6 +28,9 @@ type Config struct {
 	// InitialRebalanceDelay is how long a new group waits for more members before its
 	// first rebalance completes (default 3s; 0: no delay).
 	InitialRebalanceDelay time.Duration `koanf:"initial_rebalance_delay,zero"`
+	// StreamsInitialRebalanceDelay is how long a new streams group waits for more members,
+	// unless its group config says otherwise (default 3s; 0: no delay).
+	StreamsInitialRebalanceDelay time.Duration `koanf:"streams_initial_rebalance_delay,zero"`
 	// NewMemberJoinTimeout is how long a new member may wait for its first join to
 	// complete before it is removed (default 5m).
 	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`
@@ -115,6 +118,8 @@ func DefaultConfig() Config {
 		RetainClientIdentity:  Auto,
 		OffsetsRetention:      7 * 24 * time.Hour,
 		OffsetsCheckInterval:  10 * time.Minute,
+
+		StreamsInitialRebalanceDelay: 3 * time.Second,
 	}.WithDefaults()
 }
 
@@ -150,6 +155,7 @@ func (c Config) Validate() []error {
 	}
 	notNegative("max_rebalance_timeout", c.MaxRebalanceTimeout)
 	notNegative("initial_rebalance_delay", c.InitialRebalanceDelay)
+	notNegative("streams_initial_rebalance_delay", c.StreamsInitialRebalanceDelay)
 	positive("new_member_join_timeout", c.NewMemberJoinTimeout, c.NewMemberJoinTimeout > 0)
 	c = c.WithDefaults()
 	if c.ConsumerHeartbeatInterval < time.Millisecond {

@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
@@ -102,6 +103,7 @@ type secured struct {
 	Metrics       *prometheus.Registry
 
 	Admin      admin.Config              `optional:"true"`
+	Dev        devmode.Mode              `optional:"true"`
 	Listener   *admin.Listener           `optional:"true"`
 	Server     server.Config             `optional:"true"`
 	TLS        ssl.Config                `optional:"true"`
@@ -116,7 +118,7 @@ type secured struct {
 func (s secured) exposure() exposure {
 	e := exposure{setting: s.Admin.SensitivePages, actions: s.Admin.Actions, authorizer: s.Authorizer != nil, listeners: s.Server.All()}
 	if s.Listener != nil {
-		e.address, e.basicAuth = s.Listener.Addr, s.Admin.BasicAuth
+		e.address, e.basicAuth, e.dev = s.Listener.Addr, s.Admin.BasicAuth, s.Dev.On
 	}
 	if s.SSL != nil {
 		e.clientAuth = cmp.Or(s.TLS.ClientAuth, "none")

@@ -76,6 +76,7 @@ type exposure struct {
 	setting   string // admin.sensitive_pages
 	actions   bool   // admin.actions
 	basicAuth bool
+	dev       bool // development mode, in which the admin listener checks every Host on any interface
 	// address returns the admin listener's address. It is nil if there is no such listener.
 	address    func() net.Addr
 	authorizer bool
@@ -95,7 +96,7 @@ func (e exposure) reasons() []string {
 	return e.needsLogin()
 }
 
-// reasonsAgainstActions returns why actions are off. No setting waives the login for them.
+// reasonsAgainstActions returns why actions are off. admin.sensitive_pages does not waive the login for them.
 func (e exposure) reasonsAgainstActions() []string {
 	if !e.actions {
 		return []string{"admin.actions is false."}
@@ -108,7 +109,7 @@ func (e exposure) needsLogin() (reasons []string) {
 	if e.basicAuth {
 		return nil
 	}
-	if !e.onLoopback() {
+	if !e.dev && !e.onLoopback() {
 		reasons = append(reasons, "The admin listener is not bound to a loopback address.")
 	}
 	if e.authorizer {

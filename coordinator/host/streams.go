@@ -32,7 +32,7 @@ func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartb
 	session, interval := c.timeouts(r.Group, groupconfig.StreamsTimeouts)
 	settings := streams.Settings{
 		SessionTimeout:     session,
-		InitialDelay:       groupconfig.StreamsInitialRebalanceDelay.In(configs),
+		InitialDelay:       groupconfig.StreamsInitialRebalanceDelay(c.cfg).In(configs),
 		AssignmentInterval: groupconfig.StreamsAssignmentInterval.In(configs),
 		Standbys:           groupconfig.StreamsStandbyReplicas.In(configs),
 		Tags:               groupconfig.StreamsRackAwareTags.In(configs),

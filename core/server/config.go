@@ -23,7 +23,10 @@ type Config struct {
 	Listen string `koanf:"listen"`
 	// Advertise is the address that clients are told to connect to, as host or
 	// host:port (default "": the address that the listener is bound to). It is
-	// required when listen is a wildcard address such as 0.0.0.0:9092.
+	// required when listen is a wildcard address such as 0.0.0.0:9092. With
+	// from:connection, each client gets the local address of its own connection. With
+	// from:http, clients wait for the first HTTP request GET /advertise to this listener, and
+	// get its Host header; that needs a single gateway without TLS, SASL or an authorizer.
 	Advertise string `koanf:"advertise"`
 	// Protocol is the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	// (default PLAINTEXT).

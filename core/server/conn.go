@@ -120,6 +120,9 @@ func (c *conn) lead() {
 		err = c.identify()
 	}
 	if err == nil {
+		err = c.findAddress()
+	}
+	if err == nil {
 		err = c.secure()
 	}
 	if err != nil {

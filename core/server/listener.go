@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -33,9 +34,12 @@ type listener struct {
 	protocol  Protocol
 	transport Transport // nil: plaintext
 	ln        net.Listener
-	at        handler.Listener
+	at        handler.Listener     // as configured; see address
+	learned   *learnedAddress      // nil unless the listener learns its address
 	rate      *rate.Limiter        // nil: unlimited
 	proxies   proxyheader.Networks // may send a PROXY header
+
+	toldWaiting sync.Once
 
 	// Guarded by the server's mu.
 	places int
@@ -135,11 +139,18 @@ func (l *listener) take(ln net.Listener) {
 	l.ln = ln
 	host, port := advertised(l.cfg.Advertise, ln.Addr().(*net.TCPAddr))
 	l.at = handler.Listener{Name: l.cfg.Name, Protocol: l.cfg.Protocol, Host: host, Port: port}
+	if l.cfg.AdvertisesDynamically() {
+		l.at.Host = ""
+	}
+	if l.cfg.Advertise == AdvertiseFromHTTP {
+		l.learned = &learnedAddress{known: make(chan struct{})}
+	}
 }
 
 // shown describes the listener for other components.
 func (l *listener) shown() settings.Listener {
-	shown := settings.Listener{Name: l.at.Name, Protocol: l.at.Protocol, Host: l.at.Host, Port: l.at.Port}
+	at := l.address()
+	shown := settings.Listener{Name: at.Name, Protocol: at.Protocol, Host: at.Host, Port: at.Port}
 	if l.protocol.Login {
 		shown.Mechanisms = l.s.with.logins.Offered(l.cfg.Mechanisms)
 	}

@@ -21,7 +21,8 @@ type ListenerConfig struct {
 	// listener must set it). Port 0 picks a free port.
 	Listen string `koanf:"listen"`
 	// Advertise is the address that this listener's clients are told to connect to, as
-	// host or host:port (default "": the address that the listener is bound to).
+	// host, host:port, from:connection or from:http (default "": the address that the
+	// listener is bound to).
 	Advertise string `koanf:"advertise"`
 	// Protocol is the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	// (default PLAINTEXT).
@@ -98,6 +99,11 @@ func (c Config) checkListeners(fault func(format string, args ...any)) {
 		if l.Section != "" && l.Name == DefaultListener && c.Listen != "" {
 			fault(`%slisten: the top-level listen setting already defines the listener "default"; rename this listener, or set listen to ""`, l.Section)
 		}
+		secured := slices.IndexFunc(all, func(other NamedListener) bool { return other.Protocol != Plaintext })
+		if l.Advertise == AdvertiseFromHTTP && secured >= 0 {
+			fault("%sadvertise: %s lets anyone redirect the clients, so it needs PLAINTEXT on every listener, but %sprotocol is %s; set it to host:port",
+				l.Section, l.Advertise, all[secured].Section, all[secured].Protocol)
+		}
 		for _, before := range all[:i] {
 			if AddressesConflict(before.Listen, l.Listen) {
 				fault("%slisten: %q uses the same port as %slisten, %q; each listener needs its own port", l.Section, l.Listen, before.Section, before.Listen)
@@ -123,7 +129,7 @@ func (l NamedListener) check(fault func(format string, args ...any)) {
 			fault("%slisten: wildcard address %q cannot be advertised to clients; set %sadvertise to the host:port they connect to",
 				l.Section, l.Listen, l.Section)
 		}
-	} else if _, _, err := parseAdvertise(l.Advertise); err != nil {
+	} else if _, _, err := parseAdvertise(l.Advertise); err != nil && !l.AdvertisesDynamically() {
 		fault("%sadvertise: %w", l.Section, err)
 	}
 	if l.MaxConnections < 0 {

@@ -65,7 +65,7 @@ var reasons = []struct {
 func (c *conn) gone(err error) bool {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, net.ErrClosed), errors.Is(err, errShutdown),
+		errors.Is(err, net.ErrClosed), errors.Is(err, errShutdown), errors.Is(err, errHTTPAnswered),
 		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return true
 	case errors.Is(err, context.Canceled):

@@ -41,6 +41,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/util/lists"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
@@ -159,18 +160,24 @@ func (s *Server) Start(ctx context.Context) error {
 		}
 		return err
 	}
-	s.node.Advertise(s.listeners[0].at.Host, s.listeners[0].at.Port)
-	var open []settings.Listener
 	for _, l := range s.listeners {
-		open = append(open, l.shown())
 		s.node.Bind(l.at.Name, l.ln.Addr().String())
 	}
-	s.node.Listen(open)
+	s.publishListeners()
 	for _, l := range s.listeners {
 		s.serve(l)
 	}
 	s.listening.Store(true)
 	return nil
+}
+
+// publishListeners gives the node the listeners with their current advertised addresses.
+func (s *Server) publishListeners() {
+	s.mu.Lock() // two listeners may learn their addresses at once
+	defer s.mu.Unlock()
+	open := lists.Map(s.listeners, (*listener).shown)
+	s.node.Advertise(open[0].Host, open[0].Port)
+	s.node.Listen(open)
 }
 
 // serve starts a listener's accept loop.
@@ -193,7 +200,8 @@ type Bound struct {
 	Name, Protocol string
 	// Addr is the bound address.
 	Addr net.Addr
-	// Host and Port are the advertised address.
+	// Host and Port are the advertised address. Host is empty if it depends on the connection,
+	// or has not been learned yet.
 	Host string
 	Port int32
 }
@@ -203,7 +211,8 @@ func (s *Server) Bound() []Bound {
 	var bound []Bound
 	for _, l := range s.listeners {
 		if l.ln != nil {
-			bound = append(bound, Bound{l.cfg.Name, l.cfg.Protocol, l.ln.Addr(), l.at.Host, l.at.Port})
+			at := l.address()
+			bound = append(bound, Bound{l.cfg.Name, l.cfg.Protocol, l.ln.Addr(), at.Host, at.Port})
 		}
 	}
 	return bound

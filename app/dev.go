@@ -1,0 +1,119 @@
+package app
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/devmode"
+	"github.com/iggykafka/gateway/internal/util/config"
+)
+
+// This file implements the key "dev". It changes only keys that the user has not set, which are
+// those without an entry in l.origin.
+
+// devOrigin is the origin of the values that development mode has set.
+const devOrigin = "default with --dev"
+
+// applyDevDefaults changes the defaults if the key dev is set. Modules can add defaults of their own.
+func (l *loaded) applyDevDefaults(modules []fx.Option) error {
+	if !l.Dev {
+		return nil
+	}
+	defaults := l.devDefaults()
+	_ = inspect(modules, func(in devmode.Defaults) { defaults = append(defaults, in.All...) }) // startup reports the error
+	keys := l.keyTree().Keys()
+	for _, d := range defaults {
+		i := slices.IndexFunc(keys, func(k config.Key) bool { return k.Name == d.Key })
+		if i < 0 {
+			return fmt.Errorf("dev: a module has a default for the unknown key %s", d.Key)
+		}
+		if host, _, err := net.SplitHostPort(d.Value); err == nil && strings.HasSuffix(d.Key, ".listen") && l.wantsFreePorts() {
+			d.Value = net.JoinHostPort(host, "0")
+		}
+		if _, set := l.origin[d.Key]; set || keys[i].String() == d.Value {
+			continue
+		}
+		if err := keys[i].Set(d.Value); err != nil {
+			return fmt.Errorf("%s: %w (%s)", d.Key, err, devOrigin)
+		}
+		l.origin[d.Key] = devOrigin
+	}
+	return nil
+}
+
+// devDefaults returns the defaults that suit the rest of the configuration.
+func (l loaded) devDefaults() []devmode.Default {
+	defaults := []devmode.Default{
+		{Key: "groups.initial_rebalance_delay", Value: "0"},
+		{Key: "groups.streams_initial_rebalance_delay", Value: "0"},
+		{Key: "groups.consumer_heartbeat_interval", Value: "500ms"}, // members get their partitions with a heartbeat
+		{Key: "groups.coordinator", Value: "durable"},
+		{Key: "topics.accept_any_replication_factor", Value: "true"},
+		{Key: "admin.actions", Value: "true"},
+		{Key: "admin.listen", Value: l.Admin.Listen}, // only its port may change
+	}
+	if _, given := l.origin["storage.dir"]; !given || l.Storage.Dir == "" {
+		defaults = append(defaults, devmode.Default{Key: "storage.backend", Value: string(chosen.Memory)})
+	}
+	for _, listener := range l.Server.All() {
+		if host, _, err := net.SplitHostPort(listener.Listen); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) && !l.ScaleOut.Enabled {
+			defaults = append(defaults, devmode.Default{Key: listener.Section + "advertise", Value: server.AdvertiseFromConnection})
+		}
+	}
+	return defaults
+}
+
+// wantsFreePorts reports whether the first Kafka listener has port 0.
+func (c Config) wantsFreePorts() bool {
+	all := c.Server.All()
+	return len(all) > 0 && strings.HasSuffix(all[0].Listen, ":0")
+}
+
+// devMode describes the mode to modules.
+func (l loaded) devMode() devmode.Mode {
+	mode := devmode.Mode{On: l.Dev}
+	for key, origin := range l.origin {
+		if origin == devOrigin {
+			mode.Keys = append(mode.Keys, key)
+		}
+	}
+	return mode
+}
+
+// logDevDefaults logs what development mode has changed.
+func (l loaded) logDevDefaults(log *zap.Logger) {
+	if !l.Dev {
+		return
+	}
+	var changed []zap.Field
+	for _, k := range l.keyTree().Keys() {
+		if l.origin[k.Name] == devOrigin {
+			changed = append(changed, zap.String(k.Name, k.String()))
+		}
+	}
+	log.Info("development mode: these defaults have changed, and the console needs a login only if Kafka clients do", changed...)
+}
+
+// addressLine returns the line that follows the ready line in development mode: a JSON object with
+// every address that the gateway has bound.
+func addressLine(bound []server.Bound, others []devmode.Address) string {
+	all := map[string]string{"kafka": bound[0].Addr.String()}
+	for _, b := range bound[1:] {
+		all["listeners."+b.Name] = b.Addr.String()
+	}
+	for _, a := range others {
+		if address := a.Get(); address != "" {
+			all[a.Name] = address
+		}
+	}
+	line, _ := json.Marshal(all) // strings cannot fail
+	return string(line) + "\n"
+}

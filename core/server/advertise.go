@@ -1,0 +1,143 @@
+package server
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// Values of the key advertise for a listener whose address is not known in advance.
+const (
+	// AdvertiseFromConnection gives each client the local address of its own connection.
+	AdvertiseFromConnection = "from:connection"
+	// AdvertiseFromHTTP gives clients the Host of the first "GET /advertise" to the listener's port.
+	AdvertiseFromHTTP = "from:http"
+)
+
+// AdvertisesDynamically reports whether Advertise names a way to find the address, and not an address.
+func (c ListenerConfig) AdvertisesDynamically() bool {
+	return c.Advertise == AdvertiseFromConnection || c.Advertise == AdvertiseFromHTTP
+}
+
+// maxHTTPRequest limits the request line and the headers of an HTTP request, in bytes.
+const maxHTTPRequest = 8 << 10
+
+// errHTTPAnswered ends a connection that carried an HTTP request.
+var errHTTPAnswered = errors.New("an HTTP request has been answered")
+
+// learnedAddress is an advertised address that is set once.
+type learnedAddress struct {
+	once  sync.Once
+	known chan struct{} // closed when at is set
+	at    handler.Listener
+}
+
+// address returns the listener as its clients see it. The host is empty if it depends on the
+// connection, or has not been learned yet.
+func (l *listener) address() handler.Listener {
+	if l.learned != nil {
+		select {
+		case <-l.learned.known:
+			return l.learned.at
+		default:
+		}
+	}
+	return l.at
+}
+
+// findAddress sets the address that the client is told to connect to, if the configuration has none.
+func (c *conn) findAddress() error {
+	switch c.listener.cfg.Advertise {
+	case AdvertiseFromConnection:
+		c.caller.Listener.Host = c.socket.LocalAddr().(*net.TCPAddr).IP.String()
+	case AdvertiseFromHTTP:
+		c.socket.readBy = c.opened.Add(c.s.cfg.FirstRequestTimeout)
+		in := bufio.NewReader(io.LimitReader(&c.socket, maxHTTPRequest))
+		first, err := in.Peek(1)
+		if err != nil {
+			return timeout(err, errFirstRequestTimeout)
+		}
+		if 'A' <= first[0] && first[0] <= 'Z' { // as a Kafka frame, it would have more than 1 GiB
+			return c.serveHTTP(in)
+		}
+		peeked, _ := in.Peek(in.Buffered())
+		c.socket.unread = append(peeked, c.socket.unread...)
+		return c.awaitAddress()
+	}
+	return nil
+}
+
+// awaitAddress holds a Kafka client until the listener has an address. Any guess could lead the
+// client to another broker.
+func (c *conn) awaitAddress() error {
+	l := c.listener
+	if l.address().Host == "" {
+		l.toldWaiting.Do(func() {
+			c.s.log.Warn("Kafka clients wait until the listener has learned its address; send GET /advertise to the address that they use",
+				zap.String("listener", l.cfg.Name))
+		})
+		select {
+		case <-l.learned.known:
+		case <-c.ctx.Done():
+			return c.ctx.Err()
+		case <-time.After(c.s.cfg.FirstRequestTimeout - c.age()):
+			return errFirstRequestTimeout
+		}
+	}
+	c.caller.Listener = l.address()
+	return nil
+}
+
+// serveHTTP answers one HTTP request. It always returns an error, which closes the connection.
+func (c *conn) serveHTTP(in *bufio.Reader) error {
+	status, text := http.StatusBadRequest, "this is a Kafka listener, which answers only GET /advertise"
+	if r, err := http.ReadRequest(in); err == nil {
+		if r.Method == http.MethodGet && r.URL.Path == "/advertise" {
+			status, text = c.listener.learn(r)
+		} else {
+			status = http.StatusNotFound
+		}
+	}
+	_, err := fmt.Fprintf(&c.socket, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"+
+		"Content-Length: %d\r\nConnection: close\r\n\r\n%s\n", status, http.StatusText(status), len(text)+1, text)
+	return cmp.Or(err, errHTTPAnswered)
+}
+
+// learn takes the listener's address from a request, unless it has one. It returns the response.
+func (l *listener) learn(r *http.Request) (status int, text string) {
+	for name := range r.Header {
+		if name == "Origin" || strings.HasPrefix(name, "Sec-Fetch-") {
+			return http.StatusForbidden, "a browser cannot set the advertised address"
+		}
+	}
+	host, port, err := parseAdvertise(r.Host)
+	if err != nil {
+		return http.StatusBadRequest, "the Host header: " + err.Error()
+	}
+	asked := l.at
+	asked.Host, asked.Port = strings.ToLower(host), int32(cmp.Or(port, 80)) // #nosec G115 -- a port
+	l.learned.once.Do(func() {
+		l.learned.at = asked
+		close(l.learned.known)
+		l.s.publishListeners()
+		l.s.log.Info("the listener has learned its advertised address", zap.String("listener", l.cfg.Name), zap.String("advertise", r.Host))
+	})
+	at := l.address()
+	address := net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
+	if at != asked {
+		return http.StatusConflict, "the listener already advertises " + address
+	}
+	return http.StatusOK, address
+}
