@@ -5,6 +5,14 @@
 # 1.5GiB or 1GB. Zero is invalid unless the key's description gives it a
 # meaning. An unknown key prevents startup.
 
+# Changes defaults for a laptop or a test (default false). Groups start at once
+# and stay listed, any replication factor is accepted, and data is in memory
+# unless storage.dir is set. The console shows records and acts without a login,
+# unless Kafka clients authenticate or are authorized. If listen has port 0, all
+# default ports are free ones. A line of JSON with all addresses follows the
+# ready line.
+dev: false
+
 # The address to listen on, as host:port (default 127.0.0.1:9092). Port 0 picks
 # a free port. The keys listen, advertise, protocol and mechanisms define the
 # listener named "default". Set listen to "" to use only the listeners in the
@@ -13,7 +21,10 @@ listen: "127.0.0.1:9092"
 
 # The address that clients are told to connect to, as host or host:port (default
 # "": the address that the listener is bound to). It is required when listen is
-# a wildcard address such as 0.0.0.0:9092.
+# a wildcard address such as 0.0.0.0:9092. With from:connection, each client
+# gets the local address of its own connection. With from:http, clients wait for
+# the first HTTP request GET /advertise to this listener, and get its Host
+# header; that needs a single gateway without TLS, SASL or an authorizer.
 advertise: ""
 
 # The security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (default
@@ -101,8 +112,9 @@ listeners:
     # # must set it). Port 0 picks a free port.
     # listen: ""
 
-    # # The address that this listener's clients are told to connect to, as host
-    # # or host:port (default "": the address that the listener is bound to).
+    # # The address that this listener's clients are told to connect to, as
+    # # host, host:port, from:connection or from:http (default "": the address
+    # # that the listener is bound to).
     # advertise: ""
 
     # # The security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
@@ -460,6 +472,10 @@ groups:
   # completes (default 3s; 0: no delay).
   initial_rebalance_delay: 3s
 
+  # How long a new streams group waits for more members, unless its group config
+  # says otherwise (default 3s; 0: no delay).
+  streams_initial_rebalance_delay: 3s
+
   # How long a new member may wait for its first join to complete before it is
   # removed (default 5m).
   new_member_join_timeout: 5m
@@ -521,7 +537,8 @@ groups:
 startup_topics:
   # NAME:
     # # The name of a topic to create at startup, unless it exists (default "":
-    # # NAME). Set it for a name with a dot, which NAME cannot have.
+    # # NAME). A variable needs it for a name with a dot or a capital letter,
+    # # and a flag for one with a dot.
     # name: ""
 
     # # The number of partitions that the topic is created with (default 0:

@@ -26,9 +26,8 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	// loaded configuration.
 	root := flags.command(&cobra.Command{
 		Use: p.name,
-		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n" +
-			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version\n" +
-			`"kafka-gateway help COMMAND" shows its flags, and "help keys" the configuration.`,
+		Long: `kafka-gateway serves Kafka clients. See "help COMMAND" and "help keys".` + "\n" +
+			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version",
 		Annotations: map[string]string{}, // no footer, so that the help fits on one screen
 	}, serve)
 	root.SetIn(p.in)
@@ -48,7 +47,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	}
 	root.Flags().Lookup("exit-with-stdin").Hidden = true
 	root.AddCommand(
-		serveCommand, configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
+		serveCommand, readyCommand(ctx, flags), configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
 	)
 	cli.AddCommands(root, p.environ)
 	// A signal cancels the commands that are Kafka clients. The others handle signals themselves.

@@ -58,6 +58,17 @@ func (f *configFlags) addTo(c *cobra.Command) {
 	c.FParseErrWhitelist.UnknownFlags = f.err != nil
 }
 
+// sources returns the inputs of the configuration, once the command line has been parsed.
+func (f *configFlags) sources() config.Sources {
+	given := map[string]string{}
+	f.keys.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed {
+			given[flag.Name] = flag.Value.String()
+		}
+	})
+	return config.Sources{File: f.file, Environ: f.program.environ, Flags: given}
+}
+
 // command sets up c to load the configuration from the file, the environment and the flags, and
 // then to call run with it. It returns c.
 func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, args []string) error) *cobra.Command {
@@ -69,13 +80,8 @@ func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, ar
 		c.Annotations = map[string]string{command.Footer: `Every configuration key is also a flag. "kafka-gateway help keys" lists them.`}
 	}
 	c.RunE = func(_ *cobra.Command, args []string) error {
-		p, given := f.program, map[string]string{}
-		f.keys.VisitAll(func(flag *pflag.Flag) {
-			if flag.Changed {
-				given[flag.Name] = flag.Value.String()
-			}
-		})
-		l, err := load(f.file, p.environ, given, p.modules...)
+		p, from := f.program, f.sources()
+		l, err := load(from.File, from.Environ, from.Flags, p.modules...)
 		if err != nil {
 			return err
 		}

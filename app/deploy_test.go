@@ -113,6 +113,8 @@ func TestComposeConfiguration(t *testing.T) {
 		require.Equal(t, "iggy", l.Storage.Backend)
 		require.EqualValues(t, want.durability, l.Iggy.Durability)
 		require.Empty(t, l.otherBackendSettings())
+		require.Equal(t, "gateway:9094", l.Server.Listeners["docker"].Advertise)
+		require.NotContains(t, deployFile(t, file), ":?", "logs and down must work without the password")
 	}
 }
 

@@ -1,6 +1,8 @@
 # A gateway and an Iggy server, with their ports published on loopback only:
 #
 #   IGGY_PASSWORD=... docker compose -f deploy/compose.yaml up --build
+#
+# Clients on the host use 127.0.0.1:9092, and those in other containers gateway:9094.
 name: kafka-gateway
 
 services:
@@ -11,7 +13,7 @@ services:
     restart: unless-stopped
     environment:
       IGGY_ROOT_USERNAME: iggy
-      IGGY_ROOT_PASSWORD: ${IGGY_PASSWORD:?choose a password for Iggy's root user}
+      IGGY_ROOT_PASSWORD: ${IGGY_PASSWORD:-} # Iggy refuses an empty one
       IGGY_TCP_ADDRESS: 0.0.0.0:8090
       IGGY_NODE_ADVERTISED_ADDRESS: iggy
       IGGY_HTTP_ENABLED: "false"
@@ -37,8 +39,14 @@ services:
       KAFKA_GATEWAY_STORAGE__BACKEND: iggy
       KAFKA_GATEWAY_STORAGE__DIR: "" # the image sets it for the embedded store
       KAFKA_GATEWAY_IGGY__ADDRESS: iggy:8090
-      KAFKA_GATEWAY_IGGY__PASSWORD: ${IGGY_PASSWORD}
+      KAFKA_GATEWAY_IGGY__PASSWORD: ${IGGY_PASSWORD:-}
       KAFKA_GATEWAY_IGGY__DURABILITY: fsync # survive a power failure
+      KAFKA_GATEWAY_LISTENERS__DOCKER__LISTEN: 0.0.0.0:9094
+      KAFKA_GATEWAY_LISTENERS__DOCKER__ADVERTISE: gateway:9094
+    healthcheck:
+      test: [CMD, /usr/bin/kafka-gateway, ready]
+      interval: 2s
+      start_period: 1h
     read_only: true
     cap_drop: [ALL]
     security_opt: [no-new-privileges:true]
