@@ -161,6 +161,7 @@ type options struct {
 	connection     Connection
 	json           bool
 	timeout        time.Duration
+	advertised     advertisedTracker
 	wrapConn       func(net.Conn) net.Conn // if set, wraps each connection; it sees unencrypted bytes
 }
 
@@ -220,7 +221,7 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 	if o.runningCommand != nil && o.runningCommand.Parent() == o.runningCommand.Root() {
 		attempt.properties.warnAboutIgnored(o.runningCommand)
 	}
-	client, err := attempt.connect(ctx, o.addresses(attempt.properties), o.wrapConn, opts...)
+	client, err := attempt.connect(ctx, o.addresses(attempt.properties), o.wrapConn, append(opts, kgo.WithHooks(&o.advertised))...)
 	if err != nil {
 		return adminClient{}, err
 	}
@@ -230,7 +231,7 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 }
 
 // explainError rewrites an error of the Kafka client as a message for the user. It covers
-// interruptions, timeouts and authorization failures.
+// interruptions, timeouts, authorization failures and wrong advertised addresses.
 func (o *options) explainError(c *cobra.Command, err error) error {
 	if err == nil || errors.As(err, new(*Unreachable)) || errors.As(err, new(UsageError)) {
 		return err
@@ -239,11 +240,11 @@ func (o *options) explainError(c *cobra.Command, err error) error {
 	case c.Context().Err() == context.Canceled:
 		return errInterrupted
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no response within %v (--timeout)", o.timeout)
+		err = fmt.Errorf("no response within %v (--timeout)", o.timeout)
 	case denied(err):
 		return o.explainDenial(c, err)
 	}
-	return err
+	return o.advertised.explain(err)
 }
 
 // escaped returns err with the control characters in its message escaped. A UsageError stays one.
