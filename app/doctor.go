@@ -120,7 +120,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 		// environment variables meant for Apache Iggy's own gateway or for Kafka. Then check the
 		// secret files, and the external servers that plugins and the web console use.
 		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
-		report = slices.Concat(report, kafkaVariables(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx), l.diagnoseExpiries(ctx))
+		report = slices.Concat(report, kafkaVariables(p.environ), l.lowerCasedTopics(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx), l.diagnoseExpiries(ctx))
 		// tableOf builds the gateway without starting it, which finds the errors that would prevent
 		// a start. Its result, the table of APIs, is not needed.
 		_, err := tableOf(l, p.modules)

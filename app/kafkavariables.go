@@ -82,6 +82,10 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 func replacementOf(setting string) string {
 	setting = coarseTime.ReplaceAllString(listenerPrefix.ReplaceAllString(setting, "$1"), "$1.ms")
 	use := func(key string) string { return fmt.Sprintf("use the key %s (%s)", key, config.EnvName(key)) }
+	if setting == "create.topics" { // a variable of community images
+		return fmt.Sprintf("use the section startup_topics, such as %s=Orders and %s=3",
+			config.EnvName("startup_topics.orders.name"), config.EnvName("startup_topics.orders.partitions"))
+	}
 	for _, pair := range kafkaKeys {
 		if matched, _ := path.Match(pair[0], setting); matched { // the patterns are valid
 			return use(pair[1])

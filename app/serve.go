@@ -47,6 +47,7 @@ func (p program) serve(ctx context.Context, l loaded, exitWithStdin bool) error 
 	// Warn about environment variables meant for Apache Iggy's own gateway or for a Kafka broker.
 	logFindings(log, apacheVariables(p.environ))
 	logFindings(log, kafkaVariables(p.environ))
+	logFindings(log, l.lowerCasedTopics(p.environ))
 	l.logLimits(log)
 	if exitWithStdin {
 		return untilInputCloses(ctx, p.in, log, func(ctx context.Context) error { return p.runGateway(ctx, l, log) })

@@ -124,8 +124,11 @@ func TestWrongProfiles(t *testing.T) {
 	a.run("profiles use prod")
 	for content, want := range map[string]string{
 		"hunter2":                           "is not a YAML mapping",
-		"bootstrap: a:1\npassword: hunter2": `has the unknown key "password"`,
-		"bootstrap: a:1\ntls: hunter2":      "the value of tls is invalid",
+		"bootstrap: a:1\npassword: hunter2": `line 2 has the unknown key "password"`,
+		"bootstrap: a:1\nuser: [hunter2]":   "line 2: user takes one value",
+		"bootstrap: a:1\nca: {hunter2: a}":  "line 2: ca takes one value",
+		"bootstrap: a:1\n\tuser: hunter2":   "line 2: is indented with a tab",
+		"bootstrap: a:1\ntls: hunter2":      "line 2: the value of tls is invalid",
 		"":                                  "lacks the key bootstrap",
 	} {
 		require.NoError(t, os.WriteFile(a.file("prod.yaml"), []byte(content), 0o600))

@@ -3,15 +3,16 @@
 package profile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -116,17 +117,35 @@ func (s Store) Get(name string) (Profile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
-	var p Profile
-	if yaml.Unmarshal(content, &p) != nil { // its message could quote a secret that was pasted in
-		return nil, fmt.Errorf("%s is not a YAML mapping of flags to single values", path)
+	p, err := decode(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	for _, flag := range slices.Sorted(maps.Keys(p)) {
-		if !slices.Contains(Flags, flag) {
-			return nil, fmt.Errorf("%s has the unknown key %q; a profile can have %s", path, flag, strings.Join(Flags, ", "))
+	return p, nil
+}
+
+// decode parses a profile's file. Its errors show no value, which could be a secret that was pasted in.
+func decode(content []byte) (Profile, error) {
+	values, err := config.ParseValues(content)
+	if err != nil {
+		return nil, err
+	}
+	p := Profile{}
+	for _, v := range values {
+		flag, _, isSection := strings.Cut(v.Key, ".")
+		_, notBool := strconv.ParseBool(v.Text)
+		switch {
+		case !slices.Contains(Flags, flag):
+			return nil, fmt.Errorf("line %d has the unknown key %q; a profile can have %s", v.Line, flag, strings.Join(Flags, ", "))
+		case isSection, v.Items != nil && flag != Address:
+			return nil, fmt.Errorf("line %d: %s takes one value", v.Line, flag)
+		case flag == "tls" && notBool != nil:
+			return nil, fmt.Errorf("line %d: the value of tls is invalid; write true or false", v.Line)
 		}
+		p[flag] = cmp.Or(v.Text, strings.Join(v.Items, ","))
 	}
 	if p[Address] == "" {
-		return nil, fmt.Errorf("%s lacks the key %s", path, Address)
+		return nil, fmt.Errorf("lacks the key %s", Address)
 	}
 	return p, nil
 }

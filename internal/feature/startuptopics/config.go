@@ -19,7 +19,8 @@ type Config map[string]Topic
 // Topic is a topic that exists once the gateway is ready.
 type Topic struct {
 	// Name is the name of a topic to create at startup, unless it exists (default "":
-	// NAME). Set it for a name with a dot, which NAME cannot have.
+	// NAME). A variable needs it for a name with a dot or a capital letter, and a flag
+	// for one with a dot.
 	Name string `koanf:"name"`
 	// Partitions is the number of partitions that the topic is created with (default 0:
 	// topics.default_partitions).

@@ -20,6 +20,7 @@ type Sources struct {
 // setting is the value that one source gives to one key.
 type setting struct {
 	key, origin string
+	line        int // in the file
 	text        string
 	items       []string // not nil for a YAML list
 	empty       bool     // YAML's null or {}
@@ -82,6 +83,11 @@ func (l loader) readFile(from Sources) []setting {
 	}
 	for i := range settings {
 		settings[i].origin = "file " + path
+	}
+	for _, k := range l.reference {
+		if section, named := strings.CutSuffix(k.Pattern, "."+AnyName+".name"); named && !k.OfPlugin() {
+			settings = l.nameDottedEntries(section, settings)
+		}
 	}
 	for _, k := range l.reference {
 		if k.Pairs {
@@ -212,7 +218,7 @@ func (l loader) suggest(name string) string {
 		return fmt.Sprintf("this binary has no plugin with settings named %q", parts[1])
 	}
 	if slices.ContainsFunc(l.reference, func(k Key) bool { return k.Pattern == parts[0]+"."+AnyName+".name" }) {
-		return "`kafka-gateway help keys` lists all keys; a name with a dot belongs in its entry's key name"
+		return "`kafka-gateway help keys` lists all keys; outside a file, a name with a dot belongs in its entry's key name"
 	}
 	return "`kafka-gateway help keys` lists all keys"
 }

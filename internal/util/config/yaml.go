@@ -204,7 +204,7 @@ func (f *flattener) leaf(key string, p pair) (err error) {
 		return fmt.Errorf("has more than %d keys", maxKeys)
 	}
 	f.seen[key] = true
-	s := setting{key: key, inFile: true, empty: isNull(p.value) || p.value.Kind == yaml.MappingNode}
+	s := setting{key: key, line: p.name.Line, inFile: true, empty: isNull(p.value) || p.value.Kind == yaml.MappingNode}
 	if p.value.Kind == yaml.SequenceNode {
 		s.items, err = f.list(p.value)
 	} else if !s.empty {
