@@ -17,6 +17,9 @@ type counting struct {
 	joins atomic.Int64
 }
 
+// Unwrap keeps the consumer, share and streams protocols of the embedded coordinator.
+func (c *counting) Unwrap() coordinator.Coordinator { return c.Coordinator }
+
 func (c *counting) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
 	c.joins.Add(1)
 	return c.Coordinator.Join(ctx, r)
@@ -25,12 +28,6 @@ func (c *counting) Join(ctx context.Context, r coordinator.JoinRequest) coordina
 func TestWrappersConform(t *testing.T) {
 	t.Parallel()
 	coordinatortest.Conform(t, func(t *testing.T, cfg coordinator.Config) coordinator.Coordinator {
-		c := &counting{Coordinator: memory.New(cfg)}
-		t.Cleanup(func() {
-			if t.Failed() {
-				t.Logf("after %d joins", c.joins.Load())
-			}
-		})
-		return c
+		return &counting{Coordinator: memory.New(cfg)}
 	})
 }
