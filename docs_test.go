@@ -79,7 +79,8 @@ func anchors(page string) []string {
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
 		"README.md":             {"examples"},
-		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins"},
+		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
+		"docs/tasks/test.md":    {"app/gatewaytest"},
 		"plugin/README.md":      {"internal/test/admin"},
 		"coordinator/README.md": {"coordinator"},
 	} {

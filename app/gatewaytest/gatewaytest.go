@@ -106,6 +106,10 @@ func Config(change func(*app.Config)) fx.Option {
 	return newOption(func(s *setup) { change(&s.config) })
 }
 
+// Dev gives the gateway the defaults of kafka-gateway --dev: groups stay listed when they stop, and
+// any replication factor is accepted.
+func Dev() fx.Option { return Config(func(c *app.Config) { c.Dev = true }) }
+
 // Iggy makes the gateway store all data in the Iggy server at an address. Topics go into the given
 // stream, and the gateway's own state into one with the suffix "-gateway", so gateways with
 // different streams can share a server. It uses the credentials of iggytest's servers. The request
