@@ -74,3 +74,7 @@ func TestOnlyANamedUncleanElectionAcceptsALoss(t *testing.T) {
 	require.Equal(t, lost, *resp.Topics[0].Partitions[0].ErrorMessage)
 	require.Equal(t, []string{"User:ANONYMOUS"}, topics.acceptedBy)
 }
+
+func TestSmallestLossNamesNoRecordThatMayNeverHaveExisted(t *testing.T) {
+	require.Equal(t, "any records from offset 28 on are lost, and new records get offsets from there", describe(backend.Loss{From: 28, To: 29}))
+}
