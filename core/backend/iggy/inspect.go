@@ -100,6 +100,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	i.CheckClock(ctx)
 	i.CheckTopics(ctx)
 	i.CheckGrowth(ctx)
+	i.CheckOpenFiles(ctx)
 	i.CheckStreams(ctx)
 	i.CheckSettings(ctx, newGate(cfg, names, shared, log))
 	return advice, nil

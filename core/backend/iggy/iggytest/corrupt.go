@@ -63,3 +63,22 @@ func LoseOffsets(server Server) {
 		p.must(os.Truncate(name, 0))
 	}
 }
+
+// InterruptDeletion calls a function that deletes topics, and kills server 0.9 as if it had not removed their
+// files yet. A real server gets them back from a copy.
+func InterruptDeletion(server Server, deleteTopics func()) {
+	p, real := server.(*Process)
+	if !real {
+		server.(*Standin).StallRemovals()
+		deleteTopics()
+		server.Kill()
+		return
+	}
+	p.t.Helper()
+	streams, copied := filepath.Join(p.data, "streams"), p.t.TempDir()
+	p.must(os.CopyFS(copied, os.DirFS(streams)))
+	deleteTopics()
+	p.Kill()
+	p.must(os.RemoveAll(streams))
+	p.must(os.CopyFS(streams, os.DirFS(copied)))
+}

@@ -13,6 +13,7 @@ const retryAfter = 10 * time.Second
 // run is the journal's loop. It waits for a reason to work, until the journal is closed or lost.
 func (j *Journal) run(ctx context.Context) {
 	defer close(j.done)
+	defer j.stream.stopPreparing()
 	ticker := time.NewTicker(j.opts.Renew / 5)
 	defer ticker.Stop()
 	connected := j.holder.sends.Changed()
@@ -82,9 +83,10 @@ func (j *Journal) round(ctx context.Context) {
 func (j *Journal) situation(p progress, now time.Time) situation {
 	s := situation{
 		progress: p, stopping: j.Err() != nil, slow: j.holder.pace.slowWrite(now) > 0, unfinished: j.write != nil, renewal: j.holder.renewal(),
-		short: j.log.short, obsolete: j.log.obsolete, damaged: j.log.misread || j.log.state.lost > 0,
+		short: j.log.short, obsolete: j.log.obsolete, damaged: j.log.flawed(),
 		log: size{j.log.state.records, j.log.state.bytes}, floor: size{j.opts.FloorRecords, j.opts.FloorBytes}, compactAfter: j.compactAfter,
 		garbage: j.log.state.marked && !j.log.short && j.stream.hasGarbage(now), collectAfter: j.stream.collectAfter,
+		preparing: j.stream.preparing(),
 	}
 	s.content.records, s.content.bytes = j.content.size()
 	if c := j.compaction; c != nil {
@@ -92,6 +94,9 @@ func (j *Journal) situation(p progress, now time.Time) situation {
 	}
 	return s
 }
+
+// flawed reports whether the log is misread, or has an accepted loss.
+func (l *topicLog) flawed() bool { return l.misread || l.state.lost > 0 }
 
 // do carries out one action. It never starts another: what has to follow, next finds in the state.
 func (j *Journal) do(ctx context.Context, a action) error {
@@ -108,6 +113,9 @@ func (j *Journal) do(ctx context.Context, a action) error {
 	case doResend:
 		return j.send(ctx, j.write)
 	case doCompact:
+		if !j.log.obsolete && !j.log.flawed() && j.stream.prepare(ctx, j.queue.notify) {
+			return nil // it is due again once the generation exists
+		}
 		j.compaction = &compaction{holder: j.holder, stream: j.stream, from: j.log, stage: copying, serving: !j.log.obsolete && !j.log.misread}
 	case doCopy:
 		if err := c.copy(ctx); err != nil {

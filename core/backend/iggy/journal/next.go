@@ -73,6 +73,7 @@ type situation struct {
 
 	log, content, floor size
 	compactAfter        time.Time // postpones a compaction after a failure
+	preparing           bool      // the next generation is being created
 	stage               stage
 	serving             bool // commits continue during the compaction
 
@@ -144,7 +145,7 @@ func nextInCompaction(s situation, now time.Time) action {
 
 // compactionDue reports whether the log has to be replaced, or is much larger than its content.
 func (s situation) compactionDue(now time.Time) bool {
-	if now.Before(s.compactAfter) {
+	if now.Before(s.compactAfter) || s.preparing && !s.damaged && !s.obsolete {
 		return false
 	}
 	factor := int64(1)

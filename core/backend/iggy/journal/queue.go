@@ -52,7 +52,7 @@ func (c *commit) answer(err error) {
 type commitQueue struct {
 	stream  string
 	log     *zap.Logger
-	wake    chan struct{} // a commit has been queued
+	wake    chan struct{} // the loop has work
 	closing chan struct{}
 	lost    chan struct{}
 
@@ -95,11 +95,16 @@ func (q *commitQueue) enqueue(c *commit) error {
 	}
 	q.waiting = append(q.waiting, c)
 	q.bytes += size
+	q.notify()
+	return nil
+}
+
+// notify wakes the loop.
+func (q *commitQueue) notify() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 // abandon handles a commit whose caller has stopped waiting.

@@ -100,6 +100,41 @@ func TestLeaseOutlastsACutOnASlowDisk(t *testing.T) {
 	})
 }
 
+// stagingDisk takes five writes for a creation.
+type stagingDisk struct{ *slowDisk }
+
+func (d stagingDisk) Capabilities() driver.Capabilities {
+	caps := d.slowDisk.Capabilities()
+	caps.StagedCreation = true
+	return caps
+}
+
+func (d stagingDisk) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
+	for range 4 {
+		d.wait()
+	}
+	return d.slowDisk.CreateTopic(ctx, t, settings)
+}
+
+func TestLeaseOutlastsAStagedCreation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, o := newFakeServer(), options()
+		disk := stagingDisk{&slowDisk{Storage: clientdriver.Wrap(s.connect())}}
+		withGrace(&o)
+		o.FloorRecords = 5
+		j, err := OpenDriver(t.Context(), disk, o)
+		require.NoError(t, err)
+		disk.delay.Store(int64(slowWriteTime))
+		time.Sleep(testLease)
+		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(slowWriteTime / 10) {
+			require.True(t, j.Confirmed())
+		}
+		require.NotContains(t, s.names(), topicName(1))
+		require.NoError(t, j.Close())
+	})
+}
+
 func TestSlowWritesAreReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

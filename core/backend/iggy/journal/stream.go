@@ -64,9 +64,18 @@ type stream struct {
 	unsaved    *atomic.Bool // Options.Unsaved
 
 	replaced     replacedGenerations
-	highest      uint64    // the highest generation seen
-	garbage      []uint64  // generations to delete
-	collectAfter time.Time // postpones that after a failure
+	highest      uint64       // the highest generation seen
+	garbage      []uint64     // generations to delete
+	collectAfter time.Time    // postpones that after a failure
+	prepared     *preparation // of the next generation, or nil
+}
+
+// preparation is the creation of a generation in the background.
+type preparation struct {
+	number uint64
+	cancel func()
+	done   chan struct{}
+	err    error // valid once done is closed
 }
 
 func newStream(server driver.Storage, opts Options) *stream {
@@ -109,11 +118,57 @@ func (s *stream) create(ctx context.Context, number uint64) error {
 // createNext creates a generation. Numbers are never reused, so a former owner's late request cannot
 // affect a live generation. It also returns the log after an error, because the topic may exist.
 func (s *stream) createNext(ctx context.Context) (*topicLog, error) {
+	if p := s.prepared; p != nil {
+		<-p.done
+		if s.prepared = nil; driver.Code(p.err) != ierror.TopicNameAlreadyExistsCode {
+			return s.open(p.number), p.err
+		}
+	}
 	for {
 		s.highest++
 		if err := s.create(ctx, s.highest); driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
 			return s.open(s.highest), err
 		}
+	}
+}
+
+// prepare begins to create the generation that createNext will return, if that takes several writes. On a slow
+// server, commits and renewals could not wait for them. It reports whether it has begun, and then calls done later.
+func (s *stream) prepare(ctx context.Context, done func()) bool {
+	if !s.caps.StagedCreation || s.prepared != nil {
+		return false
+	}
+	s.highest++
+	ctx, cancel := context.WithCancel(ctx)
+	p := &preparation{number: s.highest, cancel: cancel, done: make(chan struct{})}
+	s.prepared = p
+	go func() {
+		defer cancel()
+		p.err = s.create(ctx, p.number)
+		close(p.done)
+		done()
+	}()
+	return true
+}
+
+// preparing reports whether createNext would have to wait for that.
+func (s *stream) preparing() bool {
+	if s.prepared == nil {
+		return false
+	}
+	select {
+	case <-s.prepared.done:
+		return false
+	default:
+		return true
+	}
+}
+
+// stopPreparing waits for its end. The next holder deletes a generation that it leaves.
+func (s *stream) stopPreparing() {
+	if p := s.prepared; p != nil {
+		p.cancel()
+		<-p.done
 	}
 }
 

@@ -16,10 +16,13 @@ type disk struct {
 	options Options
 
 	streams slab[stream]
+	files   files
 	full    bool
 	spared  string        // the stream for which it is never full
 	skew    time.Duration // of the clock that stamps messages
 	synced  time.Time     // by that clock; a power failure spares the messages from before
+	// size is that of a limited disk, and room what the server's files may take of it.
+	size, room uint64
 }
 
 // FillDisk makes every send fail that does not fit in the last page of its segment.
@@ -34,7 +37,7 @@ func (d *disk) FreeDisk() { d.setFull(false, "") }
 func (d *disk) setFull(full bool, spared string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.full, d.spared = full, spared
+	d.full, d.spared, d.size = full, spared, 0
 }
 
 // failedWrites is what failed sends leave in a partition until the next start.

@@ -1,8 +1,6 @@
 package standintest
 
 import (
-	"bytes"
-	"slices"
 	"sort"
 	"time"
 
@@ -84,17 +82,4 @@ func (d *disk) Stored(selected func(stream, topic string) bool) (size uint64) {
 		}
 	}
 	return size
-}
-
-// Contains reports whether any stored message has a text.
-func (d *disk) Contains(text string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	wanted := []byte(text)
-	for p := range d.partitions {
-		if slices.ContainsFunc(p.messages, func(m []byte) bool { return bytes.Contains(m, wanted) }) {
-			return true
-		}
-	}
-	return false
 }

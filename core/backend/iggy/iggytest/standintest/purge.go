@@ -4,9 +4,9 @@ package standintest
 // changes, not even the creation times.
 func (t *topic) purge() {
 	for _, p := range t.partitions {
-		lastRequest := p.lastRequest
+		lastRequest, foreign := p.lastRequest, p.foreign
 		*p = *newPartition(p.created)
-		p.lastRequest = lastRequest
+		p.lastRequest, p.foreign = lastRequest, foreign
 	}
 }
 
@@ -17,7 +17,7 @@ func (cat *catalog) purgeTopic(_ *conn, body *reader) (uint32, []byte) {
 	}
 	_, t, status := cat.disk.find(streamID, topicID)
 	if status == 0 {
-		t.purge()
+		cat.disk.purge(t)
 	}
 	return status, nil
 }
@@ -32,7 +32,7 @@ func (cat *catalog) purgeStream(_ *conn, body *reader) (uint32, []byte) {
 		return errStreamNotFound, nil
 	}
 	for _, t := range st.topics.all() {
-		t.purge()
+		cat.disk.purge(t)
 	}
 	return 0, nil
 }

@@ -131,6 +131,7 @@ func (s *Server) Start() error {
 	if !s.options.Build.is09() {
 		s.disk.restore()
 	}
+	s.disk.reopen()
 	s.sessions.restarted()
 	s.starts++
 	s.life = l

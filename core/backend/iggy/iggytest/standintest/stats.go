@@ -12,12 +12,15 @@ const (
 )
 
 func (s *Server) getStats(*conn, *reader) (uint32, []byte) {
-	var topics, partitions, messages, size uint64
+	var topics, partitions, segments, messages, size uint64
 	streams := s.disk.streams.all()
 	for _, st := range streams {
 		for _, t := range st.topics.all() {
 			topics++
 			partitions += uint64(len(t.partitions))
+			for _, p := range t.partitions {
+				segments += uint64(len(p.segments))
+			}
 			tSize, tMessages := t.totals()
 			size, messages = size+tSize, messages+tMessages
 		}
@@ -34,7 +37,7 @@ func (s *Server) getStats(*conn, *reader) (uint32, []byte) {
 	w.u32(uint32(len(streams)))
 	w.u32(uint32(topics))
 	w.u32(uint32(partitions))
-	w.u32(uint32(partitions)) // segments
+	w.u32(uint32(segments))
 	w.u64(messages)
 	w.u32(uint32(len(s.sessions.clients)))
 	w.u32(0) // consumer groups
@@ -44,8 +47,9 @@ func (s *Server) getStats(*conn, *reader) (uint32, []byte) {
 	w.u32(8000) // the version as a number
 	w.u32(0)    // cache metrics
 	w.u32(1)    // threads
-	w.u64(freeDisk)
-	w.u64(diskSize)
+	free, total := s.disk.space()
+	w.u64(free)
+	w.u64(total)
 	if s.options.Build.is010() {
 		w.u64(64)      // open files
 		w.u64(1 << 16) // their limit

@@ -11,6 +11,10 @@ type stream struct {
 	name    string
 	created created
 	topics  slab[topic]
+	// encrypted is true if server 0.10 has got a key for it. The fake stores plaintext all the same.
+	encrypted bool
+	// tinySegments makes every send fill a segment.
+	tinySegments bool
 }
 
 type topic struct {

@@ -1,6 +1,10 @@
 package standintest
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+)
 
 // catalog serves the requests for streams, topics and consumer groups.
 type catalog struct {
@@ -26,6 +30,26 @@ func (st *stream) describe(w *writer) {
 	w.string8(st.name)
 }
 
+func (st *stream) describeOptions(w *writer, b Build) {
+	if !b.is010() {
+		b.noOptions(w)
+		return
+	}
+	source := "none"
+	if st.encrypted {
+		source = "stream"
+	}
+	w.string32("") // explicit ones
+	w.string32(string(vsrtest.Options{"encryption_key_source": vsrtest.Text(source)}.Append(nil)))
+}
+
+// EncryptStream makes a stream of server 0.10 one that was created with a key.
+func (cat *catalog) EncryptStream(name string) {
+	cat.mu.Lock()
+	defer cat.mu.Unlock()
+	cat.disk.streamNamed(name).encrypted = true
+}
+
 // getStream answers with nothing for a stream that is not there.
 func (cat *catalog) getStream(_ *conn, body *reader) (uint32, []byte) {
 	st := cat.disk.stream(body.identifier())
@@ -34,7 +58,7 @@ func (cat *catalog) getStream(_ *conn, body *reader) (uint32, []byte) {
 	}
 	var w writer
 	st.describe(&w)
-	cat.options.Build.noOptions(&w)
+	st.describeOptions(&w, cat.options.Build)
 	for _, t := range st.topics.all() {
 		t.describe(&w)
 	}
@@ -45,7 +69,7 @@ func (cat *catalog) getStreams(*conn, *reader) (uint32, []byte) {
 	var w writer
 	for _, st := range cat.disk.streams.all() {
 		st.describe(&w)
-		cat.options.Build.noOptions(&w)
+		st.describeOptions(&w, cat.options.Build)
 	}
 	return 0, w
 }
@@ -59,10 +83,18 @@ func (cat *catalog) createStream(_ *conn, body *reader) (uint32, []byte) {
 		return errStreamExists, nil
 	}
 	st := &stream{name: name, created: stamp()}
+	if cat.options.Build.is010() {
+		const keySize = 32
+		options, ok := vsrtest.ParseOptions(body.rest)
+		key, encrypted := options["encryption_key"]
+		if st.encrypted = encrypted; !ok || encrypted && len(key.Bytes) != keySize {
+			return errInvalidOption, nil
+		}
+	}
 	st.id = cat.disk.streams.add(st)
 	var w writer
 	st.describe(&w)
-	cat.options.Build.noOptions(&w)
+	st.describeOptions(&w, cat.options.Build)
 	return 0, w
 }
 
@@ -90,6 +122,9 @@ func (cat *catalog) deleteStream(_ *conn, body *reader) (uint32, []byte) {
 	st := cat.disk.stream(at)
 	if st == nil {
 		return errStreamNotFound, nil
+	}
+	for _, t := range st.topics.all() {
+		cat.disk.vacate(st, t, 0)
 	}
 	cat.disk.streams.remove(st.id)
 	return 0, nil

@@ -168,6 +168,7 @@ func (cat *catalog) deleteTopic(_ *conn, body *reader) (uint32, []byte) {
 	}
 	st, t, status := cat.disk.find(streamID, topicID)
 	if status == 0 {
+		cat.disk.vacate(st, t, 0)
 		st.topics.remove(t.id)
 	}
 	return status, nil
@@ -181,9 +182,10 @@ func (cat *catalog) createPartitions(_ *conn, body *reader) (uint32, []byte) {
 	if count == 0 || count > maxPartitions {
 		return errTooManyPartitions, nil
 	}
-	_, t, status := cat.disk.find(streamID, topicID)
+	st, t, status := cat.disk.find(streamID, topicID)
 	if status == 0 {
 		t.grow(int(count), stamp())
+		cat.disk.occupy(st, t, len(t.partitions)-int(count))
 	}
 	return status, nil
 }
@@ -196,13 +198,14 @@ func (cat *catalog) deletePartitions(_ *conn, body *reader) (uint32, []byte) {
 	if count == 0 || cat.options.Build.is09() && count > maxPartitions {
 		return errTooManyPartitions, nil
 	}
-	_, t, status := cat.disk.find(streamID, topicID)
+	st, t, status := cat.disk.find(streamID, topicID)
 	if status != 0 {
 		return status, nil
 	}
 	if int(count) > len(t.partitions) {
 		return errInvalidPartitions, nil
 	}
+	cat.disk.vacate(st, t, len(t.partitions)-int(count))
 	t.partitions = t.partitions[:len(t.partitions)-int(count)]
 	return 0, nil
 }

@@ -28,6 +28,8 @@ type state09 struct {
 	// deleteUpTo is the last offset that a request has asked to delete, or 0. It is metadata, so it
 	// survives every restart.
 	deleteUpTo uint64
+	// foreign are the messages in the segments that an earlier partition has left in the directory.
+	foreign [][]byte
 	// lastRequest is each client's highest request number.
 	lastRequest map[[16]byte]uint64
 }
@@ -70,6 +72,9 @@ func (l *logs) send09(r *request) (status uint32, reply []byte, hangs bool) {
 		return 0, nil, false
 	}
 	base, hangs := l.appendBatch(t, p, r.send.messages)
+	if st.tinySegments && p.last().entries > 0 {
+		p.segments = append(p.segments, segment{start: p.next})
+	}
 	return 0, confirmation(st.id, t.id, t.indexOf(p), base), hangs
 }
 
@@ -78,6 +83,9 @@ func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint
 	size := uint64(vsrtest.HeaderSize)
 	for _, m := range messages {
 		size += sizeInBatch(m)
+	}
+	if free, _ := l.disk.space(); size > free {
+		l.disk.full = true
 	}
 	if l.disk.full && size > -p.last().bytes%pageSize {
 		if l.options.Build == Build09Prerelease && !p.hasRemains && p.last().bytes%pageSize != 0 {

@@ -129,6 +129,7 @@ func (cat *catalog) addTopic(body *reader) (*topic, uint32) {
 	}
 	t.grow(int(count), t.created)
 	t.id = st.topics.add(t)
+	cat.disk.occupy(st, t, 0)
 	return t, 0
 }
 

@@ -67,7 +67,9 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	if err != nil {
 		return none, err
 	}
-	n.Overrides = c.withDefaultRewrite(topicconfig.WithFormat(n.Overrides, format))
+	if n.Overrides = topicconfig.WithFormat(n.Overrides, format); n.Partitions <= maxRewrittenPartitions {
+		n.Overrides = c.withDefaultRewrite(n.Overrides)
+	}
 	pending := metastore.SetPending(at, n.Overrides)
 	announcement := append(c.deps.Meta.RaiseVersion(n.Overrides), pending)
 	if c.deps.NewEpoch != nil {
@@ -111,6 +113,9 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 	if reason := c.hidden[c.deps.Names.Locate(n.Name)]; reason != nil {
 		return fmt.Errorf("%w in Iggy, but %w", backend.ErrTopicExists, reason)
 	}
+	if err := checkRewritePartitions(n.Overrides, n.Partitions); err != nil {
+		return err
+	}
 	if c.deps.Guard.Failed() { // a partly written entry in its state log keeps the server from starting
 		return diskguard.ErrUnsaved
 	}
@@ -125,6 +130,7 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	config := c.deps.Configs.Resolve(n.Overrides)
 	settings := driver.TopicSettings{Partitions: uint32(n.Partitions), Retention: retentionOf(config, n.Partitions), Durability: c.deps.Durability}
+	settings.SyncOffsets = true // for the pin, which any topic may need later
 	if config.Flushes() {
 		settings.Durability = driver.DurabilitySynced
 	}
@@ -237,6 +243,9 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err
 	if total <= t.Info.Partitions {
 		return backend.ErrPartitionCount
 	}
+	if err := checkRewritePartitions(t.Info.Overrides, total); err != nil {
+		return err
+	}
 	retention := c.changeRetention()
 	defer func() { err = retention.end(ctx, err) }()
 	// Size 0 is Iggy's "server default", which must not become a limit of 0 bytes.
@@ -276,6 +285,9 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		return &backend.ConfigError{Name: topicconfig.Rewrite, Reason: err.Error()}
 	}
 	if err := c.checkRewriteConfig(overrides); err != nil {
+		return err
+	}
+	if err := checkRewritePartitions(overrides, t.Info.Partitions); err != nil && !topicconfig.Rewrites(t.Info.Overrides) {
 		return err
 	}
 	if maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed && !c.entries[t.Slot].inDoubt {

@@ -59,7 +59,7 @@ func (c *Catalog) createBaseStreams(ctx context.Context) {
 		}
 		names, err := existing()
 		if err == nil && !slices.Contains(names, t.BaseStream()) {
-			err = c.createPrivateStream(ctx, t.BaseStream(), granted)
+			err = c.createPrivateStream(ctx, t.BaseStream(), t.At.Stream, granted)
 		}
 		if err != nil {
 			c.deps.Log.Warn("a topic cannot be rewritten yet, because Iggy has not created a stream for it; the gateway's user needs the global permission manage_streams",
@@ -71,12 +71,16 @@ func (c *Catalog) createBaseStreams(ctx context.Context) {
 
 // createPrivateStream creates a stream on which no user has permissions of its own. Iggy reuses the number of a
 // deleted stream, and keeps the permissions on it. Such a number goes to an empty stream instead.
-func (c *Catalog) createPrivateStream(ctx context.Context, name string, granted func() (map[uint32]string, error)) error {
+// The stream is encrypted if the one that it is like is.
+func (c *Catalog) createPrivateStream(ctx context.Context, name, like string, granted func() (map[uint32]string, error)) error {
 	users, err := granted()
 	if err != nil && driver.Code(err) != ierror.UnauthorizedCode { // doctor asks for read_users
 		return err
 	}
 	for range len(users) + 1 {
+		if err := c.encryptLike(ctx, name, like); err != nil {
+			return err
+		}
 		stream, err := c.deps.Server.EnsureStream(ctx, name)
 		if err != nil || users[stream.Id] == "" || stream.TopicsCount > 0 {
 			return err
@@ -89,6 +93,17 @@ func (c *Catalog) createPrivateStream(ctx context.Context, name string, granted 
 		}
 	}
 	return errNoCensus
+}
+
+// encryptLike creates an encrypted stream if another one is encrypted.
+func (c *Catalog) encryptLike(ctx context.Context, name, like string) error {
+	if c.caps.Encryption == nil {
+		return nil
+	}
+	if encrypted, err := c.caps.Encryption.Encrypted(ctx, like); err != nil || !encrypted {
+		return err
+	}
+	return c.caps.Encryption.EnsureEncryptedStream(ctx, name)
 }
 
 // GrantedStreams returns a user for each stream number on which any has permissions. It needs read_users.

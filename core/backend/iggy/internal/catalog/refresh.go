@@ -147,7 +147,7 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 			at := driver.Topic{Stream: stream, Name: t.Name}
 			name, err := c.deps.Names.KafkaName(at)
 			switch {
-			case errors.Is(err, ErrNotMapped):
+			case errors.Is(err, ErrNotMapped), driver.IsStaged(t.Name):
 			case err != nil:
 				s.hidden[at] = err
 			default:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/space"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
@@ -19,9 +20,13 @@ type Rewriter interface {
 	// Measure describes the sealed segments, and Roll first seals the active one.
 	Measure(ctx context.Context) (Measured, error)
 	Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (Measured, error)
-	// Copy writes a complete base for a state. It returns ErrMiscounted unless that has the records
-	// which the last pass has kept.
-	Copy(ctx context.Context, state *State, throttle *compaction.Throttle) (rewrite.Base, error)
+	// Remember stores a measurement for later leaders, and sets its Appended. Recall returns the stored one,
+	// or nil unless it still describes the log.
+	Remember(ctx context.Context, m Measured) (Measured, error)
+	Recall(ctx context.Context) (*Measured, error)
+	// Copy writes a complete base for a state, of about so many bytes. It returns ErrMiscounted unless that
+	// has the records which the last pass has kept, and a space.Error if the disk gets too full.
+	Copy(ctx context.Context, state *State, estimate int64, throttle *compaction.Throttle) (rewrite.Base, error)
 	// Delete deletes measured segments that the base of a state replaces, and Collect other bases.
 	Delete(ctx context.Context, state *State, m Measured) error
 	Collect(ctx context.Context, state *State) error
@@ -40,6 +45,8 @@ type Measured struct {
 	Sample Sample
 	// Truncations is the number of accepted ones that preceded it.
 	Truncations int
+	// Appended is when its last message was, in ms since the epoch. It is 0 until the measurement is stored.
+	Appended int64
 }
 
 // ErrMiscounted means that a copy has other records than the last pass has seen.
@@ -50,6 +57,10 @@ const (
 	stepsPerRound = 32
 	// copyBackoff follows a roll, a copy or a deletion that Iggy has rejected, as it does if its disk is full.
 	copyBackoff = time.Minute
+	// sizeMemory is how long a copy that the disk had no room for counts as proof of its size.
+	sizeMemory = time.Hour
+	// holdAllowance is how long a rewrite may wait for transactions before it is reported as overdue.
+	holdAllowance = time.Minute
 )
 
 // rewriting is what the cleaner remembers of a partition that is rewritten, or has a base.
@@ -57,14 +68,19 @@ type rewriting struct {
 	state      *State // as the cleaner has left it
 	segments   *Measured
 	measured   int64 // see rewrite.Facts
+	recalled   bool
 	collected  bool
 	miscounted bool
 	maxKeys    int // of a pass, if the usual number has made the list too long
 
 	rolling, copying, deleting failure
+	// A copy had taken leastBytes when it was given up, at leastAt.
+	leastBytes int64
+	leastAt    time.Time
 
 	// These spare an idle partition all requests.
 	oldest    cached[int64, int64]
+	afterBase cached[int64, int64]
 	sizes     cached[sizesKey, sizes]
 	retention retained
 }
@@ -138,10 +154,10 @@ func (r *rewriteRound) run(ctx context.Context) error {
 			return errors.Join(failed, err)
 		}
 		step := rewrite.Next(facts)
-		if step == rewrite.Wait {
-			return errors.Join(failed, r.rolling.pending(r.opts.Now()), r.deleting.pending(r.opts.Now()), r.rest(ctx, facts))
+		if err = r.do(ctx, step, facts); step == rewrite.Wait || step == rewrite.Hold {
+			return errors.Join(failed, r.rolling.pending(r.opts.Now()), r.deleting.pending(r.opts.Now()), err)
 		}
-		if err := r.do(ctx, step, facts); err != nil {
+		if err != nil {
 			return errors.Join(failed, err)
 		}
 	}
@@ -185,6 +201,12 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 	if !f.Enabled {
 		return f, nil
 	}
+	if !r.recalled {
+		if r.segments, err = r.p.Rewriter.Recall(ctx); err != nil {
+			return f, err
+		}
+		r.recalled = true
+	}
 	if r.segments != nil {
 		if f.Segments = new(r.segments.At(e.End)); f.Clean < f.Segments.End {
 			if f.Cleanable, err = cleanable(ctx, r.p, e, now.UnixMilli()); err != nil {
@@ -192,16 +214,28 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 			}
 		}
 	}
-	if lag := settings.Config.MaxCompactionLagMs; lag < math.MaxInt64 && max(f.Hidden, f.Base.Erased) > 0 {
-		oldest, err := r.oldest.get(e.Stored, func() (int64, error) { return r.p.Rewriter.Oldest(ctx) })
-		if err != nil {
+	if lag := settings.Config.MaxCompactionLagMs; lag < math.MaxInt64 && f.Removed() > 0 {
+		if err := r.checkDeadline(ctx, &f, now.UnixMilli()-lag); err != nil {
 			return f, err
 		}
-		f.Late = now.UnixMilli()-oldest > lag
 	}
 	s, err := r.sizes.get(sizesKey{r.state, e.Start}, func() (sizes, error) { return r.estimate(ctx, max(f.Clean, f.Base.Cut)) })
 	f.Live, f.Garbage = s.live, s.garbage
 	return f, err
+}
+
+// checkDeadline sets the facts that depend on what was appended before a time.
+func (r *rewriteRound) checkDeadline(ctx context.Context, f *rewrite.Facts, ms int64) error {
+	oldest, err := r.oldest.get(f.Stored, func() (int64, error) { return r.p.Rewriter.Oldest(ctx) })
+	f.Late = oldest < ms
+	if from := max(f.Base.Cut, f.Stored); err == nil && f.Late && f.Base.Records > 0 && f.Base.Start < f.Start && from < r.extent.End {
+		oldest, err = r.afterBase.get(from, func() (int64, error) {
+			first, _, err := r.p.Log.FirstAppended(ctx, from, r.extent.End)
+			return first, err
+		})
+		f.Expired = oldest < ms
+	}
+	return err
 }
 
 // estimate returns the sizes of the records before an offset.
@@ -228,6 +262,10 @@ func (r *rewriteRound) throttle() *compaction.Throttle { return compaction.NewTh
 
 func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Facts) (err error) {
 	switch step {
+	case rewrite.Wait:
+		err = r.rest(ctx, f)
+	case rewrite.Hold:
+		err = r.hold(ctx, f)
 	case rewrite.Roll:
 		err = r.write(ctx, &r.rolling, f.SegmentSize, func() error { return r.keep(r.p.Rewriter.Roll(ctx, f.SegmentSize, r.throttle())) })
 		if r.rolling.err != nil {
@@ -238,7 +276,11 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 	case rewrite.Pass:
 		err = r.pass(ctx, true)
 	case rewrite.Copy:
-		err = r.write(ctx, &r.copying, cmp.Or(f.Live, r.n.keptBytes, f.Base.Bytes), func() error { return r.copy(ctx) })
+		estimate := cmp.Or(f.Live, r.n.keptBytes, f.Base.Bytes)
+		if r.opts.Now().Sub(r.leastAt) < sizeMemory {
+			estimate = max(estimate, r.leastBytes)
+		}
+		err = r.write(ctx, &r.copying, estimate, func() error { return r.copy(ctx, estimate) })
 	case rewrite.Delete:
 		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
 		if r.deleting.note(err, r.opts.Now()); err == nil || errors.Is(err, ErrStale) {
@@ -256,8 +298,7 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 	return err
 }
 
-// write does a step that takes about so many bytes of disk, unless it has just failed. A full disk would
-// stop all topics, and Iggy 0.9 until it is restarted.
+// write does a step that takes about so many bytes of disk, unless it has just failed.
 func (r *rewriteRound) write(ctx context.Context, last *failure, bytes int64, step func() error) error {
 	err := last.pending(r.opts.Now())
 	if err != nil {
@@ -275,6 +316,21 @@ func (r *rewriteRound) keep(m Measured, err error) error {
 		r.segments, r.measured = &m, m.End
 	}
 	return err
+}
+
+// hold ends a round in which a rewrite has to wait.
+func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
+	if r.segments.Appended == 0 {
+		m, err := r.p.Rewriter.Remember(ctx, *r.segments)
+		if r.segments = &m; errors.Is(err, ErrStale) {
+			r.segments = nil
+		}
+		return err
+	}
+	if f.Late && r.opts.Now().Add(-holdAllowance).UnixMilli()-r.segments.Appended > r.p.Settings().Config.MinCompactionLagMs {
+		return errOverdue
+	}
+	return nil
 }
 
 // rest ends a round in which nothing more is due.
@@ -319,9 +375,12 @@ func (r *rewriteRound) pass(ctx context.Context, forced bool) error {
 }
 
 // copy writes a base and commits it.
-func (r *rewriteRound) copy(ctx context.Context) error {
+func (r *rewriteRound) copy(ctx context.Context, estimate int64) error {
 	r.collected = false
-	base, err := r.p.Rewriter.Copy(ctx, r.state, r.throttle())
+	base, err := r.p.Rewriter.Copy(ctx, r.state, estimate, r.throttle())
+	if full, ok := errors.AsType[space.Error](err); ok {
+		r.leastBytes, r.leastAt = full.Least, r.opts.Now()
+	}
 	if r.miscounted = errors.Is(err, ErrMiscounted); err != nil {
 		return err
 	}
@@ -330,7 +389,7 @@ func (r *rewriteRound) copy(ctx context.Context) error {
 		err = r.save(ctx, next)
 	}
 	if err == nil {
-		r.n.keptBytes = base.Bytes
+		r.n.keptBytes, r.leastBytes = base.Bytes, 0
 		r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
 			zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))
 	}

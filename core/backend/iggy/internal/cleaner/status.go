@@ -22,6 +22,8 @@ const (
 	Backlog Problem = "backlog"
 	// Blocked means that the server does not delete segments.
 	Blocked Problem = "blocked"
+	// Overdue means that an open transaction keeps a rewrite from meeting max.compaction.lag.ms.
+	Overdue Problem = "overdue"
 	// Failing stands for any other error.
 	Failing Problem = "failing"
 )
@@ -35,6 +37,7 @@ const slowRound = time.Minute
 
 var (
 	errBacklog = errors.New("new keys arrive faster than passes cover them; raise iggy.compaction.memory")
+	errOverdue = errors.New("old values are not erased in time, because a transaction stays open; end it")
 	errSlow    = errors.New("compaction does not keep up with the records of this gateway's partitions; raise iggy.compaction.rate_bytes, or add gateways")
 )
 
@@ -50,6 +53,8 @@ func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, waited bool
 		problem, err = ListFull, errStateTooLarge
 	case now.Before(n.reclaim.blockedUntil), errors.Is(err, ErrBlocked):
 		problem, err = Blocked, ErrBlocked
+	case errors.Is(err, errOverdue):
+		problem = Overdue
 	case err != nil:
 	case n.backlog:
 		problem, err = Backlog, errBacklog

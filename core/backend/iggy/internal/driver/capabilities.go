@@ -42,10 +42,14 @@ type Capabilities struct {
 	// RetentionFaults is true if the server's cleaner is off by default, and deletes all
 	// sealed segments of a topic that was created with the default size.
 	RetentionFaults bool
+	// StagedCreation is true if CreateTopic takes several writes, and a temporary name (see IsStaged).
+	StagedCreation bool
 
 	Cluster      Cluster
 	Barrier      Barrier
 	Cache        Cache
+	Encryption   Encryption
+	Eraser       Eraser
 	Incarnations Incarnations
 	Arrivals     Arrivals
 	Peers        Peers
@@ -78,6 +82,21 @@ type Barrier interface {
 type Cache interface {
 	// Invalidate says that another gateway may have written to a partition. It sends no request.
 	Invalidate(t Topic, partition uint32)
+}
+
+// Encryption is for a server that encrypts each stream with a key of its own, or not at all. That is
+// fixed when the stream is created.
+type Encryption interface {
+	// Encrypted reports whether a stream has a key.
+	Encrypted(ctx context.Context, stream string) (bool, error)
+	// EnsureEncryptedStream creates a stream with a random key, unless one of that name exists.
+	EnsureEncryptedStream(ctx context.Context, name string) error
+}
+
+// Eraser is for a server that keeps the files of a deleted topic if it stops soon after the deletion.
+type Eraser interface {
+	// Erase empties a topic with one partition, and returns once no file has its messages.
+	Erase(ctx context.Context, t Topic) error
 }
 
 // Incarnations is for a server that numbers the lives of a partition. For a Topic whose Created

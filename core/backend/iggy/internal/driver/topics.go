@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"math"
+	"strings"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
@@ -36,6 +37,12 @@ type Topic struct {
 	Created uint64
 }
 
+// StagedPrefix begins the name that a topic has until it is ready. No Kafka topic can have such a name.
+const StagedPrefix = "kafka-gateway new "
+
+// IsStaged reports whether a topic is being created, or is left of an attempt. The next attempt in its stream deletes it then.
+func IsStaged(name string) bool { return strings.HasPrefix(name, StagedPrefix) }
+
 // Unlimited is the MaxSize of a topic without a size limit.
 const Unlimited = math.MaxUint64
 
@@ -58,6 +65,8 @@ type TopicSettings struct {
 	// Durability cannot be changed later. A driver without
 	// Capabilities.TopicDurability ignores it.
 	Durability Durability
+	// SyncOffsets makes consumer offsets survive a power failure, if the server offers that. It cannot be changed later.
+	SyncOffsets bool
 	// SegmentSize is the preferred size of a segment in bytes. The driver adjusts it to
 	// the server's limits, or ignores it. With 0 the driver chooses.
 	SegmentSize uint64
@@ -70,6 +79,8 @@ type TopicSettings struct {
 type TopicInfo struct {
 	iggcon.Topic
 	Durability Durability
+	// UnsyncedOffsets is true if the server offers TopicSettings.SyncOffsets, and the topic lacks it.
+	UnsyncedOffsets bool
 	// SegmentSize is the size of a segment in bytes, or 0 if it is unknown.
 	SegmentSize uint64
 	// MinSize is the smallest Retention.MaxSize that the server accepts for this topic,

@@ -150,7 +150,19 @@ func (g guard) Capabilities() driver.Capabilities {
 	if caps.Barrier != nil {
 		caps.Barrier = guardedBarrier{caps.Barrier, g}
 	}
+	if caps.Eraser != nil {
+		caps.Eraser = guardedEraser{caps.Eraser, g}
+	}
 	return caps
+}
+
+type guardedEraser struct {
+	driver.Eraser
+	guard guard
+}
+
+func (g guardedEraser) Erase(ctx context.Context, t driver.Topic) error {
+	return g.guard.write(ctx, func() error { return g.Eraser.Erase(ctx, t) })
 }
 
 type guardedBarrier struct {

@@ -25,7 +25,7 @@ type compactionSurvey struct {
 	behind, overrun, evicting, hiding []string
 	// baseStreams has the names that each topic's stream of bases can have.
 	baseStreams []string
-	// offByDefault is true if an earlier release has created the journal, and the operator has not decided.
+	// offByDefault is true if catalog.RewriteAuto means that.
 	offByDefault bool
 }
 
@@ -72,7 +72,11 @@ func (i Inspector) reportCompaction(ctx context.Context, s compactionSurvey) {
 			list("not_rewritten", s.hiding))
 	}
 	if s.offByDefault {
-		i.note("new compacted topics in the batch format are not rewritten, so that you can still roll back to release 0.5.0; set iggy.compaction.rewrite to always to enable it, or to never",
+		reason := "so that you can still roll back to release 0.5.0"
+		if i.Server.Capabilities().Cluster != nil {
+			reason = "because a cluster can lose its latest writes, which would be the only copy of old keys"
+		}
+		i.note("new compacted topics in the batch format are not rewritten, "+reason+"; set iggy.compaction.rewrite to always to enable it, or to never",
 			zap.String("rewrite", string(catalog.RewriteAuto)))
 	}
 	i.checkBaseStreams(ctx, s.baseStreams)

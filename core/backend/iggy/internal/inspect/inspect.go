@@ -5,6 +5,7 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -68,6 +69,22 @@ func (i Inspector) CheckServer(ctx context.Context) {
 	case err == nil && !slices.Contains(tested, stats.IggyServerVersion):
 		i.warn("the gateway has not been run against this version of Iggy; check it with doctor --self-test, and read docs/reference/tested.md before you rely on it",
 			zap.String("version", stats.IggyServerVersion), zap.String("made_for", strings.Join(tested, ", ")))
+	}
+}
+
+// usualFileLimit is the soft limit on open files that most systems give a process.
+const usualFileLimit = 1024
+
+// CheckOpenFiles says how many files the server needs at its next start, if that is near the usual limit.
+// It then opens two for each segment, although it may have run with far fewer. It does not show its limit.
+func (i Inspector) CheckOpenFiles(ctx context.Context) {
+	stats, err := i.Server.Stats(ctx) // CheckServer reports an error
+	if err != nil || i.Server.Capabilities().Segments == nil {
+		return
+	}
+	if files := 2*(int64(stats.SegmentsCount)+int64(stats.PartitionsCount)) + int64(stats.ClientsCount); files > usualFileLimit*3/4 {
+		i.note("Iggy needs many open files, and does not start again if its limit is lower; the usual limit is 1,024, so raise it with ulimit -n, LimitNOFILE or Docker's --ulimit nofile",
+			zap.String("open_files", fmt.Sprint("about ", files)))
 	}
 }
 

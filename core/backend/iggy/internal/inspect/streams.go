@@ -31,6 +31,9 @@ func (i Inspector) checkMappedStreams(ctx context.Context) error {
 			return fmt.Errorf("stream %s: %w", stream, err)
 		}
 		for _, t := range topics {
+			if driver.IsStaged(t.Name) {
+				continue
+			}
 			at := driver.Topic{Stream: stream, Name: t.Name}
 			all = append(all, at)
 			if _, err := i.Names.KafkaName(at); errors.Is(err, catalog.ErrNotMapped) {

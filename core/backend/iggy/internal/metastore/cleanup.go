@@ -16,6 +16,8 @@ type Cleanup struct {
 	// Pinned is true once the partition may have a pin, which keeps the messages from Keep on.
 	Pinned bool             `json:"pinned,omitempty"`
 	Keep   message.Position `json:"keep,omitempty"`
+	// Measured is the last measurement that a rewrite had to wait with.
+	Measured Measured `json:"measured,omitzero"`
 	// Overrun is when messages were found deleted beyond the pin.
 	Overrun time.Time `json:"overrun,omitzero"`
 	// Evicted is about when retention.bytes last removed live keys, although it counted hidden records.
@@ -24,6 +26,18 @@ type Cleanup struct {
 	Problem string    `json:"problem,omitempty"`
 	Detail  string    `json:"detail,omitempty"`
 	Since   time.Time `json:"since,omitzero"`
+}
+
+// Measured says that the first Count segments of a log that begins at First all end before End.
+type Measured struct {
+	First message.Position `json:"first"`
+	End   message.Position `json:"end"`
+	Count uint32           `json:"count"`
+	// Offset is the log end offset at End, and Appended the server's time of the message before it, in µs.
+	Offset   int64  `json:"offset"`
+	Appended uint64 `json:"appended"`
+	// Rolled is true if the last of the segments was filled for a deadline.
+	Rolled bool `json:"rolled,omitempty"`
 }
 
 // overrunReported is how long operators are warned of an overrun.

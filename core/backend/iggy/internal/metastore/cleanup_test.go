@@ -24,5 +24,12 @@ func TestCleanupFixture(t *testing.T) {
 	stored, _ := s.Get(key)
 	require.Equal(t, version1, string(stored))
 	require.Equal(t, want, ReadCleanup(s, p))
+
+	const measured = `{"measured":{"first":1,"end":9,"count":2,"offset":70,"appended":1767225600000000,"rolled":true}}`
+	want = Cleanup{Measured: Measured{First: 1, End: 9, Count: 2, Offset: 70, Appended: 1767225600000000, Rolled: true}}
+	require.NoError(t, s.ChangeCleanup(t.Context(), p, func(c *Cleanup) { *c = want }))
+	stored, _ = s.Get(key)
+	require.Equal(t, measured, string(stored))
+	require.Equal(t, want, ReadCleanup(s, p))
 	require.ErrorIs(t, CheckFormat(key, []byte("v2:{}")), format.ErrNewer)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sort"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
@@ -14,9 +15,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
 )
+
+// maxBatchAge is the longest time between the appends of two records in one batch of a base.
+const maxBatchAge = 5 * time.Second
 
 // copier copies the batches that consumers get into a new base. It builds them as a fetch does, but
 // leaves the cache to the consumers.
@@ -74,7 +79,7 @@ func (c *copier) copyLog(ctx context.Context, at, cut int64) error {
 			err = fmt.Errorf("%w: the records from offset %d on cannot be read yet", backend.ErrUnavailable, at)
 		}
 		if err == nil {
-			err = cmp.Or(c.throttle.Spend(ctx, bounds.ResponseSize(response.Messages)), c.copyMessages(ctx, response))
+			err = cmp.Or(c.throttle.Spend(ctx, bounds.ResponseSize(response.Messages)), c.copyResponse(ctx, response))
 		}
 		if err != nil {
 			return err
@@ -84,18 +89,31 @@ func (c *copier) copyLog(ctx context.Context, at, cut int64) error {
 	return nil
 }
 
-func (c *copier) copyMessages(ctx context.Context, response driver.Polled) error {
+// copyResponse keeps messages apart that were not appended at about the same time, because a batch of a base
+// expires with its last record.
+func (c *copier) copyResponse(ctx context.Context, response driver.Polled) error {
 	defer response.Release()
-	if len(response.Messages) == 0 {
-		return nil
+	for rest := response.Messages; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Header.Timestamp <= rest[0].Header.Timestamp+uint64(maxBatchAge/time.Microsecond) {
+			n++
+		}
+		if err := c.copyMessages(ctx, rest[:n]); err != nil {
+			return err
+		}
+		rest = rest[n:]
 	}
+	return nil
+}
+
+func (c *copier) copyMessages(ctx context.Context, messages []message.Message) error {
 	type appended struct{ offset, ms int64 }
-	times := make([]appended, len(response.Messages))
-	for i := range response.Messages {
-		first, _, _ := c.p.format.Offsets(&response.Messages[i])
-		times[i] = appended{first, c.p.env.cfg.Clock.LocalMs(response.Messages[i].Header.Timestamp)}
+	times := make([]appended, len(messages))
+	for i := range messages {
+		first, _, _ := c.p.format.Offsets(&messages[i])
+		times[i] = appended{first, c.p.env.cfg.Clock.LocalMs(messages[i].Header.Timestamp)}
 	}
-	batches, err := c.p.format.Build(ctx, response.Messages, format.Want{
+	batches, err := c.p.format.Build(ctx, messages, format.Want{
 		From: times[0].offset, Room: math.MaxInt32, History: c.p.bounds.History.Get(),
 		View: batchcache.View{Compacted: c.state, LogAppendTime: c.p.LogAppendTime()},
 	})

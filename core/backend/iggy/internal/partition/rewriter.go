@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/space"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
@@ -28,8 +29,8 @@ func (p *Partition) ForRewrites() cleaner.Rewriter { return &rewriter{p, time.No
 
 type rewriter struct {
 	p *Partition
-	// changed is when the round began, or last created or deleted a base.
-	changed time.Time
+	// began is when the round did. This gateway led the partition by then.
+	began time.Time
 }
 
 func (w *rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
@@ -39,20 +40,23 @@ func (w *rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
 	if err == nil && s.Tail.Position < sample.End {
 		err = fmt.Errorf("%w: the log end offset is not known yet", backend.ErrUnavailable)
 	}
-	m := cleaner.Measured{Segments: rewrite.Segments{Sealed: int64(sample.Count), End: s.Tail.Offset}, Sample: sample, Truncations: truncations}
-	if !w.p.format.Conditional() && m.Sealed > 0 { // see Delete
-		m.Sealed, m.Kept = m.Sealed-1, true
-	}
-	return m, err
+	return w.measured(sample, s.Tail.Offset, truncations), err
+}
+
+func (w *rewriter) CheckSpace(ctx context.Context, bytes int64) error {
+	return space.Check(ctx, w.p.env.Server, bytes)
 }
 
 func (w *rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (cleaner.Measured, error) {
 	before, err := w.Measure(ctx)
-	now, size := before, min(segmentSize/4, maxFillerBytes)
+	now, size, disk := before, min(segmentSize/4, maxFillerBytes), space.Meter{Server: w.p.env.Server}
 	// No segment is deleted while the log has native messages.
 	for filled := int64(0); err == nil && now.Sealed <= before.Sealed && w.p.bounds.Marks.NativeMessages() == 0; filled += size {
 		if filled > segmentSize+size {
 			return now, errors.New("the Iggy server does not seal the active segment, although it is full")
+		}
+		if err = disk.Take(ctx, size); err != nil {
+			break
 		}
 		if err = cmp.Or(w.p.Fill(ctx, int(size)), throttle.Spend(ctx, size)); err == nil {
 			now, err = w.Measure(ctx)
@@ -78,17 +82,24 @@ func (w *rewriter) Trim(ctx context.Context, state *cleaner.State, before int64)
 	return err
 }
 
-func (w *rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *compaction.Throttle) (_ rewrite.Base, err error) {
+func (w *rewriter) Copy(ctx context.Context, state *cleaner.State, estimate int64, throttle *compaction.Throttle) (rewrite.Base, error) {
+	b, err := w.copy(ctx, state, estimate, throttle)
+	if errors.Is(err, base.ErrOutgrown) {
+		return w.copy(ctx, state, base.Large, throttle)
+	}
+	return b, err
+}
+
+func (w *rewriter) copy(ctx context.Context, state *cleaner.State, estimate int64, throttle *compaction.Throttle) (_ rewrite.Base, err error) {
 	p, old := w.p, state.Base()
 	cut, err := w.cutOf(ctx, state)
 	if err != nil {
 		return old, err
 	}
-	name, err := p.bases.NewName(ctx, old.Name, cut)
+	name, err := p.bases.NewName(ctx, old.Name, cut, w.began)
 	if err != nil {
 		return old, err
 	}
-	defer w.noteChange()
 	defer func() {
 		if err != nil { // nobody knows of it yet, and the disk may be full. After an error, Collect deletes it.
 			_ = p.bases.Delete(ctx, name)
@@ -97,7 +108,7 @@ func (w *rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *com
 	to, err := p.bases.Create(ctx, rewrite.Base{
 		Name: name, Start: state.Start(), Cut: cut, Erased: max(old.Erased, min(state.HiddenEnd(), cut)),
 		Native: old.Native || p.bounds.Marks.NativeMessages() > 0,
-	}, throttle)
+	}, estimate, throttle)
 	if err != nil {
 		return old, err
 	}
@@ -117,8 +128,6 @@ func (w *rewriter) Copy(ctx context.Context, state *cleaner.State, throttle *com
 	}
 	return to.Finish(ctx, producers)
 }
-
-func (w *rewriter) noteChange() { w.changed = time.Now() }
 
 // cutOf returns the end of the last pass, or of the batch in which it ended.
 func (w *rewriter) cutOf(ctx context.Context, state *cleaner.State) (int64, error) {
@@ -166,11 +175,10 @@ func (w *rewriter) Delete(ctx context.Context, state *cleaner.State, m cleaner.M
 
 func (w *rewriter) Collect(ctx context.Context, state *cleaner.State) error {
 	p, current := w.p, state.Base()
-	names, err := p.bases.ListAfter(ctx, w.changed)
+	names, err := p.bases.ListAfter(ctx, w.began)
 	if err != nil || len(names) == 0 || len(names) == 1 && current.Exists() && names[0] == current.Name {
 		return err
 	}
-	defer w.noteChange()
 	b, err := p.Bounds(ctx)
 	if err == nil {
 		err = cmp.Or(w.confirm(ctx, state), p.Meta.Current(ctx)) // so no name is that of a later leader

@@ -22,7 +22,8 @@
 //     the writer fills it with messages that take no offset.
 //  2. [Measure] the log. Iggy does not tell where segments end, but those that are sealed now end
 //     before the log does.
-//  3. [Pass] until the log is compacted up to that end.
+//  3. [Pass] until the log is compacted up to that end. While min.compaction.lag.ms or an open
+//     transaction forbids that, [Hold] the measurement.
 //  4. [Copy] the visible records, read them back, and compare their number with that of the pass. One
 //     change of the journal then names the base, and drops the hidden offsets below its cut.
 //  5. [Delete] the measured segments.
@@ -30,8 +31,11 @@
 //
 // # Faults
 //
-// Only the commit of step 4 is stored. A new leader collects what a crash has left before it, and
-// measures again after it.
+// A new leader collects what a crash has left before the commit of step 4, and measures again after it.
+// A measurement that is held is stored too, because a new one would begin the wait again.
+//
+// Iggy can stop before it has removed the files of a deleted base. So the driver empties a base first, and
+// clears the directory of every new one.
 //
 // A leader that has been replaced cannot commit, and its filler is fenced. No name of a base is used
 // twice, and it deletes only names that it has listed while it led. Its late deletion of segments

@@ -12,6 +12,8 @@ const (
 	Copy    Step = "copy"
 	Delete  Step = "delete"
 	Collect Step = "collect"
+	// Hold is Wait while a rewrite is due, but a pass may not reach the measured end yet.
+	Hold Step = "hold"
 	// Drop gives up the base of a topic that is not rewritten any more, once all its records have expired.
 	Drop Step = "drop"
 )
@@ -57,6 +59,9 @@ type Facts struct {
 	Crowded bool
 	// Late is true if the log's oldest message has reached max.compaction.lag.ms.
 	Late bool
+	// Expired is true if the base has records before Start, and the first record after it has reached
+	// max.compaction.lag.ms. That record may have deleted one of them, which no pass sees any more.
+	Expired bool
 
 	// Segments is nil unless the log has been measured, and those segments are not deleted yet.
 	Segments *Segments
@@ -67,6 +72,9 @@ type Facts struct {
 	// Collected is true if this leader has collected the bases since its last copy.
 	Collected bool
 }
+
+// Removed follows the last offset that consumers no longer get. A value that has expired may also have been deleted.
+func (f Facts) Removed() int64 { return max(f.Hidden, f.Base.Erased, f.Start) }
 
 // Wasteful reports whether a copy would free as much as it takes. Garbage leaves out what the log stores
 // below the cut: a segment that was active then, or whose deletion was interrupted. Once the log has
@@ -98,7 +106,7 @@ func Next(f Facts) Step {
 		return Wait
 	}
 	// A removed record is overdue in the log's segments, or only hidden for too long.
-	lateInLog, lateHidden := f.Late && f.Stored < max(f.Hidden, f.Base.Erased), f.Late && f.Hidden > 0
+	lateInLog, lateHidden := f.Late && f.Stored < f.Removed(), f.Late && f.Hidden > 0 || f.Expired
 	wasteful := f.Wasteful()
 	switch {
 	case lateInLog && f.CanRoll && (s == nil || !s.Rolled):
@@ -109,7 +117,7 @@ func Next(f Facts) Step {
 	case !wasteful && !lateHidden && !(lateInLog && s.Sealed > 0 && !copied):
 		return Wait
 	case f.Clean < s.End && f.Cleanable < s.End: // an open transaction, or min.compaction.lag.ms
-		return Wait
+		return Hold
 	case f.Clean < s.End:
 		return Pass
 	}

@@ -47,7 +47,7 @@ func TestNext(t *testing.T) {
 		"wasteful and measured":           {changes{wasteful, measured(2, 100)}, Copy},
 		"the pass has not counted":        {changes{wasteful, measured(2, 100), func(f *Facts) { f.Counted = false }}, Pass},
 		"the log has grown":               {changes{wasteful, measured(2, 120), func(f *Facts) { f.Cleanable = 120 }}, Pass},
-		"an open transaction":             {changes{wasteful, measured(2, 120)}, Wait},
+		"an open transaction":             {changes{wasteful, measured(2, 120)}, Hold},
 		"crowded despite that":            {changes{crowded, measured(2, 120)}, Copy},
 		"copied":                          {changes{measured(2, 100), copied, func(f *Facts) { f.Collected = false }}, Delete},
 		"copied less than was measured":   {changes{measured(2, 101), copied}, Wait},
@@ -63,6 +63,8 @@ func TestNext(t *testing.T) {
 		"late, and only measured":         {changes{late, measured(2, 100)}, Roll},
 		"late and rolled":                 {changes{late, measured(1, 100), rolled}, Copy},
 		"late without anything to erase":  {changes{func(f *Facts) { f.Late = true }}, Wait},
+		"late and expired":                {changes{func(f *Facts) { f.Late, f.Start = true, 10 }}, Roll},
+		"expired only in the base":        {changes{copied, measured(0, 100), func(f *Facts) { f.Stored, f.Late, f.Expired = 100, true, true }}, Copy},
 		"late only in the base":           {changes{copied, late, func(f *Facts) { f.Stored = 100 }}, Measure},
 		"late in the active segment":      {changes{late, copied, func(f *Facts) { f.Measured = 100 }}, Roll},
 		"blocked, so no further filler":   {changes{late, measured(1, 100), rolled, copied, blocked}, Wait},
@@ -89,7 +91,7 @@ func TestNothingNeededIsGivenUp(t *testing.T) {
 		is := func() bool { return rapid.Bool().Draw(t, "is") }
 		f := Facts{
 			Enabled: is(), CanRoll: is(), SegmentSize: n() + 1, Base: Base{Cut: n(), Erased: n()}, Start: n(), Stored: n(), Clean: n(), Cleanable: n(),
-			Hidden: n(), Counted: is(), Live: n(), Garbage: n(), Crowded: is(), Late: is(), Blocked: is(), Measured: n(), Collected: is(),
+			Hidden: n(), Counted: is(), Live: n(), Garbage: n(), Crowded: is(), Late: is(), Expired: is(), Blocked: is(), Measured: n(), Collected: is(),
 		}
 		if is() {
 			f.Segments = &Segments{Sealed: n(), End: n(), Rolled: is()}

@@ -16,9 +16,11 @@ var checks = []check{
 	{name: "statistics", assumption: "a partition's statistics count its messages", run: checkStatistics},
 	{name: "recreation", assumption: "a recreated topic is empty and has a later creation time", run: checkRecreation},
 	{
-		name: "segments", assumption: "deleting a segment removes only the oldest messages, and keeps the offsets", run: checkSegments,
-		applies: func(c driver.Capabilities) bool { return c.Segments != nil },
+		name: "segments", assumption: "full segments are sealed and counted, and a deletion takes only so many of the oldest, and never the active one", run: checkSegments,
+		applies: deletes,
 	},
+	{name: "pin", assumption: "a consumer offset is stored, can be lowered, and keeps later segments from being deleted", run: checkPin, applies: deletes},
+	{name: "copies", assumption: "a topic for rewritten records is synced, and can be emptied where its deletion needs that", run: checkCopies, applies: deletes},
 	{
 		name: "barrier", assumption: "a barrier succeeds, and later polls show every acknowledged send", run: checkBarrier,
 		applies: func(c driver.Capabilities) bool { return c.Barrier != nil },
@@ -40,3 +42,5 @@ var checks = []check{
 		applies: func(c driver.Capabilities) bool { return c.TopicReplicas && c.Cluster != nil },
 	},
 }
+
+func deletes(c driver.Capabilities) bool { return c.Segments != nil }

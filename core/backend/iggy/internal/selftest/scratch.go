@@ -34,7 +34,7 @@ type scratch struct {
 }
 
 func (s *scratch) settings() driver.TopicSettings {
-	return driver.TopicSettings{Partitions: partitions, Retention: driver.KeepAll, Durability: s.durability, SegmentSize: segmentSize, Replicas: s.replicas}
+	return driver.TopicSettings{Partitions: partitions, Retention: driver.KeepAll, Durability: s.durability, SyncOffsets: true, SegmentSize: segmentSize, Replicas: s.replicas}
 }
 
 func (s *scratch) create(ctx context.Context) error {

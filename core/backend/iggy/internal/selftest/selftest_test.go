@@ -79,7 +79,7 @@ func TestFaultyServerFailsOneCheck(t *testing.T) {
 		"messages":   {Code: wiretest.PollMessages, Topic: "messages", Kind: standintest.FailedRead, Times: -1},
 		"offsets":    {Code: wiretest.SendMessages, Topic: "offsets", Kind: standintest.Refuse, Status: 4100},
 		"missing":    {Code: wiretest.PollMessages, Topic: "no-such-topic", Kind: standintest.Refuse, Status: 4100},
-		"recreation": {Code: wiretest.DeleteTopic, Kind: standintest.Refuse, Status: 41},
+		"recreation": {Code: wiretest.DeleteTopic, Topic: "recreation", Kind: standintest.Refuse, Status: 41},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, server := connect(t)
@@ -90,6 +90,36 @@ func TestFaultyServerFailsOneCheck(t *testing.T) {
 			d.requireRemoved(t)
 		})
 	}
+}
+
+// pinless reads its pins back, although the server never gets them.
+type pinless struct {
+	driver.Driver
+	driver.Segments
+	offset *uint64
+}
+
+func (p pinless) Capabilities() driver.Capabilities {
+	caps := p.Driver.Capabilities()
+	caps.Segments = p
+	return caps
+}
+
+func (p pinless) Pin(_ context.Context, _ driver.Topic, _ uint32, offset uint64) error {
+	*p.offset = offset
+	return nil
+}
+
+func (p pinless) Pinned(context.Context, driver.Topic, uint32) (uint64, bool, error) {
+	return *p.offset, true, nil
+}
+
+func TestPinThatKeepsNothingFails(t *testing.T) {
+	t.Parallel()
+	d, _ := connectTo(t, iggytest.V09, driver.Protocol09)
+	results, err := Run(t.Context(), pinless{d, d.Capabilities().Segments, new(uint64)}, options)
+	require.NoError(t, err)
+	require.Equal(t, []string{"pin"}, failed(results))
 }
 
 // careless reports success for changes that it makes differently or not at all.

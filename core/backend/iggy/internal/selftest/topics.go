@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -57,6 +56,9 @@ func checkDurability(ctx context.Context, s *scratch) error {
 	details, err := s.describe(ctx)
 	if err == nil && details.Durability < max(s.durability, driver.DurabilityWritten) {
 		return errors.New("the topic's options do not protect acknowledged records as iggy.durability promises")
+	}
+	if details.UnsyncedOffsets {
+		return errors.New("the server offers to sync consumer offsets, but the topic does not")
 	}
 	return err
 }
@@ -119,26 +121,6 @@ func checkRecreation(ctx context.Context, s *scratch) error {
 				return err
 			})
 		},
-	)
-}
-
-func checkSegments(ctx context.Context, s *scratch) error {
-	full := strings.Repeat("x", segmentSize)
-	return steps(
-		func() error { return s.send(ctx, 0, payloads("a", full)...) },
-		func() error { return s.send(ctx, 2, payloads(full)...) },
-		func() error { return s.send(ctx, 3, payloads("b")...) },
-		func() error { return s.server.Capabilities().Segments.DeleteSegments(ctx, s.topic, 0, 1) },
-		func() error {
-			return eventually(ctx, func() error {
-				polled, err := s.tryPoll(ctx, 0, iggcon.FirstPollingStrategy(), 1)
-				if err == nil && len(polled.Messages) > 0 && polled.Messages[0].Header.Offset == 0 {
-					return notYet("the oldest segment is still there")
-				}
-				return err
-			})
-		},
-		func() error { return s.expect(ctx, iggcon.OffsetPollingStrategy(0), 10, 3, 2, 3) },
 	)
 }
 

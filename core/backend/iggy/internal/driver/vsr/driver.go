@@ -46,6 +46,7 @@ type Driver struct {
 	logs       replicatedLogs
 	routes     routes
 	lists      topicLists
+	staging    staging
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
 	checks     sessionBudget // of passwords

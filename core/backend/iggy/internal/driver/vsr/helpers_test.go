@@ -113,10 +113,12 @@ func (f fixture) read(from uint64) map[uint64]string {
 }
 
 // restart kills the server, and waits until the driver has reconnected.
-func (f fixture) restart() {
+func (f fixture) restart() { f.startAfter(f.server.Kill) }
+
+func (f fixture) startAfter(kill func()) {
 	f.Helper()
 	before := f.Generation()
-	f.server.Kill()
+	kill()
 	f.server.Start()
 	require.Eventually(f, func() bool { return f.Generation() >= before+3 && f.Up() }, patience, tick)
 }

@@ -36,6 +36,9 @@ func createOptions(s driver.TopicSettings, supported []string, needsPersisted bo
 	segmentSize := cmp.Or(s.SegmentSize, limit/uint64(max(s.Partitions, 1))/segmentsPerLimit)
 	segmentSize = min(max(segmentSize, minSegmentSize), maxSegmentSize) / segmentSizeUnit * segmentSizeUnit
 	options := retentionOptions(s.Retention, segmentSize).Uint64(codec.OptionSegmentSize, segmentSize)
+	if s.SyncOffsets && slices.Contains(supported, codec.OptionOffsetDurability) {
+		options = options.Text(codec.OptionOffsetDurability, codec.Persisted)
+	}
 	if s.Durability == driver.DurabilityBuffered {
 		return options, nil
 	}
@@ -64,11 +67,12 @@ func retentionOptions(r driver.Retention, minSize uint64) codec.Options {
 
 func (d *Driver) topicInfo(t codec.Topic) driver.TopicInfo {
 	return driver.TopicInfo{
-		Topic:       t.Topic,
-		Durability:  durability(t.Storage, d.needsPersisted(t.Storage.Release)),
-		SegmentSize: t.Storage.SegmentSize,
-		Replicas:    int16(min(t.Storage.Replicas, math.MaxInt16)),
-		MinSize:     cmp.Or(t.Storage.SegmentSize, maxSegmentSize),
+		Topic:           t.Topic,
+		Durability:      durability(t.Storage, d.needsPersisted(t.Storage.Release)),
+		UnsyncedOffsets: t.Storage.UnsyncedOffsets,
+		SegmentSize:     t.Storage.SegmentSize,
+		Replicas:        int16(min(t.Storage.Replicas, math.MaxInt16)),
+		MinSize:         cmp.Or(t.Storage.SegmentSize, maxSegmentSize),
 	}
 }
 

@@ -22,7 +22,7 @@ type server010 struct{ *Driver }
 func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
-	caps.ExternalGroups, caps.Sessions = d, d
+	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
 }
 
 // DeleteSegments implements driver.Segments. The request names no incarnation, so that is checked first.

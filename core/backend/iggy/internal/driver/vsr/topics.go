@@ -149,6 +149,9 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	if d.dialect == codec.V010 { // without the option, the server's default could be fewer than all
 		options = options.Uint32(codec.OptionReplicas, uint32(cmp.Or(max(int(s.Replicas), 0), len(d.nodes.Nodes()))))
 	}
+	if d.leavesFiles() {
+		return d.createStaged(ctx, t, s.Partitions, options)
+	}
 	first, began, generation := min(s.Partitions, partitionsPerRequest), time.Now(), d.Generation()
 	err = d.change(ctx, pool.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
 	if err != nil {

@@ -36,6 +36,9 @@ func (d server09) capabilities(caps *driver.Capabilities) {
 	if !d.nodes.Replicated() { // each node of a cluster lists only its own clients
 		caps.Peers = peers{d.nodes.Nodes()[0], d}
 	}
+	if d.leavesFiles() {
+		caps.StagedCreation, caps.Eraser = true, d
+	}
 }
 
 func (d server09) exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error) {

@@ -3,7 +3,9 @@ package base
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -12,7 +14,11 @@ import (
 )
 
 // Listing is the last list of a topic's bases. Its partitions share it, because Iggy lists those of all at once.
+// It follows this gateway's own changes, so one request serves a whole round of rewrites.
 type Listing struct {
+	// private is true once the stream of bases is known to be encrypted, or not to need that.
+	private atomic.Bool
+
 	busy   part.Mutex // held during a request; it guards the rest
 	began  time.Time
 	stream string
@@ -20,14 +26,37 @@ type Listing struct {
 }
 
 // NewListing returns one that has no list yet.
-func NewListing() *Listing { return &Listing{busy: part.NewMutex()} }
+func NewListing() *Listing { return &Listing{busy: part.NewMutex(), names: map[int32][]rewrite.Name{}} }
 
-// List returns the bases that Iggy has, the latest generation first.
-func (s *Store) List(ctx context.Context) ([]rewrite.Name, error) {
-	return s.ListAfter(ctx, time.Now())
+// note records that a base may exist, or does not.
+func (l *Listing) note(ctx context.Context, name rewrite.Name, exists bool) {
+	_ = l.busy.Lock(context.WithoutCancel(ctx)) // cannot fail
+	defer l.busy.Unlock()
+	names := slices.DeleteFunc(l.names[name.Partition], func(n rewrite.Name) bool { return n == name })
+	if exists {
+		names = append(names, name)
+	}
+	l.names[name.Partition] = names
 }
 
-// ListAfter is List, but any request that has begun after a time will do.
+// checkEncryption returns an error if a stream would store the records of an encrypted topic as plaintext.
+func (s *Store) checkEncryption(ctx context.Context, stream string) error {
+	encryption := s.Server.Capabilities().Encryption
+	if encryption == nil || s.Listing.private.Load() {
+		return nil
+	}
+	needed, err := encryption.Encrypted(ctx, s.Partition.At.Stream)
+	if err == nil && needed {
+		var encrypted bool
+		if encrypted, err = encryption.Encrypted(ctx, stream); err == nil && !encrypted {
+			err = fmt.Errorf("the topic is not rewritten, because its stream is encrypted and stream %s is not; copy it to a new topic", stream)
+		}
+	}
+	s.Listing.private.Store(err == nil)
+	return err
+}
+
+// ListAfter returns the bases that Iggy has, the latest generation first. Any request that has begun after a time will do.
 func (s *Store) ListAfter(ctx context.Context, after time.Time) ([]rewrite.Name, error) {
 	at, err := s.topic(rewrite.Name{})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -33,7 +34,7 @@ var (
 // Store has the bases of one partition. It is safe for concurrent use.
 type Store struct {
 	Partition *part.Identity
-	Server    driver.Storage
+	Server    driver.Driver
 	// Barrier is nil unless polls can be stale.
 	Barrier driver.Barrier
 	Listing *Listing
@@ -59,25 +60,29 @@ func (s *Store) topic(name rewrite.Name) (driver.Topic, error) {
 	return driver.Topic{Stream: t.BaseStream(), Name: name.String()}, nil
 }
 
-// NewName returns the name for a base that follows another.
-func (s *Store) NewName(ctx context.Context, after rewrite.Name, cut int64) (rewrite.Name, error) {
-	names, err := s.List(ctx)
+// NewName returns the name for a base that follows another. It uses a list that is no older than a time.
+func (s *Store) NewName(ctx context.Context, after rewrite.Name, cut int64, listed time.Time) (rewrite.Name, error) {
+	names, err := s.ListAfter(ctx, listed)
 	if len(names) > 0 && names[0].Generation > after.Generation {
 		after = names[0]
 	}
 	return rewrite.Name{Partition: s.Partition.ID.Index, Generation: after.Generation + 1, Cut: cut, Nonce: rand.Uint64()}, err // #nosec G404 -- no secret
 }
 
-// Delete deletes a base, if it exists.
+// Delete deletes a base, if it exists. It is listed until no file has its records, so that a later call can finish the job.
 func (s *Store) Delete(ctx context.Context, name rewrite.Name) error {
 	at, err := s.topic(name)
+	if eraser := s.Server.Capabilities().Eraser; err == nil && eraser != nil {
+		err = eraser.Erase(ctx, at)
+	}
 	if err == nil {
 		err = s.Server.DeleteTopic(ctx, at)
 	}
-	if driver.IsMissing(err) {
-		return nil
+	if err != nil && !driver.IsMissing(err) {
+		return rejected(at, err)
 	}
-	return rejected(at, err)
+	s.Listing.note(ctx, name, false)
+	return nil
 }
 
 // Describe reads from Iggy what a base says about itself.

@@ -3,14 +3,17 @@ package base
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/space"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
@@ -24,15 +27,28 @@ const (
 	pageBytes = 128 << 10
 	// requestBytes is about the size of a send, and of a poll that is not for a fetch.
 	requestBytes = 1 << 20
-	// segmentBytes is small, because after a restart Iggy 0.9 reads the active segment from its start for each poll.
-	segmentBytes = 8 << 20
 )
+
+// After a restart, Iggy 0.9 keeps two files open for each segment, and reads the active one from its start for
+// each poll. So a base should have neither many segments nor large ones.
+const (
+	minSegmentBytes, maxSegmentBytes = 8 << 20, 128 << 20
+	usualSegments, maxSegments       = 4, 16
+)
+
+// ErrOutgrown means that a base is far larger than its estimate. It has to be begun again with [Large].
+var ErrOutgrown = errors.New("the base would have too many segments")
+
+// Large is an estimate that no base outgrows.
+const Large = usualSegments * maxSegmentBytes
 
 // Writer writes a new base. After an error it must not be used, because a send is never repeated.
 type Writer struct {
 	store    *Store
 	at       driver.Topic
 	throttle *compaction.Throttle
+	space    space.Meter
+	segment  int64 // its size in bytes
 	trailer  trailer
 
 	body        []byte // of the last page, until that is full
@@ -41,14 +57,19 @@ type Writer struct {
 	sealed      int // messages so far
 }
 
-// Create begins a base. The writer counts its Bytes and Records.
-func (s *Store) Create(ctx context.Context, b rewrite.Base, throttle *compaction.Throttle) (*Writer, error) {
+// Create begins a base of about so many bytes. The writer counts its Bytes and Records.
+func (s *Store) Create(ctx context.Context, b rewrite.Base, estimate int64, throttle *compaction.Throttle) (*Writer, error) {
 	at, err := s.topic(b.Name)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = s.checkEncryption(ctx, at.Stream)
 	}
-	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: durability, SegmentSize: segmentBytes})
-	return &Writer{store: s, at: at, throttle: throttle, trailer: trailer{Base: b}}, rejected(at, err)
+	if err != nil {
+		return nil, rejected(at, err)
+	}
+	segment := min(max(estimate/usualSegments, minSegmentBytes), maxSegmentBytes)
+	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: durability, SegmentSize: uint64(segment)}) // #nosec G115 -- positive
+	s.Listing.note(ctx, b.Name, true)
+	return &Writer{store: s, at: at, throttle: throttle, space: space.Meter{Server: s.Server}, segment: segment, trailer: trailer{Base: b}}, rejected(at, err)
 }
 
 // Add appends a batch, and clears its producer in place. Offsets must ascend.
@@ -88,6 +109,12 @@ func (w *Writer) queue(kind byte, body []byte) {
 func (w *Writer) send(ctx context.Context) error {
 	if len(w.unsent) == 0 {
 		return nil
+	}
+	if w.segment < maxSegmentBytes && w.trailer.Base.Bytes > maxSegments*w.segment {
+		return ErrOutgrown
+	}
+	if err := w.space.Take(ctx, w.unsentBytes); err != nil {
+		return rejected(w.at, err)
 	}
 	if _, err := w.store.Server.Send(ctx, w.at, 0, driver.Encode(w.store.Server.Capabilities().Layout, w.unsent)); err != nil {
 		return rejected(w.at, err)
@@ -159,10 +186,10 @@ func (s *Store) Salvage(ctx context.Context, damaged rewrite.Base) (rewrite.Base
 		return damaged, err
 	}
 	next := rewrite.Base{Start: damaged.Start, Cut: max(damaged.Cut, damaged.Name.Cut), Erased: damaged.Erased, Native: damaged.Native}
-	if next.Name, err = s.NewName(ctx, damaged.Name, next.Cut); err != nil {
+	if next.Name, err = s.NewName(ctx, damaged.Name, next.Cut, time.Now()); err != nil {
 		return damaged, err
 	}
-	w, err := s.Create(ctx, next, compaction.NewThrottle(0))
+	w, err := s.Create(ctx, next, damaged.Bytes, compaction.NewThrottle(0))
 	for position := uint64(0); err == nil && position <= end.Current; position++ {
 		var polled driver.Polled
 		if polled, err = s.poll(ctx, at, iggcon.OffsetPollingStrategy(position), 1, false); stored.Failed(err) {

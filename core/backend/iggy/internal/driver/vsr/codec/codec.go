@@ -77,7 +77,9 @@ const (
 	opCreateTopic          frame.Operation = 132
 	opUpdateTopic          frame.Operation = 133
 	opDeleteTopic          frame.Operation = 134
+	opPurgeTopic           frame.Operation = 135
 	opCreatePartitions     frame.Operation = 136
+	opDeletePartitions     frame.Operation = 137
 	opDeleteSegments       frame.Operation = 138
 	opCreateConsumerGroup  frame.Operation = 139
 	opDeleteToken          frame.Operation = 147

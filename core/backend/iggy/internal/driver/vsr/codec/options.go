@@ -18,8 +18,16 @@ const (
 	OptionFsync = "enforce_fsync"
 	// OptionDurability replaces OptionFsync in the release.
 	OptionDurability = "durability"
+	// OptionOffsetDurability is OptionDurability for consumer offsets.
+	OptionOffsetDurability = "consumer_offset_durability"
 	// OptionReplicas is the number of nodes that store each partition, since server 0.10.
 	OptionReplicas = "replication_factor"
+)
+
+// Keys of stream options, since server 0.10.
+const (
+	optionKey       = "encryption_key"
+	optionKeySource = "encryption_key_source"
 )
 
 // Persisted is the value of OptionDurability that waits for the disk.
@@ -74,6 +82,8 @@ type Storage struct {
 	Fsync bool
 	// Persisted means that the server syncs each send before it responds (release).
 	Persisted bool
+	// UnsyncedOffsets means that the topic has OptionOffsetDurability, and not as Persisted.
+	UnsyncedOffsets bool
 	// Release means that the topic has OptionDurability, which prereleases lack.
 	Release bool
 }
@@ -96,6 +106,8 @@ func (r *reader) topicOptions(t *Topic, options []byte, d Dialect) {
 			t.MaxTopicSize = le.Uint64(value)
 		case string(key) == OptionFsync:
 			s.Fsync = string(value) == "\x01"
+		case string(key) == OptionOffsetDurability:
+			s.UnsyncedOffsets = !strings.EqualFold(string(value), Persisted)
 		case string(key) == OptionDurability:
 			s.Persisted, s.Release = strings.EqualFold(string(value), Persisted), true
 		}

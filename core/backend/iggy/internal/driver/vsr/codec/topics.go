@@ -2,6 +2,7 @@ package codec
 
 import (
 	"math"
+	"strings"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
@@ -12,11 +13,41 @@ func GetStream(name string) Request { return read(codeGetStream, newWriter().id(
 // CreateStream creates a stream. Its payload is that of GetStream.
 func CreateStream(name string) Request { return write(opCreateStream, newWriter().name(name)) }
 
+// StreamKeySize is the length of a stream's encryption key.
+const StreamKeySize = 32
+
+// CreateEncryptedStream is CreateStream with a key, for server 0.10.
+func CreateEncryptedStream(name string, key [StreamKeySize]byte) Request {
+	return write(opCreateStream, append(newWriter().name(name), Options(nil).with(optionKey, kindRaw, key[:])...))
+}
+
 // DecodeStream decodes a stream, without its topics.
 func DecodeStream(body []byte) (iggcon.Stream, error) {
 	r := reader{rest: body}
-	s := iggcon.Stream{Id: r.u32(), CreatedAt: r.u64(), TopicsCount: r.u32(), SizeBytes: r.u64(), MessagesCount: r.u64(), Name: r.name()}
+	s := r.stream()
 	return s, r.err
+}
+
+func (r *reader) stream() iggcon.Stream {
+	return iggcon.Stream{Id: r.u32(), CreatedAt: r.u64(), TopicsCount: r.u32(), SizeBytes: r.u64(), MessagesCount: r.u64(), Name: r.name()}
+}
+
+// DecodeStreamEncrypted reports whether a stream of server 0.10 has a key.
+func DecodeStreamEncrypted(body []byte) (encrypted bool, _ error) {
+	r := reader{rest: body}
+	r.stream()
+	for range 2 { // the explicit options, and the derived ones
+		block := reader{rest: r.bytes32()}
+		for block.more() {
+			if key, _, value := block.entry(); string(key) == optionKeySource {
+				encrypted = encrypted || !strings.EqualFold(string(value), "none")
+			}
+		}
+		if block.err != nil {
+			r.fail("stream options are cut off")
+		}
+	}
+	return encrypted, r.err
 }
 
 // DeleteStream deletes a stream with its topics.
@@ -114,6 +145,21 @@ func (d Dialect) UpdateTopic(stream, topic string, options Options) Request {
 		return write(opUpdateResource, append(newWriter().u8(topicScope).id(stream).id(topic).u8(keysToReset), options...))
 	}
 	return write(opUpdateTopic, append(newWriter().id(stream).id(topic).name(topic), options...))
+}
+
+// RenameTopic changes the name of a topic of server 0.9, and keeps its options.
+func RenameTopic(stream, from, to string) Request {
+	return write(opUpdateTopic, newWriter().id(stream).id(from).name(to))
+}
+
+// PurgeTopic empties a topic of server 0.9.
+func PurgeTopic(stream, topic string) Request {
+	return write(opPurgeTopic, newWriter().id(stream).id(topic))
+}
+
+// DeletePartitions deletes the last partitions of a topic.
+func DeletePartitions(stream, topic string, count uint32) Request {
+	return write(opDeletePartitions, newWriter().id(stream).id(topic).u32(count))
 }
 
 // DeleteTopic deletes a topic.

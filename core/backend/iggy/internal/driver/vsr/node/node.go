@@ -19,17 +19,19 @@ import (
 
 // The kinds of requests that server 0.8 does not have.
 const (
-	NameDescribeOptions pool.Name = "describe_options"
-	NameDeleteSegments  pool.Name = "delete_segments"
-	NamePin             pool.Name = "pin"
-	NameBarrier         pool.Name = "barrier"
-	NameGetCluster      pool.Name = "get_cluster_metadata"
-	NameGetRoute        pool.Name = "get_route"
+	NameDescribeOptions  pool.Name = "describe_options"
+	NameDeleteSegments   pool.Name = "delete_segments"
+	NameDeletePartitions pool.Name = "delete_partitions"
+	NamePurgeTopic       pool.Name = "purge_topic"
+	NamePin              pool.Name = "pin"
+	NameBarrier          pool.Name = "barrier"
+	NameGetCluster       pool.Name = "get_cluster_metadata"
+	NameGetRoute         pool.Name = "get_route"
 )
 
 // NewMetrics is pool.NewMetrics with those kinds.
 func NewMetrics(up func() bool) *pool.Metrics {
-	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NamePin, NameBarrier, NameGetCluster, NameGetRoute)
+	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NameDeletePartitions, NamePurgeTopic, NamePin, NameBarrier, NameGetCluster, NameGetRoute)
 }
 
 // Pool is the connections to one server.

@@ -1,0 +1,122 @@
+package vsr
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+)
+
+var smallSegments = driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityWritten, SegmentSize: minSegmentSize}
+
+func (f fixture) create() {
+	f.retry(func() error { return f.CreateTopic(f.Context(), topic, smallSegments) })
+}
+
+// leaveFiles deletes the topic, and kills the server before it has removed the topic's three segments.
+func (f fixture) leaveFiles() {
+	require.NoError(f, f.DeleteTopic(f.Context(), topic))
+	f.create()
+	for range 2 {
+		f.send("old", strings.Repeat("x", minSegmentSize))
+	}
+	f.send("secret")
+	f.startAfter(func() {
+		iggytest.InterruptDeletion(f.server, func() { require.NoError(f, f.DeleteTopic(f.Context(), topic)) })
+	})
+}
+
+func (f fixture) topicNames() (names []string) {
+	topics, err := f.Topics(f.Context(), topic.Stream)
+	require.NoError(f, err)
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+func eachOn09(t *testing.T, test func(f fixture)) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) { test(newFixture(t, start(t))) })
+}
+
+// This is the fault of the server, which the fake has to share.
+func TestPlainCreationInheritsLeftoverFiles(t *testing.T) {
+	eachOn09(t, func(f fixture) {
+		f.leaveFiles()
+		create := codec.CreateTopic(topic.Stream, topic.Name, 1, codec.Options(nil).Uint32(codec.OptionSaveAfter, 1))
+		f.retry(func() error { return f.change(f.Context(), pool.NameCreateTopic, create, 1) })
+		f.send("new")
+		require.Equal(f, map[uint64]string{0: "new"}, f.read(0))
+		f.restart()
+		require.Empty(f, f.read(0))
+	})
+}
+
+func TestNewTopicHasNoFilesOfADeletedOne(t *testing.T) {
+	eachOn09(t, func(f fixture) {
+		f.leaveFiles()
+		f.create()
+		f.send("new")
+		f.restart()
+		require.Equal(f, map[uint64]string{0: "new"}, f.read(0))
+	})
+}
+
+func TestCrashAtEveryRequestOfACreation(t *testing.T) {
+	const storeOffset = 121
+	for _, at := range []standintest.Fault{
+		{Code: wiretest.CreateTopic}, {Code: storeOffset}, {Code: wiretest.DeletePartitions}, {Code: wiretest.CreatePartitions},
+		{Code: storeOffset, Nth: 2}, {Code: wiretest.UpdateTopic},
+	} {
+		for _, at.Kind = range []standintest.Kind{standintest.SilentBefore, standintest.SilentAfter} {
+			t.Run(fmt.Sprint(at.Code, at.Nth, at.Kind), func(t *testing.T) {
+				f, server := fake(t, iggytest.V09)
+				f.leaveFiles()
+				server.StallRemovals()
+				injected, created := server.Inject(at), make(chan error)
+				go func() { created <- f.CreateTopic(t.Context(), topic, smallSegments) }()
+				<-injected.Struck()
+				f.restart()
+				<-created
+				f.retry(func() error {
+					_, err := f.Topic(t.Context(), topic)
+					if driver.IsMissing(err) {
+						err = f.CreateTopic(t.Context(), topic, smallSegments)
+					}
+					return err
+				})
+				f.send("new")
+				f.restart()
+				require.Equal(t, map[uint64]string{0: "new"}, f.read(0))
+				require.Equal(t, []string{topic.Name}, f.topicNames())
+			})
+		}
+	}
+}
+
+func TestErasedTopicIsEmpty(t *testing.T) {
+	eachOn09(t, func(f fixture) {
+		require.NoError(f, f.DeleteTopic(f.Context(), topic))
+		f.create()
+		f.send("a", "b")
+		require.NoError(f, f.Capabilities().Eraser.Erase(f.Context(), topic))
+		require.Empty(f, f.read(0))
+		require.True(f, driver.IsMissing(f.Capabilities().Eraser.Erase(f.Context(), driver.Topic{Stream: topic.Stream, Name: "missing"})))
+	})
+}
+
+func TestRefusedCreationLeavesNothing(t *testing.T) {
+	eachOn09(t, func(f fixture) {
+		require.Error(f, f.CreateTopic(f.Context(), topic, smallSegments))
+		require.Equal(f, []string{topic.Name}, f.topicNames())
+		require.True(f, driver.IsMissing(f.CreateTopic(f.Context(), driver.Topic{Stream: "missing", Name: "t"}, smallSegments)))
+	})
+}

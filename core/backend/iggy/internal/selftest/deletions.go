@@ -1,0 +1,111 @@
+package selftest
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// These checks cover what the gateway relies on before it gives records up: see packages reclaim and rewrite.
+
+// deletionTime is how long a server that ignores a limit gets to show that.
+const deletionTime = 300 * time.Millisecond
+
+// fill stores the offsets 0 and 1 in one segment, 2 in the next, and 3 in the active one.
+func (s *scratch) fill(ctx context.Context) error {
+	full := strings.Repeat("x", segmentSize)
+	return steps(
+		func() error { return s.send(ctx, 0, payloads("a", full)...) },
+		func() error { return s.send(ctx, 2, payloads(full)...) },
+		func() error { return s.send(ctx, 3, payloads("b")...) },
+		func() error {
+			return eventually(ctx, func() error {
+				details, err := s.server.Topic(ctx, s.topic)
+				if err == nil && details.Partitions[0].SegmentsCount != 3 {
+					return notYet(fmt.Sprintf("the statistics count %d segments instead of 3", details.Partitions[0].SegmentsCount))
+				}
+				return err
+			})
+		},
+	)
+}
+
+// deleteSegments asks for a number of segments, and expects exactly the given offsets to stay.
+func (s *scratch) deleteSegments(ctx context.Context, count uint32, left ...uint64) error {
+	return steps(
+		func() error { return s.server.Capabilities().Segments.DeleteSegments(ctx, s.topic, 0, count) },
+		func() error {
+			return eventually(ctx, func() error {
+				polled, err := s.tryPoll(ctx, 0, iggcon.FirstPollingStrategy(), 1)
+				if err == nil && len(polled.Messages) > 0 && polled.Messages[0].Header.Offset < left[0] {
+					return notYet("the oldest segment is still there")
+				}
+				return err
+			})
+		},
+		func() error { return backoff.Sleep(ctx, deletionTime) },
+		func() error { return s.expect(ctx, iggcon.OffsetPollingStrategy(0), 10, 3, left...) },
+	)
+}
+
+func checkSegments(ctx context.Context, s *scratch) error {
+	return steps(
+		func() error { return s.fill(ctx) },
+		func() error { return s.deleteSegments(ctx, 1, 2, 3) },
+		func() error { return s.deleteSegments(ctx, 5, 3) },
+	)
+}
+
+func checkPin(ctx context.Context, s *scratch) error {
+	segments := s.server.Capabilities().Segments
+	pin := func(offset uint64) error {
+		if err := eventually(ctx, func() error { return segments.Pin(ctx, s.topic, 0, offset) }); err != nil {
+			return err
+		}
+		return eventually(ctx, func() error {
+			stored, ok, err := segments.Pinned(ctx, s.topic, 0)
+			if err == nil && (!ok || stored != offset) {
+				return notYet(fmt.Sprintf("the consumer offset %d is not read back", offset))
+			}
+			return err
+		})
+	}
+	return steps(
+		func() error { return s.fill(ctx) },
+		func() error { return pin(2) },
+		func() error { return pin(1) }, // as after an accepted loss
+		func() error { return s.deleteSegments(ctx, 2, 2, 3) },
+		func() error { return pin(2) },
+		func() error { return s.deleteSegments(ctx, 1, 3) },
+	)
+}
+
+func checkCopies(ctx context.Context, s *scratch) error {
+	base := *s
+	base.topic.Name, base.durability = "copy", driver.DurabilitySynced
+	settings := base.settings()
+	settings.Partitions = 1
+	return steps(
+		func() error {
+			return eventually(ctx, func() error { return s.server.CreateTopic(ctx, base.topic, settings) })
+		},
+		func() error { return checkDurability(ctx, &base) },
+		func() error { return base.send(ctx, 0, payloads("a", "b")...) },
+		func() error {
+			eraser := s.server.Capabilities().Eraser
+			if eraser == nil {
+				return nil
+			}
+			if err := eventually(ctx, func() error { return eraser.Erase(ctx, base.topic) }); err != nil {
+				return fmt.Errorf("purge: %w", err)
+			}
+			return base.expect(ctx, iggcon.FirstPollingStrategy(), 10, 0)
+		},
+	)
+}
