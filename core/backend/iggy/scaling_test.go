@@ -247,7 +247,7 @@ func TestCostGrowsWithThePartitions(t *testing.T) {
 }
 
 // The poller's first round describes one topic after the other, so it outlasts many fetches.
-func TestRequestsGrowWithTheTopics(t *testing.T) {
+func TestCostGrowsWithTheTopics(t *testing.T) {
 	t.Parallel()
 	tier.Long(t)
 	var costs []cost
@@ -264,7 +264,9 @@ func TestRequestsGrowWithTheTopics(t *testing.T) {
 			costs = append(costs, w.meter.take(0))
 		})
 	}
-	require.LessOrEqual(t, costs[1].requests(), 12*costs[0].requests(), "%+v", costs)
+	t.Logf("%+v", costs)
+	require.LessOrEqual(t, costs[1].requests(), 12*costs[0].requests())
+	require.LessOrEqual(t, costs[1].bytes, 12*costs[0].bytes)
 }
 
 func TestEachPartitionIsPolledOnce(t *testing.T) {
@@ -315,5 +317,31 @@ func TestNativeMessageInANewTopicIsFound(t *testing.T) {
 			want[i]++
 		}
 		require.Equal(t, want, w.offsets(-1))
+	})
+}
+
+func TestWaitingConsumerNoticesANativeMessageBesideOnesThatLag(t *testing.T) {
+	t.Parallel()
+	tier.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWideTopic(t, 1, map[string]string{"iggy.format": "record"})
+		for i := range 100 {
+			w.add(fmt.Sprint("t", i), 1, nil)
+		}
+		w.fill(1, 1, 10)
+		for i := range int64(3) {
+			require.GreaterOrEqual(t, w.restore(1, 1<<20, 0), len(w.ids)) // so all topics are followed
+			req := kmsg.NewPtrFetchRequest()
+			req.Version, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 12, 1, 1<<20, int32((time.Second + 2*w.cfg.PollInterval).Milliseconds())
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.FetchOffset, p.PartitionMaxBytes = 1+i, 1<<20
+			req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			time.AfterFunc(time.Second, func() {
+				assert.NoError(t, w.send(t.Context(), driver.Topic{Stream: w.cfg.Stream, Name: "t"}, 0, natives("native")))
+			})
+			resp, err := fetch.New(w.store, settings.Fetch{MaxBytes: 1 << 20, MaxWait: time.Minute}).Handle(t.Context(), handler.Call{}, req)
+			require.NoError(t, err)
+			require.NotEmpty(t, resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
+		}
 	})
 }

@@ -56,6 +56,12 @@ func (c *cache) all() []*Topic {
 	return c.sorted
 }
 
+func (c *cache) size() int {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return len(c.ids)
+}
+
 func (c *cache) get(id uuid.UUID) *Topic {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -16,6 +16,8 @@ import (
 const (
 	// maxAge is the age at which a lookup refreshes the cache.
 	maxAge = time.Second
+	// A refresh lists all topics. So if there are many, one that is found may be older: by agePerTopic, up to maxHitAge.
+	agePerTopic, maxHitAge = 25 * time.Millisecond, 10 * time.Second
 	// missAge is how long a topic that was not found counts as missing, and how long the error
 	// of a refresh is reused. Clients that keep asking cost the server one request in this time.
 	missAge = 100 * time.Millisecond
@@ -109,7 +111,7 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	case t == nil:
 		invalidated = c.missesSince(ctx)
 	case invalidated.IsZero():
-		if age > c.maxAge {
+		if c.outdatesHit(age) {
 			c.refreshInBackground()
 		}
 		return t, nil
@@ -118,6 +120,11 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 		return nil, err
 	}
 	return c.cached(id)
+}
+
+// outdatesHit reports whether a cache of an age has to be refreshed, although it has the topic that is looked up.
+func (c *Reader) outdatesHit(age time.Duration) bool {
+	return age > c.maxAge && age > min(time.Duration(c.cache.size())*agePerTopic, maxHitAge)
 }
 
 // missesSince returns when a refresh must have begun to prove that a topic is missing. All lookups
@@ -142,7 +149,7 @@ func (c *Reader) Invalidate(id uuid.UUID) {
 // Topic implements backend.Topics.
 func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) {
 	t := c.cache.byName(name)
-	if t != nil && c.cache.age() > c.maxAge {
+	if t != nil && c.outdatesHit(c.cache.age()) {
 		c.tryRefresh(ctx)
 		t = c.cache.byName(name)
 	}
@@ -159,7 +166,7 @@ func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) 
 
 // TopicByID implements backend.Topics.
 func (c *Reader) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
-	if t, _, age := c.cache.byID(id); t != nil && age > c.maxAge {
+	if t, _, age := c.cache.byID(id); t != nil && c.outdatesHit(age) {
 		c.tryRefresh(ctx)
 	}
 	t, err := c.lookup(ctx, id)

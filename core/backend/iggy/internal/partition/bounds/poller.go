@@ -24,6 +24,9 @@ import (
 //
 // The readers of all other partitions use the known bounds without a request. Counters can hide
 // a change, for example a write and a deletion of equal size, so a slow sweep checks everything.
+//
+// The checks of a stream cost more with every topic, so they are paced by their bytes. Topics that a consumer
+// waits for get far more than the others, whose readers have records to fetch anyway.
 
 const (
 	// MinPollInterval applies after a native client has written.
@@ -43,6 +46,14 @@ const (
 	// The costs of a request and of a listed topic, in described partitions.
 	requestCost = 50
 	listingCost = 5
+
+	// topicBytes is about the size of a topic in a response, without its partitions.
+	topicBytes = 350
+	// A check of up to freeBytes is made in every round. Larger ones may take so many bytes a second, which
+	// allows for 600 urgent topics at the default interval. None waits longer than maxPause.
+	freeBytes               = 8 << 10
+	urgentRate, routineRate = 2 << 20, 16 << 10
+	maxPause                = 30 * time.Second
 )
 
 // Source is where the statistics of topics come from.
@@ -122,6 +133,7 @@ func (o *Poller) run(ctx context.Context) {
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
 	var sweptAt time.Time
+	paces := map[string]pace{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -139,7 +151,9 @@ func (o *Poller) run(ctx context.Context) {
 		}
 		native := false
 		for stream, topics := range streams {
-			native = o.checkStream(ctx, stream, topics) || native
+			p := paces[stream]
+			native = o.checkStream(ctx, stream, o.due(&p, stream, topics, began, longest)) || native
+			paces[stream] = p
 		}
 		if interval = interval * 3 / 2; native && !o.SoleWriter {
 			interval = max(MinPollInterval, pauseFactor*time.Since(began))
@@ -147,6 +161,27 @@ func (o *Poller) run(ctx context.Context) {
 		interval = min(interval, longest)
 		timer.Reset(interval)
 	}
+}
+
+// pace is when the next checks of a stream are due: that of all its followed topics, and that of the urgent ones.
+type pace struct{ routine, urgent time.Time }
+
+// due returns the topics to check now, and charges for them. Time of up to slack that a check was late is made up for.
+func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, slack time.Duration) []*Stats {
+	next, rate := &p.routine, routineRate
+	if now.Before(p.routine) {
+		next, rate = &p.urgent, urgentRate
+		topics = slices.DeleteFunc(topics, func(t *Stats) bool { return now.Before(p.urgent) || t.current.Load() && !t.watched() })
+	}
+	_, bytes := o.plan(stream, topics)
+	if bytes <= freeBytes {
+		return topics
+	}
+	if earliest := now.Add(-slack); next.Before(earliest) {
+		*next = earliest
+	}
+	*next = next.Add(min(time.Duration(bytes)*time.Second/time.Duration(rate), maxPause))
+	return topics
 }
 
 // byStream drops the unused topics, and returns the others. Without any it returns nil, and
@@ -203,14 +238,22 @@ func (o *Poller) checkStream(ctx context.Context, stream string, topics []*Stats
 	return native
 }
 
-// list returns the topics of a stream by name, or nil if describing the followed ones is cheaper.
-func (o *Poller) list(ctx context.Context, stream string, followed []*Stats) (map[string]*iggcon.Topic, error) {
-	describing := 0
-	for _, t := range followed {
-		describing += requestCost + len(t.partitions())
+// plan reports whether listing a stream is cheaper than describing some of its topics, and the bytes of the cheaper way.
+func (o *Poller) plan(stream string, topics []*Stats) (list bool, bytes int) {
+	partitions, all := 0, o.TopicCount(stream)
+	for _, t := range topics {
+		partitions += len(t.partitions())
 	}
 	// Twice the cost, because the topics that have changed are described as well.
-	if describing <= 2*(requestCost+listingCost*o.TopicCount(stream)) {
+	if requestCost*len(topics)+partitions <= 2*(requestCost+listingCost*all) {
+		return false, topicBytes*len(topics) + descriptionBytes*partitions
+	}
+	return true, topicBytes * all
+}
+
+// list returns the topics of a stream by name, or nil if describing the followed ones is cheaper.
+func (o *Poller) list(ctx context.Context, stream string, followed []*Stats) (map[string]*iggcon.Topic, error) {
+	if list, _ := o.plan(stream, followed); !list {
 		return nil, nil
 	}
 	topics, err := o.Server.Topics(ctx, stream)

@@ -117,12 +117,17 @@ func search(partitions []*Tracker, index int64) (int, bool) {
 // followed first, so that a concurrent Follow is either seen here or starts over.
 func (t *Stats) keepFollowing() bool {
 	t.followed.Store(false)
-	keep := t.used.Load() || slices.ContainsFunc(t.partitions(), func(p *Tracker) bool { return p.Watchers.Len() > 0 })
+	keep := t.used.Load() || t.watched()
 	t.followed.Store(keep)
 	if !keep {
 		t.current.Store(false)
 	}
 	return keep
+}
+
+// watched reports whether a consumer is waiting for any of the partitions.
+func (t *Stats) watched() bool {
+	return slices.ContainsFunc(t.partitions(), func(p *Tracker) bool { return p.Watchers.Len() > 0 })
 }
 
 // sweep makes the next check describe the topic, and marks the next few partitions.
