@@ -30,7 +30,11 @@ var compactOften = fx.Decorate(func(o iggy.Options) iggy.Options {
 func (r *run) awaitCompaction(random *rand.Rand) {
 	const roundTrips = 6 // to fill the new topic, seal the old one, and mark the new one
 	delay := time.Duration(random.Int64N(int64(roundTrips * (2*r.plan.Latency + r.plan.Jitter))))
-	created := r.Iggy.Inject(standintest.Fault{Code: wiretest.CreateTopic, Stream: app.DefaultConfig().Iggy.InternalStream, Kind: standintest.SilentAfter})
+	last := uint32(wiretest.CreateTopic)
+	if leavesFiles(r.plan) {
+		last = wiretest.UpdateTopic // gives the new topic its name
+	}
+	created := r.Iggy.Inject(standintest.Fault{Code: last, Stream: app.DefaultConfig().Iggy.InternalStream, Kind: standintest.SilentAfter})
 	defer created.Release()
 	ctx, cancel := context.WithTimeout(r.t.Context(), 5*time.Minute)
 	defer cancel()

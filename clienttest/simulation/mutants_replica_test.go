@@ -9,6 +9,7 @@ const frozenCommits = "replica: a commit that a power failure brings back counts
 var mutantFlags = map[string][]string{
 	frozenCommits: {"-faults=replica loses power"},
 	unreachedLog:  {"-faults=power failure of all"}, unsyncedBase: {"-faults=power failure"}, missingPin: {"-faults=late request"},
+	staleFiles: {"-faults=removes files"}, unemptiedBase: {"-faults=removes files"}, uncheckedCopy: {"-faults=little space"}, forgottenWait: {"-faults=frequent restarts"},
 }
 
 // replicaMutants are for TestReplica, whose seeds are all suitable.

@@ -3,9 +3,13 @@
 package simulation
 
 const (
-	unreachedLog = "rewrite: a base need not reach the log"
-	unsyncedBase = "rewrite: a base is not synced"
-	missingPin   = "rewrite: no pin limits a late deletion"
+	unreachedLog  = "rewrite: a base need not reach the log"
+	unsyncedBase  = "rewrite: a base is not synced"
+	missingPin    = "rewrite: no pin limits a late deletion"
+	staleFiles    = "rewrite: a new base keeps the files of a deleted one"
+	unemptiedBase = "rewrite: a base is deleted before it is empty"
+	uncheckedCopy = "rewrite: only an estimate guards the disk"
+	forgottenWait = "rewrite: a new leader begins the wait again"
 )
 
 // lostKeys matches a table that lacks records, or is refused because of that.
@@ -32,6 +36,26 @@ var rewriteMutants = []mutant{
 		missingPin, "core/backend/iggy/internal/partition/reclaim/pin.go",
 		"err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, uint64(max(wanted.keep, 1)-1))", "err := ctx.Err()",
 		always, lostKeys,
+	},
+	{
+		staleFiles, "core/backend/iggy/internal/driver/vsr/leftovers.go",
+		"return d.dialect == codec.V09 && !d.nodes.Replicated() }", "return false }",
+		leavesFiles, lostKeys,
+	},
+	{
+		unemptiedBase, "core/backend/iggy/internal/partition/base/store.go",
+		"err = eraser.Erase(ctx, at)", "err = ctx.Err()",
+		both(leavesFiles, batchFormat), "not erased: ",
+	},
+	{
+		uncheckedCopy, "core/backend/iggy/internal/partition/base/writer.go",
+		"err := w.space.Take(ctx, w.unsentBytes)", "err := ctx.Err()",
+		always, "a rewrite has filled the disk",
+	},
+	{
+		forgottenWait, "core/backend/iggy/internal/partition/measured.go",
+		"if stored.Appended == 0 || ", "if true || ",
+		batchFormat, "not erased between restarts",
 	},
 }
 

@@ -5,6 +5,8 @@ package simulation
 import (
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
@@ -30,7 +32,7 @@ type step struct {
 
 func (s *rewriteScene) steps() []step {
 	bases := s.table.baseStream
-	return []step{
+	steps := []step{
 		{"filler", standintest.Fault{Code: wiretest.SendMessages, Topic: s.table.name}, 2, 0},
 		{"create the base", standintest.Fault{Code: wiretest.CreateTopic, Stream: bases}, 1, 0},
 		{"copy", standintest.Fault{Code: wiretest.SendMessages, Stream: bases}, 2, 0},
@@ -42,6 +44,19 @@ func (s *rewriteScene) steps() []step {
 		{"delete a base", standintest.Fault{Code: wiretest.DeleteTopic, Stream: bases}, 1, 0},
 		{"end", standintest.Fault{Code: deleteSegments}, 1, 2 * time.Second},
 	}
+	if !leavesFiles(s.plan) {
+		return steps
+	}
+	return append(steps,
+		step{"renew the base's partition", standintest.Fault{Code: wiretest.DeletePartitions, Stream: bases}, 1, 0},
+		step{"name the base", standintest.Fault{Code: wiretest.UpdateTopic, Stream: bases}, 1, 0},
+		step{"empty a base", standintest.Fault{Code: wiretest.PurgeTopic, Stream: bases}, 1, 0},
+	)
+}
+
+// leavesFiles reports whether the gateway guards against the files that a deleted topic leaves.
+func leavesFiles(p plan) bool {
+	return !p.Cluster && (p.Iggy == iggytest.V09 || p.Iggy == iggytest.V09Release)
 }
 
 // strike is a step at which a fault hits the topic's leader, or Iggy.
@@ -74,11 +89,17 @@ var rewriteFaults = []rewriteFault{
 	{"power failure of all machines", oneServer, func(s strike) effect { return s.during(s.failAllPower) }},
 	// The prerelease cannot read past the remains of a failed write until an operator repairs its files.
 	{"disk full", func(p rewritePlan) bool { return oneServer(p) && p.Iggy != iggytest.V09 }, func(s strike) effect { return s.during(s.fillDisk) }},
+	{"Iggy stops before it removes files", func(p rewritePlan) bool { return leavesFiles(p.plan) }, interruptRemovals},
+	{"little space", func(p rewritePlan) bool { return oneServer(p) && p.Skewed }, crampDisk},
+	{"frequent restarts", func(p rewritePlan) bool { return erases(p) && p.Lag > 0 }, restartOften},
 	{"no space for bases", anyPlan, refuseBases},
 	{"Iggy node killed", func(p rewritePlan) bool { return p.Cluster }, func(s strike) effect {
 		return s.during(func(t target) effect { return t.node(iggytest.Node.Kill, iggytest.Node.Start) })
 	}},
 }
+
+// dueTime is how long it takes until a rewrite is done: the lags, and some rounds of the cleaner.
+func (s strike) dueTime() time.Duration { return 2*s.choices.Lag + 6*time.Second }
 
 // await waits for the step, and reports whether it has come. Its request suffers a kind of fault.
 func (s strike) await(kind standintest.Kind) (_ *standintest.Injected, reached bool) {
@@ -88,7 +109,7 @@ func (s strike) await(kind standintest.Kind) (_ *standintest.Injected, reached b
 	select {
 	case <-injected.Struck():
 		return injected, true
-	case <-time.After(6 * time.Second): // some rounds of the cleaner
+	case <-time.After(s.dueTime()):
 		s.log.Info("the step has not come")
 		injected.Release()
 		return injected, false
@@ -194,7 +215,41 @@ func refuseBases(s strike) effect {
 	injected := s.Iggy.Inject(standintest.Fault{
 		Code: wiretest.SendMessages, Stream: s.table.baseStream, Nth: 1 + s.target.random.IntN(2), Times: -1, Kind: standintest.Refuse, Status: cannotWriteToFile,
 	})
-	time.Sleep(6 * time.Second)
+	time.Sleep(s.dueTime())
 	s.damaged = true // the gateway logs Iggy's error
 	return effect{heal: injected.Release, struck: func() bool { return injected.Hits() > 0 }}
+}
+
+// interruptRemovals stops Iggy, by either signal, while it still has the files of what a rewrite has replaced.
+func interruptRemovals(s strike) effect {
+	s.Iggy.StallRemovals()
+	time.Sleep(s.dueTime())
+	return s.target.stopIggy(pick(s.target.random, s.Iggy.Kill, s.Iggy.Stop))
+}
+
+// crampDisk leaves less space than the large values take, once a copy is due. A new leader knows only the mean size
+// of the records, and the old one has already checked the space.
+func crampDisk(s strike) effect {
+	s.at = step{request: standintest.Fault{Code: wiretest.CreateTopic, Stream: s.table.baseStream}, most: 1}
+	injected, reached := s.await(standintest.SilentBefore)
+	s.Iggy.LimitDisk(64<<20, hugeKeys*largestBatch*3/4)
+	if s.target.random.IntN(2) == 0 {
+		crash(s.target).heal()
+	}
+	injected.Release()
+	time.Sleep(s.dueTime())
+	require.False(s.t, s.Iggy.Full(), "a rewrite has filled the disk")
+	return effect{heal: s.Iggy.FreeDisk, struck: func() bool { return reached }}
+}
+
+// restartOften replaces the leader more often than the minimum lag, under steady writes, until the deadline is met.
+func restartOften(s strike) effect {
+	for deadline := time.Now().Add(rewriteTime); s.unerased() != ""; time.Sleep(s.choices.Lag / 4) {
+		require.True(s.t, time.Now().Before(deadline), "not erased between restarts: %s", s.unerased())
+		s.target.Gateway = s.table.leader()
+		pick(s.target.random, crash, terminate)(s.target).heal()
+		s.restart()
+		s.table.put(false, &version{key: "steady", value: time.Now().String()})
+	}
+	return effect{heal: func() {}, struck: func() bool { return true }}
 }

@@ -21,6 +21,7 @@ import (
 
 const (
 	coldKeys     = 5
+	hugeKeys     = 2
 	largestBatch = 400 << 10
 )
 
@@ -36,6 +37,7 @@ type table struct {
 	// synced is true if no power failure can take a record. shaken is true until the operator has looked after one.
 	synced, shaken bool
 	updates        int
+	skewed         bool
 }
 
 // version is an acknowledged record. A tombstone has no value.
@@ -52,9 +54,10 @@ type version struct {
 func newTable(r *run, p rewritePlan) *table {
 	configs := []string{"cleanup.policy", "compact", "segment.bytes", fmt.Sprint(rewriteSegment), "segment.ms", "1000", "delete.retention.ms", "2000", "min.cleanable.dirty.ratio", "0.1"}
 	if p.Erases {
-		configs = append(configs, "max.compaction.lag.ms", "1500")
+		configs = append(configs, "max.compaction.lag.ms", fmt.Sprint(p.Lag.Milliseconds()+1500))
 	}
-	t := &table{specimen: r.newSpecimen(append(configs, "iggy.rewrite", fmt.Sprint(!p.Converted))...), versions: map[string][]*version{}, synced: p.Sync}
+	configs = append(configs, "min.compaction.lag.ms", fmt.Sprint(p.Lag.Milliseconds()))
+	t := &table{specimen: r.newSpecimen(append(configs, "iggy.rewrite", fmt.Sprint(!p.Converted))...), versions: map[string][]*version{}, synced: p.Sync, skewed: p.Skewed}
 	t.configs = append(configs, "iggy.rewrite", "true", "max.message.bytes", fmt.Sprint(maxRecordSize))
 	if p.Sync { // other seeds could lose the markers
 		t.transactionalID = &t.name
@@ -63,6 +66,9 @@ func newTable(r *run, p rewritePlan) *table {
 	for i := range coldKeys { // each is in another segment than the next
 		t.put(false, &version{key: fmt.Sprint("cold-", i), value: "written once"}, &version{key: "hot-0", value: padded(fmt.Sprint("first-", i), largestBatch)})
 	}
+	for i := 0; p.Skewed && i < hugeKeys; i++ {
+		t.put(false, &version{key: fmt.Sprint("huge-", i), value: noise(r.random, largestBatch)})
+	}
 	t.configure()
 	native := iggytest.NewNative(r.Iggy, r.Clients)
 	defer native.Close()
@@ -70,6 +76,15 @@ func newTable(r *run, p rewritePlan) *table {
 	require.NoError(r.t, err)
 	t.baseStream = fmt.Sprintf("%s%d-%d-%s", baseStreams, identity.Created, identity.Number, p.Format)
 	return t
+}
+
+// noise returns a value that no codec makes smaller.
+func noise(random *rand.Rand, size int) string {
+	value := make([]byte, size)
+	for i := range value {
+		value[i] = byte(random.Uint32())
+	}
+	return string(value)
 }
 
 // configure sets the topic's configs, as an operator does who finds them missing.
@@ -119,12 +134,21 @@ func (t *table) put(abort bool, versions ...*version) {
 	t.batches = append(t.batches, versions)
 }
 
-// update writes more than two segments. It returns the beginning of a value that is overwritten or deleted by then.
-func (t *table) update(random *rand.Rand) (secret string) {
+// update writes more than two segments. It returns two values that are overwritten or deleted by then: one of
+// the log, and one that a base may have.
+func (t *table) update(random *rand.Rand) (secrets []string) {
 	t.updates++
-	secret = fmt.Sprintf("secret-%d.", t.updates)
+	resident := func(update int) string { return fmt.Sprintf("resident-%d.", update) }
+	secret := fmt.Sprintf("secret-%d.", t.updates)
 	person := fmt.Sprint("person-", t.updates%3)
-	t.put(false, &version{key: fmt.Sprint("once-", t.updates), value: "written once"})
+	t.put(false, &version{key: fmt.Sprint("once-", t.updates), value: "written once"}, &version{key: "resident", value: resident(t.updates)})
+	if t.skewed {
+		tiny := make([]*version, 500)
+		for i := range tiny {
+			tiny[i] = &version{key: "tiny", value: fmt.Sprint(i)}
+		}
+		t.put(false, tiny...)
+	}
 	for size := 0; size < 5*rewriteSegment/2; {
 		var batch []*version
 		for range 1 + random.IntN(4) {
@@ -136,7 +160,7 @@ func (t *table) update(random *rand.Rand) (secret string) {
 	}
 	t.put(false, &version{key: person, value: secret})
 	t.put(false, &version{key: "hot-0", value: fmt.Sprint("small ", t.updates)}, &version{key: person, value: pick(random, "", "anonymous")})
-	return secret
+	return []string{secret, resident(t.updates - 1)}
 }
 
 // doubt notes a power failure that has cut a number of sends from the log. Each had a batch or less.

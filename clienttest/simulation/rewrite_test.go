@@ -53,6 +53,10 @@ type rewritePlan struct {
 	Converted bool
 	// LosesPins lets power failures empty consumer offsets. Other seeds have late deletions, and the two together lose records.
 	LosesPins bool
+	// Skewed makes most live bytes those of a few large values, and most updates tiny.
+	Skewed bool
+	// Lag is min.compaction.lag.ms. If it is set, it is longer than a restart takes.
+	Lag time.Duration
 }
 
 func newRewritePlan(seed uint64) rewritePlan {
@@ -67,6 +71,7 @@ func newRewritePlan(seed uint64) rewritePlan {
 		Erases: random.IntN(4) > 0, Converted: random.IntN(4) == 0, LosesPins: random.IntN(2) == 0,
 	}
 	p.Sync = random.IntN(4) == 0 || p.Cluster || p.Iggy == iggytest.V010
+	p.Skewed, p.Lag = random.IntN(4) == 0, pick(random, 0, 0, 0, 8*time.Second)
 	if forcedFormat != "" {
 		p.Format = forcedFormat
 	}
@@ -78,6 +83,8 @@ type rewriteScene struct {
 	*run
 	choices rewritePlan
 	table   *table
+	// secrets are the values that the round's updates have overwritten or deleted.
+	secrets []string
 	// late releases the requests that faults have held back.
 	late []func()
 	// damaged is true once a fault has cut a log, which gateways report as errors.
@@ -114,7 +121,8 @@ func (s *rewriteScene) round() {
 	if random.IntN(2) == 0 {
 		s.Iggy.Sync()
 	}
-	secret := s.table.update(random)
+	s.secrets = s.table.update(random)
+	s.Iggy.ShrinkSegments(s.table.baseStream)
 	earlier := s.late
 	s.late = nil
 
@@ -135,7 +143,7 @@ func (s *rewriteScene) round() {
 	}
 	stopReader()
 	s.table.verify()
-	s.awaitFreed(secret)
+	s.awaitFreed()
 	s.late = append(earlier, s.late...)
 	if len(earlier) > 0 || random.IntN(2) == 0 { // now that the log begins elsewhere, and has new segments
 		s.table.update(random)
@@ -179,11 +187,22 @@ func (s *rewriteScene) stored() int {
 	}))
 }
 
-// awaitFreed requires the disk space that the manual promises, and that a value which was overwritten or deleted is gone.
-func (s *rewriteScene) awaitFreed(secret string) {
+// unerased returns a secret that is still in a file although the deadline covers it, or "".
+func (s *rewriteScene) unerased() string {
+	for _, secret := range s.secrets {
+		if erases(s.choices) && !s.table.holds(secret) && s.Iggy.Contains(secret) { // a power failure may have taken its successor
+			return secret
+		}
+	}
+	return ""
+}
+
+func erases(p rewritePlan) bool { return p.Erases && batchFormat(p.plan) }
+
+// awaitFreed requires the disk space that the manual promises, and that the values which were overwritten or deleted are gone.
+func (s *rewriteScene) awaitFreed() {
 	limit := 4*s.table.liveBytes() + 2*(rewriteSegment+largestBatch)
-	erases := s.choices.Erases && batchFormat(s.plan) && !s.table.holds(secret) // a power failure may have taken its successor
-	for deadline := time.Now().Add(rewriteTime); s.stored() > limit || erases && s.Iggy.Contains(secret); time.Sleep(clientPause) {
+	for deadline := time.Now().Add(rewriteTime); s.stored() > limit || s.unerased() != ""; time.Sleep(clientPause) {
 		s.restart()
 		if s.damaged { // a gateway may have been slow to notice a loss
 			s.table.recover()
@@ -193,7 +212,7 @@ func (s *rewriteScene) awaitFreed(secret string) {
 			s.logSizes()
 		}
 		require.False(s.t, late && s.stored() > limit, "grows: Iggy stores %d bytes, and the limit is %d", s.stored(), limit)
-		require.False(s.t, late, "not erased: %s", secret)
+		require.False(s.t, late, "not erased: %s", s.unerased())
 	}
 }
 
