@@ -24,6 +24,7 @@ func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		Long: "Create an empty embedded store, which starts a new cluster. A gateway with\n" +
 			"storage.must_exist needs this once, before its first start. Mount the volume first, and\n" +
 			"run the command as the gateway's user. The exit code is 1 if there is a store already.",
+		Example: "  kafka-gateway storage init --config gateway.yaml",
 	}, func(p program, l loaded, _ []string) error { return p.createStorage(ctx, l) })
 	verify := flags.command(&cobra.Command{
 		Use: "verify", Short: "Read all metadata and records, and list problems",
