@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -84,7 +85,10 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	o.FS, o.Log = cmp.Or(o.FS, vfs.Default), cmp.Or(o.Log, zap.NewNop())
+	if o.FS == nil || o.FS == vfs.Default {
+		o.FS = osfs.Default
+	}
+	o.Log = cmp.Or(o.Log, zap.NewNop())
 	o.ProducerExpiration = cmp.Or(o.ProducerExpiration, 24*time.Hour)
 	if o.Now == nil {
 		o.Now = time.Now

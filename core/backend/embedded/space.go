@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
 )
 
 // This file keeps the store usable on a disk that fills up. Writes are rejected in stages: first
@@ -143,7 +144,7 @@ func (s *space) deleteBallastFile() bool {
 // in dir, if the disk is full. That lets the store open even if there is no ballastFile to delete.
 // Pebble must be closed.
 func (s *space) reclaimLogs(dir string) {
-	if free, _ := s.free(); free >= deletionReserve || s.fs != vfs.Default {
+	if free, _ := s.free(); free >= deletionReserve || s.fs != osfs.Default {
 		return
 	}
 	entries, _ := os.ReadDir(dir)

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/filerange"
@@ -111,7 +111,7 @@ func (s *Store) Available(_ context.Context, id backend.Partition, offset, limit
 func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
 	// A custom vfs.FS may transform the data, so that the bytes in its files cannot be sent as they
 	// are.
-	if own, _ := self.(*Store); own != s || s.dir.fs != vfs.Default || !filerange.Supported {
+	if own, _ := self.(*Store); own != s || s.dir.fs != osfs.Default || !filerange.Supported {
 		return nil
 	}
 	return s.readRange

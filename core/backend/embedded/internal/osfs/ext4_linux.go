@@ -1,0 +1,49 @@
+package osfs
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
+)
+
+// absentAttribute is an extended attribute that no file has.
+const absentAttribute = "user.kafka-gateway.absent"
+
+// wrap takes the results of opening a file, and adds the check of the journal if it is on ext4.
+//
+// It leaves out read-only mounts, on which the check would always fail. The parent of the data
+// directory can be on one. If ext4 has made itself read-only after an error, fsync reports that.
+func wrap(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	var stat unix.Statfs_t
+	fd := int(f.Fd()) // #nosec G115 -- a file descriptor
+	if unix.Fstatfs(fd, &stat) != nil || stat.Type != unix.EXT4_SUPER_MAGIC || stat.Flags&unix.ST_RDONLY != 0 {
+		return f, nil
+	}
+	return ext4File{f, fd}, nil
+}
+
+type ext4File struct {
+	vfs.File
+	fd int
+}
+
+func (f ext4File) Sync() error     { return f.confirm(f.File.Sync()) }
+func (f ext4File) SyncData() error { return f.confirm(f.File.SyncData()) }
+
+// confirm takes the result of a sync, and turns a success into an error if the journal has aborted.
+// To remove an attribute, ext4 first joins a journal transaction, and only then finds that there is
+// nothing to remove. So the call changes nothing, and needs no second commit.
+func (f ext4File) confirm(synced error) error {
+	if synced != nil {
+		return synced
+	}
+	if err := unix.Fremovexattr(f.fd, absentAttribute); errors.Is(err, unix.EROFS) || errors.Is(err, unix.EIO) {
+		return fmt.Errorf("the ext4 journal has failed: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package osfs
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+// confirmingFile is a file whose syncs succeed, whatever has become of the journal.
+type confirmingFile struct{ vfs.File }
+
+func (confirmingFile) Sync() error     { return nil }
+func (confirmingFile) SyncData() error { return nil }
+
+// The race that makes ext4 confirm a lost sync is left to TestStressMovedVolume in clienttest/failover.
+func TestSyncFailsOnceTheJournalHasAborted(t *testing.T) {
+	if _, err := exec.LookPath("mkfs.ext4"); err != nil || os.Geteuid() != 0 || testing.Short() {
+		t.Skip("needs root, mkfs.ext4 and no -short")
+	}
+	run := func(name string, args ...string) error { return exec.Command(name, args...).Run() } // #nosec G204 -- the test's own commands
+	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
+	require.NoError(t, run("mkfs.ext4", "-q", image, "16M"))
+	if err := run("mount", "-o", "loop", image, dir); err != nil {
+		t.Skipf("cannot mount a loop device: %v", err)
+	}
+	defer func() { require.NoError(t, run("umount", dir)) }()
+
+	plain, err := vfs.Default.Create(filepath.Join(dir, "file"), vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	defer plain.Close()
+	file, err := wrap(confirmingFile{plain}, nil)
+	require.NoError(t, err)
+	require.NoError(t, file.Sync())
+	require.NoError(t, file.SyncData())
+
+	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH
+	require.NoError(t, unix.IoctlSetPointerInt(file.(ext4File).fd, shutDown, withoutFlush))
+	require.ErrorContains(t, file.Sync(), "the ext4 journal has failed")
+	require.ErrorContains(t, file.SyncData(), "the ext4 journal has failed")
+}
+
+func TestEveryWayOfOpeningAddsTheCheck(t *testing.T) {
+	dir := t.TempDir()
+	var stat unix.Statfs_t
+	require.NoError(t, unix.Statfs(dir, &stat))
+	check := func(f vfs.File, err error) {
+		t.Helper()
+		require.NoError(t, err)
+		_, checked := f.(ext4File)
+		require.Equal(t, stat.Type == unix.EXT4_SUPER_MAGIC, checked)
+		require.NoError(t, f.Sync())
+		require.NoError(t, f.Close())
+	}
+	name := filepath.Join(dir, "file")
+	check(Default.Create(name, vfs.WriteCategoryUnspecified))
+	check(Default.Open(name))
+	check(Default.OpenReadWrite(name, vfs.WriteCategoryUnspecified))
+	check(Default.ReuseForWrite(name, name+"-reused", vfs.WriteCategoryUnspecified))
+	check(Default.OpenDir(dir))
+	_, err := Default.Open(name)
+	require.ErrorIs(t, err, os.ErrNotExist)
+}
