@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/permissions"
 	"github.com/iggykafka/gateway/internal/util/config"
@@ -40,6 +41,7 @@ func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
 		checkAdminListener(s).findings("admin port", "the console needs TLS and a password; /metrics needs no password"),
 		l.checkSecrets(s).findings("secrets", "the gateway's secret files are closed to other users"),
 		l.checkDurability().findings("durability", "records, offsets and groups are synced to disk"),
+		l.checkFileSystem(resources.MountOf),
 		l.checkRedundancy().findings("redundancy", ""),
 		checkMemory(uint64(max(s.Memory, 0)), available, known).findings("memory size", "there is enough memory for peak load"),
 		checkWarnings(report).findings("warnings", "the other checks found no problem"),
@@ -168,9 +170,44 @@ func (l loaded) checkDurability() (i checklistItem) {
 	return i
 }
 
+// checkFileSystem names the file system of the embedded store. Other backends have no such item.
+func (l loaded) checkFileSystem(mountOf func(path string) (resources.Mount, error)) doctor.Report {
+	const name = "file system"
+	if l.Storage.Backend != string(chosen.Embedded) {
+		return nil
+	}
+	mount, err := mountOf(l.Storage.Dir)
+	if err != nil {
+		return checklistItem{unchecked: "the file system of storage.dir: " + err.Error()}.findings(name, "")
+	}
+	const remedy = "put storage.dir on a block device with XFS or ext4"
+	where := fmt.Sprintf("storage.dir is on %s, mounted at %s", mount.Type, mount.Point)
+	var i checklistItem
+	switch mount.Type {
+	case "xfs", "ext4":
+		_, noBarrier := mount.Options["nobarrier"]
+		i.require(!noBarrier, where+" with nobarrier, so a sync leaves data in the device's cache", "mount it without that option")
+	case "tmpfs", "ramfs":
+		i.require(false, where+", which is in memory", remedy)
+	case "nfs", "nfs4", "cifs", "smb3":
+		i.require(false, where+", and network file systems are not supported", remedy)
+	default:
+		i.unchecked = where + ", and only XFS and ext4 are known to keep what was synced when their device fails"
+	}
+	findings := i.findings(name, where)
+	if mount.Point != "/" && !l.Storage.MustExist {
+		findings = append(findings, doctor.Finding{Check: name, Status: doctor.Note,
+			Text: "if " + mount.Point + " is ever not mounted, the gateway starts a new, empty cluster", Remedy: "set storage.must_exist"})
+	}
+	return findings
+}
+
 func (l loaded) checkRedundancy() (i checklistItem) {
 	if l.Replica.enabled() {
 		return checklistItem{unchecked: "whether the source runs on another machine"}
+	}
+	if l.Storage.Backend == string(chosen.Embedded) {
+		return checklistItem{unchecked: "whether the volume is replicated, or a replica follows this gateway"}
 	}
 	if l.Storage.Backend != string(chosen.Iggy) {
 		return checklistItem{unchecked: "whether a replica follows this gateway"}

@@ -3,10 +3,13 @@ package app
 import (
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -78,6 +81,19 @@ users: [{name: test, user: {token: secret}}]
 	}
 }
 
+// hasConfigMap asks the server through a chart, so that the test needs no kubectl.
+func hasConfigMap(t *testing.T, helm func(...string) (string, error), name string) bool {
+	chart := t.TempDir()
+	require.NoError(t, os.CopyFS(chart, fstest.MapFS{
+		"Chart.yaml":          {Data: []byte("{apiVersion: v2, name: lookup, version: 1.0.0}")},
+		"templates/NOTES.txt": {Data: fmt.Appendf(nil, `found: {{ lookup "v1" "ConfigMap" .Release.Namespace %q | empty | not }}`, name)},
+	}))
+	output, err := helm("install", "lookup", chart, "--dry-run=server")
+	require.NoError(t, err, output)
+	require.Contains(t, output, "found: ")
+	return strings.Contains(output, "found: true")
+}
+
 func TestHelmOnAnAPIServer(t *testing.T) {
 	t.Parallel()
 	helm := startAPIServer(t)
@@ -106,6 +122,21 @@ func TestHelmOnAnAPIServer(t *testing.T) {
 	output, err = apply("embedded", "embedded: {enabled: true, size: 10Gi, storageClassName: b}")
 	require.Error(t, err, "the claim has survived, so its class is settled")
 	require.Contains(t, output, "immutable")
+
+	// The pod may create a store until the release has been ready. Without nodes, --wait times out.
+	volume := []string{"upgrade", "--install", "volume", "../deploy/helm/kafka-gateway", "--set=image=gateway:1",
+		"--values=../deploy/production/volume-values.yaml", "--set=embedded.size=,embedded.storageClassName=,embedded.existingClaim=data"}
+	output, err = helm(append(volume, "--wait", "--timeout=2s")...)
+	require.Error(t, err, output)
+	require.True(t, hasConfigMap(t, helm, "volume-first-start"), output)
+	output, err = helm(volume...)
+	require.NoError(t, err, output)
+	require.False(t, hasConfigMap(t, helm, "volume-first-start"), "after an upgrade")
+	output, err = helm("uninstall", "volume")
+	require.NoError(t, err, output)
+	output, err = helm(volume...)
+	require.NoError(t, err, output)
+	require.False(t, hasConfigMap(t, helm, "volume-first-start"), "after an installation")
 
 	output, err = apply("typo", helmIggy+"tolerations: [{key: kafka, operator: Exist}]")
 	require.Error(t, err, "the server validates what the schema leaves to it")

@@ -171,7 +171,7 @@ func (g shippedGateway) passesChecklist() {
 	for _, f := range report {
 		if f.Status == doctor.Warn || f.Status == doctor.Fail {
 			if !strings.HasPrefix(f.Text, "Iggy's storage is slow") { // true of a busy machine
-				require.Contains(g.t, []string{"open files", "disk", "memory", "memory size", "warnings"}, f.Check, f.Text)
+				require.Contains(g.t, []string{"open files", "disk", "file system", "memory", "memory size", "warnings"}, f.Check, f.Text)
 			}
 			want = exitFailed
 		}
@@ -289,6 +289,7 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 	for _, f := range checklist("standby.yaml", "sasl.users_file="+s.path("missing")) {
 		items[f.Check] = f
 	}
+	items["file system"] = doctor.Finding{} // only the embedded store has it
 	var listed []string
 	for _, row := range regexp.MustCompile("(?m)^- `([a-z ]+)`:").FindAllStringSubmatch(manualPage(t, "production.md"), -1) {
 		listed = append(listed, row[1])

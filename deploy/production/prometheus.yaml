@@ -1,4 +1,5 @@
 # For a primary and its replica. See docs/production.md.
+# With a replicated volume, list only kafka.example.com, because the spare machine runs no gateway.
 # On Iggy, list all gateways, and remove the service labels.
 global:
   scrape_interval: 15s

@@ -11,7 +11,8 @@ embedded:
   enabled: false
   # The size of the claim, as in 100Gi. Required if enabled. The claim outlives the release.
   size: ""
-  # Default: the cluster's default class. It should be block storage, not NFS.
+  # Default: the cluster's default class. It should be block storage with XFS or ext4, not NFS. If it
+  # is replicated, start from deploy/production/volume-values.yaml.
   storageClassName: ""
   # A claim to use instead of a new one, for example one that is restored from a snapshot.
   existingClaim: ""

@@ -101,6 +101,17 @@ scale_out:
 {{- toYaml $config }}
 {{- end }}
 
+{{/* Not empty if the gateway refuses a claim without a store. */}}
+{{- define "gateway.storeMustExist" -}}
+{{- if and (include "gateway.embedded" .) (include "gateway.config" . | fromYaml).storage.must_exist }}true{{ end }}
+{{- end }}
+
+{{/* Overrides storage.must_exist while the ConfigMap of first-start.yaml exists. */}}
+{{- define "gateway.firstStartVariable" -}}
+- name: KAFKA_GATEWAY_STORAGE__MUST_EXIST
+  valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-first-start, key: must_exist, optional: true}}
+{{- end }}
+
 {{/* The keys that differ between active gateways, as flags, in which Kubernetes expands variables. */}}
 {{- define "gateway.podFlags" -}}
 {{- $config := include "gateway.config" . | fromYaml }}

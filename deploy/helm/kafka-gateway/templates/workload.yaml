@@ -82,6 +82,9 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ quote .credentialsSecret }}, key: password}}
             {{- end }}
             {{- end }}
+            {{- if include "gateway.storeMustExist" . }}
+            {{- include "gateway.firstStartVariable" . | nindent 12 }}
+            {{- end }}
             {{- range .Values.env }}
             - {{ toJson . }}
             {{- end }}
