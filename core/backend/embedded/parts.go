@@ -51,8 +51,6 @@ type components struct {
 	retention   *retention
 	replacer    *segmentReplacer // swaps in segments that compaction or repair has rewritten
 	maintainer  *maintainer      // schedules the background work
-	// worthRereading is set if recovery has left a partition offline after an error that may pass.
-	worthRereading bool
 }
 
 // load creates the components on top of the open metadata store m, and then runs recovery.
@@ -86,6 +84,6 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	}
 	l := &loader{logStorage: storage, topics: topics, admin: s.admin, identity: &s.identity, bootID: s.opts.BootID}
 	err := l.loadAll(ctx)
-	s.worthRereading = l.worthRereading
+	s.worthRereading.Store(l.worthRereading)
 	return err
 }

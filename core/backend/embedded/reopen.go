@@ -63,7 +63,7 @@ func (s *Store) supervise(ctx context.Context) {
 			s.dir.volume.heartbeat()
 		}
 		err := s.failure()
-		if err == nil && (!s.worthRereading || rereads == maxRereads) {
+		if err == nil && (!s.worthRereading.Load() || rereads == maxRereads) {
 			failures = 0
 			continue
 		}
@@ -74,7 +74,7 @@ func (s *Store) supervise(ctx context.Context) {
 		if rereads++; err != nil {
 			rereads = 0
 		}
-		if failures++; s.reopen(ctx) == nil && !s.worthRereading {
+		if failures++; s.reopen(ctx) == nil && !s.worthRereading.Load() {
 			failures = 0
 		}
 	}

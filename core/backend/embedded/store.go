@@ -35,6 +35,8 @@ type Store struct {
 	offsetBudget *offsetBudget // limits the total size of committed offsets
 	recompressor recompressor  // limits how many batches are recompressed at a time
 	keyLimit     int           // maximum number of record keys that a compaction pass indexes
+	// worthRereading is set if the last recovery has left a partition offline after an error that may pass.
+	worthRereading atomic.Bool
 
 	// A mirror is a read-only copy of another cluster's topic. The method AlterTopic can turn it
 	// into an ordinary topic. The method WhileMirror runs a callback during which the topic must

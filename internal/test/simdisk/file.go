@@ -31,7 +31,10 @@ func (f *file) Read(p []byte) (int, error) {
 func (f *file) ReadAt(p []byte, at int64) (int, error) { return f.read(errorfs.OpFileReadAt, p, at) }
 
 func (f *file) read(kind errorfs.OpKind, p []byte, at int64) (n int, err error) {
-	err = f.fs.do(kind, f.name, func() error {
+	err = f.fs.attempt(errorfs.Op{Kind: kind, Path: f.name, Offset: at}, func(injected error) error {
+		if injected != nil {
+			return injected
+		}
 		if n = copy(p, f.node.cached[min(int(at), len(f.node.cached)):]); n < len(p) {
 			return io.EOF
 		}
@@ -50,7 +53,7 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) { return f.write(errorfs
 
 // write lets none, a part or all of a failing write reach the cache.
 func (f *file) write(kind errorfs.OpKind, p []byte, at int64) (n int, err error) {
-	err = f.fs.attempt(kind, f.name, func(injected error) error {
+	err = f.fs.attempt(errorfs.Op{Kind: kind, Path: f.name, Offset: at}, func(injected error) error {
 		if n = len(p); injected != nil {
 			n = []int{0, f.fs.disk.random.IntN(n + 1), n}[f.fs.disk.random.IntN(3)]
 		}
@@ -79,7 +82,7 @@ func (f *file) sync(kind errorfs.OpKind) error {
 	clear(n.dirty)
 	d.mu.Unlock()
 
-	err := f.fs.attempt(kind, f.name, func(injected error) error {
+	err := f.fs.attempt(errorfs.Op{Kind: kind, Path: f.name}, func(injected error) error {
 		some := d.random.IntN(2) == 0
 		for _, i := range slices.Sorted(maps.Keys(n.writing)) {
 			if injected == nil || some && d.random.IntN(2) == 0 {

@@ -37,14 +37,14 @@ func (f *FS) Kill() { f.killed.Store(true) }
 func (f *FS) Killed() bool { return f.killed.Load() }
 
 // attempt calls finish under the disk's lock with the injected error, unless Kill forbids it.
-func (f *FS) attempt(kind errorfs.OpKind, name string, finish func(injected error) error) error {
+func (f *FS) attempt(op errorfs.Op, finish func(injected error) error) error {
 	var err error
 	if !f.Killed() {
-		err = f.inject(errorfs.Op{Kind: kind, Path: name})
+		err = f.inject(op)
 	}
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	if f.Killed() && kind.ReadOrWrite() == errorfs.OpIsWrite {
+	if f.Killed() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 		err = syscall.EIO
 	} else {
 		err = finish(err)
@@ -52,12 +52,12 @@ func (f *FS) attempt(kind errorfs.OpKind, name string, finish func(injected erro
 	if err == nil || err == io.EOF {
 		return err
 	}
-	return &fs.PathError{Op: "access", Path: name, Err: err}
+	return &fs.PathError{Op: "access", Path: op.Path, Err: err}
 }
 
 // do is attempt for an operation that has no effect if it fails.
 func (f *FS) do(kind errorfs.OpKind, name string, operation func() error) error {
-	return f.attempt(kind, name, func(injected error) error {
+	return f.attempt(errorfs.Op{Kind: kind, Path: name}, func(injected error) error {
 		if injected != nil {
 			return injected
 		}

@@ -1,0 +1,31 @@
+package embedded_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+// The state of these producers takes several commits.
+func TestLargeCheckpointIsComplete(t *testing.T) {
+	t.Parallel()
+	const partitions, producers = 6, 4500
+	b := newBox(t, nil, embedded.DefaultConfig())
+	topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: partitions})
+	require.NoError(t, err)
+	for i := range int32(partitions) {
+		for id := range int64(producers) {
+			die(appendOne(b.store, backend.Partition{Topic: topic.ID, Index: i}, recordtest.Values("x").From(id, 0, 0)).Err)
+		}
+	}
+	b.reopen()
+	for i := range int32(partitions) {
+		known, err := b.store.DescribeProducers(t.Context(), backend.Partition{Topic: topic.ID, Index: i})
+		require.NoError(t, err)
+		require.Equal(t, producers, len(known))
+	}
+}
