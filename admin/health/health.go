@@ -4,6 +4,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -87,21 +88,30 @@ func check(ctx context.Context, s *server.Server, b backend.Backend, c coordinat
 	return faults
 }
 
-// register reports the checks of /readyz as a metric. r may be nil.
+// register reports the checks of /readyz as metrics. r may be nil.
 func register(r prometheus.Registerer, parts []component) error {
 	var set metric.Set
 	for _, part := range parts {
 		set.GaugeFunc("ready", "1 if a component passes its check in /readyz, 0 otherwise. A gateway serves clients while all are 1.",
-			prometheus.Labels{"component": part.name}, func() float64 {
-				ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
-				defer cancel()
-				if part.healthy(ctx) != nil {
-					return 0
-				}
-				return 1
-			})
+			prometheus.Labels{"component": part.name}, part.gauge(func(err error) bool { return err == nil }))
+		if part.name == "store" {
+			set.GaugeFunc("log_dir_needs_mount", "1 if the embedded store's file system has shut down or become read-only, 0 otherwise.",
+				nil, part.gauge(func(err error) bool { return errors.As(err, new(interface{ NeedsMount() })) }))
+		}
 	}
 	return set.Register(r)
+}
+
+// gauge returns a function that is 1 if the result of the component's check matches, and 0 otherwise.
+func (c component) gauge(matches func(error) bool) func() float64 {
+	return func() float64 {
+		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
+		defer cancel()
+		if matches(c.healthy(ctx)) {
+			return 1
+		}
+		return 0
+	}
 }
 
 func answer(w http.ResponseWriter, status int, lines ...string) {

@@ -33,6 +33,7 @@ var mutants = slices.Concat(
 	replicaMutants,
 	rewriteMutants,
 	storageMutants,
+	volumeMutants,
 )
 
 var generalMutants = []mutant{

@@ -53,6 +53,9 @@ func (m mutant) test() string {
 	if strings.HasPrefix(m.name, "rewrite: ") {
 		return "TestRewrite"
 	}
+	if strings.HasPrefix(m.name, "volume: ") {
+		return "TestVolume"
+	}
 	return "TestSeeds"
 }
 

@@ -1,9 +1,10 @@
 package sim
 
 import (
-	"io"
 	"math/rand/v2"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -12,15 +13,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/internal/test/simdisk"
 )
 
 // disk has the files of a machine between two power failures. It knows which data is synced.
 type disk struct {
-	files *vfs.MemFS
+	files *simdisk.Disk
 	boot  int
 	// trap, if set, stops a write.
 	trap atomic.Pointer[trap]
 	full atomic.Bool
+	// fault, if set, may delay or fail each operation of a process.
+	fault atomic.Pointer[func(*process, errorfs.Op) error]
 }
 
 type trap struct {
@@ -30,18 +34,22 @@ type trap struct {
 
 // mount gives a process the disk, until it is killed.
 func (d *disk) mount(p *process) func(embedded.Options) embedded.Options {
-	files := errorfs.Wrap(d.files, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	var files *simdisk.FS
+	files = d.files.Attach(func(op errorfs.Op) (err error) {
 		if t := d.trap.Load(); t != nil && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !p.killed.Load() && t.writes.Add(-1) == 0 {
 			close(t.reached)
 			<-t.resume
 		}
-		if p.killed.Load() {
-			return syscall.EIO
+		if fault := d.fault.Load(); fault != nil && !p.killed.Load() {
+			err = (*fault)(p, op)
 		}
-		return nil
-	}))
+		if p.killed.Load() {
+			files.Kill()
+		}
+		return err
+	})
 	return func(o embedded.Options) embedded.Options {
-		o.FS, o.BootID = unlocked{limited{files, d}}, func() string { return strconv.Itoa(d.boot) }
+		o.FS, o.BootID = limited{files, d}, func() string { return strconv.Itoa(d.boot) }
 		return o
 	}
 }
@@ -66,18 +74,75 @@ func (g *Gateway) FillDisk() (free func()) {
 	return func() { g.disk.full.Store(false) }
 }
 
-// unlocked has no locks, because the goroutines of a killed process would hold them for a while.
-type unlocked struct{ vfs.FS }
-
-func (fs unlocked) Lock(name string) (io.Closer, error) {
-	return fs.Create(name, vfs.WriteCategoryUnspecified)
-}
-
-// PowerOff is Kill, and loses what the embedded store has not synced. Each such block or
+// PowerOff is Kill, and loses what the embedded store has not synced. Each such page or
 // directory entry survives with a probability in percent.
 func (g *Gateway) PowerOff(random *rand.Rand, survival int) {
+	g.DetachVolume(random, survival)
+	g.disk.boot++
+}
+
+// DetachVolume is PowerOff for a machine that keeps running, and so keeps its boot ID.
+func (g *Gateway) DetachVolume(random *rand.Rand, survival int) {
 	g.Kill()
-	g.disk = &disk{files: g.disk.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: survival, RNG: random}), boot: g.disk.boot + 1}
+	g.disk = &disk{files: g.disk.files.AfterPowerFailure(random, survival), boot: g.disk.boot}
+}
+
+// Unmount leaves the next processes an empty disk, until mount is called.
+func (g *Gateway) Unmount() (mount func()) {
+	volume := g.disk
+	g.disk = &disk{files: simdisk.New(0), boot: volume.boot}
+	return func() { g.disk = volume }
+}
+
+func (d *disk) inject(fault func(*process, errorfs.Op) error) (heal func()) {
+	d.fault.Store(&fault)
+	return func() { d.fault.Store(nil) }
+}
+
+func isSync(op errorfs.Op) bool {
+	return op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData
+}
+
+// FailSyncs fails the syncs of the paths that contain a text. Their pages stay readable, but no
+// later sync writes them. failed is closed at the first failure.
+func (g *Gateway) FailSyncs(path string) (failed <-chan struct{}, heal func()) {
+	first := make(chan struct{})
+	notify := sync.OnceFunc(func() { close(first) })
+	return first, g.disk.inject(func(_ *process, op errorfs.Op) error {
+		if !isSync(op) || !strings.Contains(op.Path, path) {
+			return nil
+		}
+		notify()
+		return syscall.EIO
+	})
+}
+
+// DelaySyncs makes each sync take a time, or last until heal is called. It spares the metadata
+// store, and must not meet a roll, a compaction or a shutdown, because their mutexes would stop the clock.
+func (g *Gateway) DelaySyncs(delay time.Duration) (heal func()) {
+	healed := make(chan struct{})
+	end := g.disk.inject(func(p *process, op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && !strings.Contains(op.Path, "/meta") {
+			select {
+			case <-time.After(delay):
+			case <-healed:
+			case <-p.dead.Done():
+			}
+		}
+		return nil
+	})
+	return func() { end(); close(healed) }
+}
+
+// ShutDownFileSystem fails every operation until DetachVolume or PowerOff, as XFS does once it
+// cannot write its journal.
+func (g *Gateway) ShutDownFileSystem() {
+	g.disk.inject(func(_ *process, op errorfs.Op) error {
+		if strings.HasSuffix(op.Path, ".sst") && op.Kind.ReadOrWrite() == errorfs.OpIsRead {
+			return nil // Pebble may retry this without a pause, which would stop the clock
+		}
+		return syscall.EIO
+	})
 }
 
 // BeforeWrite calls crash just before the nth next change to the embedded store's files, or after a

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -16,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
+	"github.com/iggykafka/gateway/internal/test/simdisk"
 	"github.com/iggykafka/gateway/internal/test/simnet"
 )
 
@@ -58,7 +58,7 @@ func newProcess(g *Gateway, terminate context.CancelFunc) *process {
 
 func newGateway(d *Deployment, id byte) *Gateway {
 	g := &Gateway{ID: int32(id), IP: netip.AddrFrom4([4]byte{10, 0, 1, id}), Config: d.config, Modules: slices.Clone(d.spec.Modules), deployment: d}
-	g.disk = &disk{files: vfs.NewCrashableMem()}
+	g.disk = &disk{files: simdisk.New(d.spec.Seed)}
 	g.log = d.Log.Named(g.String()).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewTee(c, g.warnings.core()) }))
 	g.Config.NodeID, g.Config.Server.Listen = g.ID, g.Address()
 	if d.spec.Configure != nil {
