@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"regexp"
 	"testing"
 	"time"
 
@@ -161,11 +162,16 @@ func (s *volumeScene) requireThroughout(d time.Duration, want int) {
 	}
 }
 
+// reportsDamage matches what the store logs if it has relied on pages that the volume lacks.
+var reportsDamage = regexp.MustCompile(`segment file (is damaged|cannot be read.*corrupt segment).*`)
+
 func (s *volumeScene) recover() {
 	s.AwaitWithin(reopensWithin, "the gateway to be ready", func() bool {
 		status, _ := s.get("/readyz")
 		return status == http.StatusOK
 	})
-	require.NotRegexp(s.t, "is damaged|segment file cannot be read", s.gateway.Warnings(), "false damage: lost pages were taken for corruption")
+	if line := reportsDamage.FindString(s.gateway.Warnings()); line != "" {
+		s.t.Fatalf("false damage: %s", line)
+	}
 	require.NoError(s.t, s.workload.ProgressWithin(s.t, clientRecovery))
 }

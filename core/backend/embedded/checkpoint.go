@@ -29,21 +29,21 @@ func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 		if seg.inMetadata { // an earlier checkpoint has saved this sealed segment and its whole index
 			continue
 		}
-		saved := len(seg.unsavedIndex)
+		saved, sealed := len(seg.unsavedIndex), seg.sealed
 		p.saveIndex(b, seg)
 		// A sealed segment gets a key of its own. The active one is described by p.state below.
-		if seg.sealed {
+		if sealed {
 			b.set(numberKey(keySegment, p.topic.id, p.index, seg.base), seg.value().encode())
 		}
 		// Once the batch is committed, remove the entries that it saved from the unsaved ones.
-		// Appends may have added more by then.
+		// Appends may have added more by then, or sealed the segment.
 		b.onCommit = append(b.onCommit, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			// Copy to a new slice, so that the entries that readers are using stay
 			// in place.
 			seg.unsavedIndex = append([]indexEntry(nil), seg.unsavedIndex[saved:]...)
-			seg.inMetadata = seg.sealed && len(seg.unsavedIndex) == 0
+			seg.inMetadata = sealed
 		})
 	}
 	b.set(partitionKey(keyState, p.topic.id, p.index), p.state(synced).encode())

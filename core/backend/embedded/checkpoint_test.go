@@ -22,6 +22,10 @@ func TestLargeCheckpointIsComplete(t *testing.T) {
 			die(appendOne(b.store, backend.Partition{Topic: topic.ID, Index: i}, recordtest.Values("x").From(id, 0, 0)).Err)
 		}
 	}
+	require.NoError(t, b.store.Tick())
+	for i := range int32(partitions) { // the next checkpoint has only what has changed since
+		put(b, backend.Partition{Topic: topic.ID, Index: i}, recordtest.Values("x"))
+	}
 	b.reopen()
 	for i := range int32(partitions) {
 		known, err := b.store.DescribeProducers(t.Context(), backend.Partition{Topic: topic.ID, Index: i})

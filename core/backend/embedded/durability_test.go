@@ -375,7 +375,7 @@ func (m *machine) afterStop() {
 		for _, l := range m.logs {
 			l.loseUnsafe()
 		}
-		if n == 0 && len(m.logs) > 0 {
+		if n%4 == 0 && len(m.logs) > 0 {
 			m.shorten(oneOf(m.rng, m.logs...))
 		}
 	case n == 5 && m.sync:

@@ -253,6 +253,7 @@ func (l *durableLog) verify() {
 		return
 	}
 	require.Empty(m, unreadable, state)
+	require.LessOrEqual(m, m.store.Durable(l.id), bounds.End, "%s: the next records count as synced already", state)
 	require.GreaterOrEqual(m, bounds.Start, l.deleted, "%s: deleted records are back", state)
 
 	found, lastOfKey, lastOfWriter := map[int64]logRecord{}, map[string]int64{}, map[int]int{}

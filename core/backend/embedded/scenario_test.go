@@ -28,6 +28,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/test/simdisk"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
@@ -70,6 +71,8 @@ type scenario struct {
 	segmentBytes int64
 	id           backend.Partition
 	last         recordtest.Batch // each start has a new producer
+	resume       func() error     // ends what the last command that begins with begin- has begun
+	kept         []byte
 	shown        [2]string
 
 	mu       sync.Mutex
@@ -89,6 +92,7 @@ func playScenario(t *testing.T, script string) string {
 	core, logged := observer.New(zap.WarnLevel)
 	s := &scenario{box: &box{TB: t, cfg: embedded.DefaultConfig()}, disk: simdisk.New(1), logged: logged, accesses: map[string]int{}}
 	s.cfg.Dir, s.cfg.Compaction.Interval, s.cfg.Compaction.Rate, s.opts.Log = "/data", time.Hour, 0, zap.New(core)
+	s.last.ProducerID = -1
 	defer s.kill()
 	var transcript []string
 	for line := range strings.SplitSeq(script, "\n") {
@@ -147,7 +151,7 @@ func (s *scenario) inject(op errorfs.Op) (err error) {
 	name, path := operations[op.Kind], shorten(op.Path)
 	s.mu.Lock()
 	switch inTopics := strings.HasPrefix(op.Path, "/data/topics"); {
-	case path == "metadata" && name == "sync", inTopics && slices.Contains([]string{"sync", "sync-dir", "remove", "rename", "link"}, name):
+	case path == "metadata" && name == "sync", inTopics && slices.Contains([]string{"open-rw", "sync", "sync-dir", "remove", "rename", "link"}, name):
 		s.accesses[name+" "+path]++
 	case inTopics && (op.Kind == errorfs.OpFileReadAt || op.Kind == errorfs.OpFileWriteAt):
 		if key := name + " " + path + " from"; s.accesses[key] == 0 {
@@ -274,7 +278,9 @@ func (s *scenario) execute(words []string) {
 	switch ctx := s.Context(); words[0] {
 	case "new":
 		s.cfg.Sync, s.segmentBytes = argument(1) == "sync", int64(number(options["segment"], "3000"))
-		delete(options, "segment")
+		if delete(options, "segment"); argument(1) == "mirror" {
+			options[mirror.SourceConfig] = "source"
+		}
 		s.start()
 		topic, err := s.store.CreateTopic(ctx, backend.NewTopic{Name: "t", Partitions: 2, Overrides: options})
 		require.NoError(s, err)
@@ -312,7 +318,9 @@ func (s *scenario) execute(words []string) {
 		check(txntest.Append(s, s.store, s.id, recordtest.Values("x").From(99, 0, int32(number(argument(1), "0")))).Err)
 	case "read":
 		records, unreadable := consume(s.box, s.id)
-		s.print("%d records, unreadable: %v", len(records), unreadable)
+		bounds, _ := s.store.Bounds(ctx, s.id)
+		size, _, _ := s.store.Available(ctx, s.id, bounds.Start, 1<<30)
+		s.print("%d records in %d bytes, unreadable: %v", len(records), size, unreadable)
 		s.mu.Lock()
 		clear(s.accesses)
 		s.mu.Unlock()
@@ -320,12 +328,36 @@ func (s *scenario) execute(words []string) {
 		check(s.store.Tick())
 		_, err := s.store.CreateTopic(ctx, backend.NewTopic{Name: fmt.Sprint(time.Now().UnixNano()), Partitions: 1})
 		check(err)
+	case "begin-checkpoint":
+		s.resume = s.store.BeginCheckpoint()
+	case "begin-other-flushes":
+		s.resume = s.store.OccupyFlushSlots()
+	case "end":
+		check(s.resume())
+	case "corrupt":
+		check(s.store.Corrupt(s.id, argument(1)))
+	case "import":
+		bounds, _ := s.store.Bounds(ctx, s.id)
+		in := backend.Import{Partition: s.id, Source: "source", ExpectedEnd: bounds.End}
+		for i := range int64(number(argument(1), "")) {
+			batch := nextBatch().From(-1, -1, -1)
+			batch.BaseOffset = bounds.End + i
+			in.Batches = append(in.Batches, batch.Batch(s))
+		}
+		check(s.store.Import(ctx, []backend.Import{in})[0].Err)
+	case "verify":
+		s.opts.FS = s.disk.Attach(func(errorfs.Op) error { return nil })
+		report, err := embedded.Verify(ctx, s.cfg, s.opts)
+		check(err)
+		for _, problem := range report.Problems {
+			s.print("%s: %s", problem.Path, problem.Description)
+		}
 	case "configure":
 		check(s.store.AlterTopic(ctx, s.id.Topic, func(map[string]string) (map[string]string, error) { return options, nil }))
 	case "compact":
 		s.store.Compact()
 	case "delete-records":
-		_, err := s.store.DeleteRecords(ctx, s.id, int64(number(argument(1), "")))
+		_, err := s.store.DeleteRecords(ctx, backend.Partition{Topic: s.id.Topic, Index: int32(number(options["partition"], "0"))}, int64(number(argument(1), "")))
 		check(err)
 	case "delete-topic":
 		check(s.store.DeleteTopic(ctx, s.id.Topic))
@@ -360,9 +392,14 @@ func (s *scenario) damage(command, prefix, segment string, pos int) {
 	switch command {
 	case "remove":
 		require.NoError(s, files.Remove(name))
-	case "create":
+	case "keep":
+		s.kept = contents(s, files, "/data/topics")[name]
+	case "create", "restore":
 		_, err := files.Create(name, vfs.WriteCategoryUnspecified)
 		require.NoError(s, err)
+		if command == "restore" {
+			edit(s, files, name, func([]byte) []byte { return s.kept })
+		}
 	case "truncate":
 		edit(s, files, name, func(data []byte) []byte { return data[:pos] })
 	case "extend":

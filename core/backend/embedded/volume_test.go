@@ -1,6 +1,7 @@
 package embedded_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -359,4 +360,45 @@ func TestUnreadablePartitionIsRetriedAFewTimes(t *testing.T) {
 			require.Equal(t, c.times == always, err != nil)
 		})
 	}
+}
+
+// The batches are larger than the buffer, so that recovery reads the damaged one several times.
+func TestRecoveryIgnoresNoFailedReadOrWrite(t *testing.T) {
+	t.Parallel()
+	onVolume(t, "storage.sync", true, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		for range 3 {
+			put(v.box, p, recordtest.Values(strings.Repeat("x", 1100<<10)))
+		}
+		v.crash()
+		edit(t, v.disk.Attach(func(errorfs.Op) error { return nil }), segmentPath(v.box, p, "0"), flipAt(1500<<10))
+		for failing := 1; ; failing++ {
+			count := 0
+			v.inject(func(op errorfs.Op) error {
+				if (op.Kind == errorfs.OpFileReadAt || op.Kind == errorfs.OpFileWriteAt) && strings.Contains(op.Path, "topics") {
+					if count++; count == failing {
+						return syscall.EIO
+					}
+				}
+				return nil
+			})
+			if v.start(); count < failing {
+				break
+			}
+			_, err := v.store.Bounds(t.Context(), p)
+			require.ErrorIs(t, err, syscall.EIO, "operation %d", failing)
+			v.crash()
+		}
+		v.mend()
+		requireLog(v.box, p, 2, 1)
+	})
+}
+
+func TestRecoveryCanBeCanceled(t *testing.T) {
+	t.Parallel()
+	b := tenTopics(t, true)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	b.opts.FS = b.fs
+	require.ErrorIs(t, embedded.New(b.cfg, durabilityCatalog(), b.opts).Start(ctx), context.Canceled)
 }
