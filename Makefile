@@ -25,7 +25,7 @@ test-race test-race-short test-clients test-scale-out test-replaced lint-cgo: CG
 # `make build` has neither: it builds what is released, and only franz-go's client and its few importers differ.
 TAGS := synctests,pebblegozstd
 test test-system test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out \
-	test-replaced test-compat simulate mutants lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
+	test-replaced test-compat simulate mutants mutate-store lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
 
 # select names the tests that a target adds to `make test`, or the packages of a tier.
 select = $(or $(shell CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
@@ -38,7 +38,7 @@ packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCE
 
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
-.PHONY: help build dist run test-replaced test-compat simulate mutants lint lint-cgo generate tidy fuzz bench clean
+.PHONY: help build dist run test-replaced test-compat simulate mutants mutate-store lint lint-cgo generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -147,6 +147,12 @@ simulate: ## run SEEDS seeds (default 200) of the simulator from FIRST on; failu
 
 mutants: ## plant each bug whose name matches MUTANT (default: all), and fail unless the simulator finds it
 	$(GO) test -vet=off -timeout 2h -run '^TestMutantsAreFound$$/$(MUTANT)' -v ./clienttest/simulation -mutants -first $(FIRST) $(SIMFLAGS)
+
+# The embedded store's code for syncs, flushes, checkpoints and recovery.
+STORE_CODE := sync.go flush.go checkpoint.go checkpointer.go recover.go scan.go writeback.go append.go:roll,write partition.go:syncFiles,checkSync files.go:sync
+
+mutate-store: ## make every small change to the embedded store's syncs and recovery, and fail unless a test notices it
+	cd core/backend/embedded && $(GO) run ../../../internal/test/mutate -split 'Scenarios|Durability' -only '$(MUTANT)' $(STORE_CODE)
 
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh
