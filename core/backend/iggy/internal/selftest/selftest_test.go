@@ -115,7 +115,6 @@ func (p pinless) Pinned(context.Context, driver.Topic, uint32) (uint64, bool, er
 }
 
 func TestPinThatKeepsNothingFails(t *testing.T) {
-	t.Parallel()
 	d, _ := connectTo(t, iggytest.V09, driver.Protocol09)
 	results, err := Run(t.Context(), pinless{d, d.Capabilities().Segments, new(uint64)}, options)
 	require.NoError(t, err)
