@@ -24,6 +24,7 @@
 //	internal/epochs      leader epochs
 //	internal/failedreads counts and logs the reads that the server fails
 //	internal/diskguard   stops writes after the server failed to write to its disk
+//	internal/space       keeps rewrites from filling the server's disk
 //	internal/inspect     checks of the server's configuration
 //	internal/selftest    checks of the server's behavior, in a scratch stream
 //	internal/apache      reads the topic map and the offsets of Apache Iggy's own Kafka gateway
