@@ -40,7 +40,7 @@ func (p *partition) append(b *record.Batch, guard backend.Guard, earlierInFlight
 	}
 	if err == nil {
 		// Check that the batch fits on the disk.
-		err = p.dir.space.take(int64(len(b.Bytes)))
+		err = p.dir.space.takeFor(p.topic.name, int64(len(b.Bytes)))
 	}
 	if err != nil {
 		return refused(err), nil
@@ -99,7 +99,7 @@ func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *
 // store writes a batch at the log end offset, p.next, and updates the in-memory state; w is held.
 func (p *partition) store(b *record.Batch, now int64) error {
 	cfg, size := &p.topic.info.Load().Config, int64(len(b.Bytes))
-	seg, err := p.segmentForAppend(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
+	seg, err := p.segmentForAppend(b, now, p.dir.space.segmentBytes(p.topic.name, cfg.SegmentBytes), compaction.SegmentMs(cfg))
 	if err == nil {
 		err = p.write(seg, b.Bytes)
 	}

@@ -44,6 +44,8 @@ type space struct {
 	// allowance is how many bytes can be appended before the next measurement.
 	allowance atomic.Int64
 	full      atomic.Bool // less than metadataReserve is free
+	// stateTopic is replica.state_topic, or nil.
+	stateTopic atomic.Pointer[string]
 
 	mu      sync.Mutex
 	ballast int64 // bytes that this process has allocated to ballastFile; 0 once it is deleted

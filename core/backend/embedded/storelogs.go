@@ -35,7 +35,9 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 			// mirror: a read-only copy of another cluster's topic.
 			err = cmp.Or(ctx.Err(), p.topic.checkSource(""))
 		}
-		if err == nil {
+		if err == nil && s.dir.space.holdsState(p.topic.name) {
+			err = s.disk.checkMetadataSpace()
+		} else if err == nil {
 			err = s.disk.room() // fails if the disk is full
 		}
 		var batch *record.Batch
