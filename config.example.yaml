@@ -1008,6 +1008,11 @@ replica:
   # Lists patterns of groups to leave out (default "": none).
   exclude_groups: []
 
+  # Lists patterns of topics in which applications store how far they have come.
+  # Like commits, their records wait for those of all other topics (default "":
+  # only Kafka Connect's, which are always recognized).
+  position_topics: []
+
   # Leaves the source's ACLs out (default false).
   skip_acls: false
 

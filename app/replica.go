@@ -48,6 +48,9 @@ type Replica struct {
 	Groups []string `koanf:"groups"`
 	// ExcludeGroups lists patterns of groups to leave out (default "": none).
 	ExcludeGroups []string `koanf:"exclude_groups"`
+	// PositionTopics lists patterns of topics in which applications store how far they have come. Like commits,
+	// their records wait for those of all other topics (default "": only Kafka Connect's, which are always recognized).
+	PositionTopics []string `koanf:"position_topics"`
 	// SkipACLs leaves the source's ACLs out (default false).
 	SkipACLs bool `koanf:"skip_acls"`
 	// SkipQuotas leaves the source's quotas out (default false).
@@ -105,7 +108,7 @@ func (r Replica) connect(ctx context.Context) (*kgo.Client, error) {
 
 func (r Replica) settings() replica.Settings {
 	return replica.Settings{Source: strings.Join(r.Source, ","), Connect: r.connect, Rate: r.Rate, Options: pair.Options{
-		StateTopic: r.StateTopic, SkipACLs: r.SkipACLs, SkipQuotas: r.SkipQuotas,
+		StateTopic: r.StateTopic, SkipACLs: r.SkipACLs, SkipQuotas: r.SkipQuotas, PositionTopics: r.PositionTopics,
 		Selection: pair.Selection{Topics: r.Topics, ExcludeTopics: r.ExcludeTopics, Groups: r.Groups, ExcludeGroups: r.ExcludeGroups},
 	}}
 }

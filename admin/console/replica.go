@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/security"
@@ -15,6 +16,7 @@ type replicaPage struct {
 	Status *replicastatus.Status
 	// Problems are the first of the status's.
 	Problems []replicastatus.Problem
+	LeftOut  string
 }
 
 var mirrorColumns = columns[replicastatus.Mirror]{
@@ -40,8 +42,12 @@ func (c *Console) replica(ctx context.Context, r *http.Request) (any, error) {
 		status.Redact()
 	}
 	mirrors := viewer.Filter(ctx, slices.Clone(status.Mirrors), func(m replicastatus.Mirror) security.Resource { return viewer.Topic(m.Topic) })
+	leftOut := replicastatus.DescribeLeftOut(slices.DeleteFunc(slices.Clone(status.LeftOut), func(item string) bool {
+		name, isTopic := strings.CutPrefix(item, "the topic ")
+		return isTopic && len(viewer.Filter(ctx, []string{name}, viewer.Topic)) == 0
+	}))
 	return replicaPage{
 		newList(r, "mirrors", mirrors, mirrorColumns, "topic", func(m replicastatus.Mirror) string { return m.Topic }),
-		status, status.Problems[:min(len(status.Problems), longPageSize)],
+		status, status.Problems[:min(len(status.Problems), longPageSize)], leftOut,
 	}, nil
 }

@@ -46,7 +46,7 @@ func migration() *cobra.Command {
 	// family returns a command that only holds subcommands.
 	c := family("migrate", "Copy a Kafka cluster or a gateway to another",
 		migratePlan(o), migrateRun(o), migrateStatus(o), migrateVerify(o), migrateFinish(o), migratePromote(o), migrateTranslate(o))
-	c.AddCommand(migrateAdopt(o), migrateDiscard(o), migrateSave(o))
+	c.AddCommand(migrateAccept(o), migrateAdopt(o), migrateDiscard(o), migrateSave(o))
 	c.Long = "Copy topics, records, committed offsets, ACLs and quotas from one cluster to another.\n" +
 		"Either can be Kafka or a gateway. The source is only read. The progress is stored on the\n" +
 		"target, so a run can be killed, and resumed from any machine."
@@ -166,7 +166,7 @@ func (d display) say(format string, args ...any) {
 // patterns are only trimmed, because a group's name can contain a space.
 func (o *migrateOptions) tidyLists() {
 	s := &o.Selection
-	for _, items := range []*[]string{&o.from.addresses, &o.to.addresses, &s.Topics, &s.ExcludeTopics} {
+	for _, items := range []*[]string{&o.from.addresses, &o.to.addresses, &s.Topics, &s.ExcludeTopics, &o.PositionTopics} {
 		*items = strings.Fields(strings.Join(*items, " "))
 	}
 	for _, items := range []*[]string{&s.Groups, &s.ExcludeGroups} {
@@ -191,7 +191,7 @@ func (s *side) user() string {
 // do connects to the sides, runs the action and prints its result. The status line shows activity
 // meanwhile.
 func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateAction) error {
-	needsSource := !slices.Contains([]string{"translate", "promote", "adopt", "discard"}, c.Name())
+	needsSource := !slices.Contains([]string{"translate", "promote", "accept", "adopt", "discard"}, c.Name())
 	o.tidyLists()
 	switch {
 	case c.Flags().Changed("topics") && len(o.Selection.Topics) == 0, c.Flags().Changed("groups") && len(o.Selection.Groups) == 0:

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -17,17 +18,26 @@ import (
 // Promoting a mirror makes it an ordinary topic that accepts producers, even if it lacks the source's
 // latest records. In the help, a "run" is an earlier execution of "migrate run".
 func migratePromote(o *migrateOptions) *cobra.Command {
+	var drill bool
 	c := &cobra.Command{
 		Use: "promote", Short: "Open the mirrors to producers when the source is lost", Args: none,
 		Long: "Make the mirrors ordinary topics, whatever they still lack, and stop any run. This needs\n" +
 			"only --to, and can be repeated but not undone. While the source works, use\n" +
 			"\"migrate finish\". A gateway with replica.source follows nothing afterwards, even after\n" +
-			"a restart, unless --topics or --exclude-topics leaves some mirrors.",
-		Example: "  kafka-gateway migrate promote --to replica:9092",
+			"a restart, unless it is a --drill, or the selection leaves a mirror of a topic that the\n" +
+			"source still has.",
+		Example: "  kafka-gateway migrate promote --to replica:9092\n" +
+			"  kafka-gateway migrate promote --to replica:9092 --topics drill --drill",
 		RunE: func(c *cobra.Command, _ []string) error {
+			promote := (*migrate.Migration).Promote
+			if drill && !c.Flags().Changed("topics") {
+				return UsageError{errors.New("--drill needs --topics")}
+			} else if drill {
+				promote = (*migrate.Migration).Drill
+			}
 			// o.do connects, shows the given text as the activity, runs the function and prints its result.
 			return o.do(c, "promoting", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
-				promotion, err := m.Promote(ctx)
+				promotion, err := promote(m, ctx)
 				if promotion == nil {
 					return nil, err
 				}
@@ -39,6 +49,7 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 	// that earlier executions of "migrate run" selected.
 	o.addSelection(c, "those of the runs")
 	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not set the quotas that the runs have left out")
+	c.Flags().BoolVar(&drill, "drill", false, "keep the replica following, even if --topics names its last mirror")
 	return c
 }
 
@@ -62,7 +73,7 @@ func (p migratePromoted) table(t *table) {
 		}
 		t.row(topic.Name, topic.Action, timeAndAge(topic.Complete), timeAndAge(topic.Commits), strings.Join(details, "; "))
 	}
-	showFindings(t, p.Findings)
+	showFindings(t, p.Findings, p.LeftOut)
 	if p.Quotas > 0 {
 		t.gap()
 		t.row(counted(p.Quotas, "quota") + " set")

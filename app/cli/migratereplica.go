@@ -3,11 +3,36 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
+
+// migrateAccept returns the "migrate accept" command. A source that has lost records may have been restored
+// from a backup, so its replica does not let it roll anything back until the operator agrees.
+func migrateAccept(o *migrateOptions) *cobra.Command {
+	return &cobra.Command{
+		Use: "accept", Short: "Let a replica follow the access and commits of a source that has lost records", Args: none,
+		Long: "After the source has lost records, as a restored backup has, a replica changes no ACL, quota\n" +
+			"or user, and moves no commit back. This lets it make those changes, which \"doctor\" lists.\n" +
+			"If the replica is the better copy, promote it instead. This needs only --to.",
+		Example: "  kafka-gateway migrate accept --to replica:9092",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return o.do(c, "accepting", func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
+				partition, err := m.Accept(ctx)
+				if err != nil {
+					return nil, err
+				}
+				if partition == "" {
+					d.say("no change is waiting")
+				}
+				return migrateDone{"accepted", append([]string{}, strings.Fields(partition)...)}, nil
+			})
+		},
+	}
+}
 
 // migrateAdopt returns the "migrate adopt" command. A replica never changes a user that was created on
 // it, until that user is adopted.
@@ -51,7 +76,7 @@ func (o *migrateOptions) onNames(activity, action, noun string, operation func(*
 	}
 }
 
-// migrateDone is the output of "migrate adopt" and "migrate discard".
+// migrateDone is the output of "migrate accept", "migrate adopt" and "migrate discard".
 type migrateDone struct {
 	Action string   `json:"action"`
 	Names  []string `json:"names"`

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cutover"
 	"github.com/iggykafka/gateway/internal/util/network"
@@ -52,6 +53,8 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&run.Follow, "follow", "f", false, "go on with new records, topics, partitions and offsets until stopped")
 	c.Flags().StringVar(&listen, "admin-listen", "", "with --follow, serve /metrics and /readyz on this `address`, without authentication")
+	c.Flags().StringSliceVar(&o.PositionTopics, "position-topics", nil,
+		"with --follow and --offsets same, `patterns` of topics whose records wait for all others, as commits and Kafka Connect's offsets do")
 	o.addOffsets(c)
 	o.addRunFlags(c, &run, "all")
 	return c
@@ -84,6 +87,7 @@ func migrateFinish(o *migrateOptions) *cobra.Command {
 			"configs. Stop the clients first: a topic that still receives records is not finished, and\n" +
 			"neither is a mirror with an active group on the source, or any topic that \"migrate status\"\n" +
 			"does not call safe. The state stays on the target.",
+		Example: "  kafka-gateway migrate finish --from kafka:9092 --to gateway:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if run.MaxQuiet <= 0 {
 				return UsageError{errors.New("--max-quiet must be above 0")}
@@ -198,6 +202,9 @@ func (s migrateSummary) table(t *table) {
 	t.row("groups", fmt.Sprint(s.Groups, " up to date"))
 	t.row("ACLs", fmt.Sprint(s.ACLs, " added"))
 	t.row("quotas", fmt.Sprint(s.Quotas, " set"))
+	if len(s.LeftOut) > 0 {
+		t.row("left out", replicastatus.DescribeLeftOut(s.LeftOut))
+	}
 	if len(s.Finished) > 0 {
 		t.row("finished", list(s.Finished))
 	}

@@ -24,8 +24,9 @@ func migrateSave(o *migrateOptions) *cobra.Command {
 		Use: "save DIRECTORY", Short: "Save the records of a former source that its replica never got", Args: requireOneName("directory"),
 		Long: "Write the source's committed records that were never copied into a new directory, as one\n" +
 			"file for each topic that has any, in the format of \"consume --json\". Run this after\n" +
-			"\"migrate promote\", once the source is back but closed to its clients. It changes neither\n" +
-			"side. Empty the source only if it exits with 0.",
+			"\"migrate promote\", once the source is back but closed to its clients. It only reads the\n" +
+			"source, and creates the topics of saved records that the target lacks. Empty the source\n" +
+			"only if it exits with 0.",
 		Example: "  kafka-gateway migrate save lost --from primary:9092 --to replica:9092\n" +
 			"  kafka-gateway produce orders -f json -b replica:9092 < lost/orders.jsonl",
 		RunE: func(c *cobra.Command, args []string) error {
@@ -90,5 +91,10 @@ func (s migrateSaved) table(t *table) {
 	for _, topic := range s.Topics {
 		t.row(topic.Name, topic.Records)
 	}
-	showFindings(t, s.Findings)
+	showFindings(t, s.Findings, s.LeftOut)
+	for _, topic := range s.Topics {
+		if topic.Detail != "" {
+			t.row(topic.Name + ": " + topic.Detail)
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
 
@@ -67,18 +68,21 @@ func (p migratePlanned) table(t *table) {
 	for _, g := range p.Groups {
 		t.row(g.Name, g.Action, g.Partitions, g.Lag)
 	}
-	showFindings(t, p.Findings)
+	showFindings(t, p.Findings, p.LeftOut)
 	t.gap()
 	t.row(fmt.Sprintf("A run would copy up to %s from %s of logs, %s and %s. The records would take about %s on the target.",
 		counted(offsets, "record"), byteSize(bytes), counted(p.ACLs, "ACL"), counted(p.Quotas, "quota"), byteSize(targetBytes)))
 }
 
-func showFindings(t *table, findings []migrate.Finding) {
-	if len(findings) > 0 {
+func showFindings(t *table, findings []migrate.Finding, leftOut []string) {
+	if len(findings)+len(leftOut) > 0 {
 		t.gap()
 	}
 	for _, f := range findings {
 		t.row(fmt.Sprintf("%s: %s: %s", f.Severity, f.Subject, f.Message))
+	}
+	if len(leftOut) > 0 {
+		t.row("left out: " + replicastatus.DescribeLeftOut(leftOut))
 	}
 }
 
@@ -149,7 +153,10 @@ func (s migrateState) table(t *table) {
 	for _, g := range s.Groups {
 		t.row(g.Name, yesNo[g.Safe], g.State, g.Detail)
 	}
-	showFindings(t, s.Findings)
+	showFindings(t, s.Findings, s.LeftOut)
+	if !s.RecordsCompared.IsZero() {
+		t.row("note: " + replicastatus.DescribeComparison(s.RecordsCompared))
+	}
 	switch t.gap(); {
 	case !s.Safe:
 		t.row("Switch only the clients whose topics or groups are safe.")
@@ -174,6 +181,7 @@ func migrateVerify(o *migrateOptions) *cobra.Command {
 		Long: "Compare the order, key, value, headers and timestamp of every committed record on both\n" +
 			"sides, and with --offsets same its offset. Exit with 1 on a difference. A record that is\n" +
 			"not copied yet is one.",
+		Example: "  kafka-gateway migrate verify --from kafka:9092 --to gateway:9092 --topics 'orders*'",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "verifying", func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
 				verification, err := m.Verify(ctx, &d.Records)
@@ -197,7 +205,7 @@ func (v migrateVerified) table(t *table) {
 	for _, topic := range v.Topics {
 		t.row(topic.Name, topic.Equal, topic.Different, topic.Removed, topic.Newer, topic.SourceOnly)
 	}
-	showFindings(t, v.Findings)
+	showFindings(t, v.Findings, v.LeftOut)
 	t.gap()
 	// SourceOnly counts the records that the target has removed but the source still has. remover
 	// is the subject of the sentence that reports them.

@@ -79,7 +79,11 @@ func replicaFindings(status *replicastatus.Status) []Finding {
 		if len(status.Mirrors) > shownMirrors {
 			names = append(names, "…")
 		}
-		findings = append(findings, found("replica", Note, "these topics are mirrors, which refuse producers: "+strings.Join(names, ", "), ""))
+		findings = append(findings, found("replica", Note, "these topics are mirrors, which refuse producers: "+strings.Join(names, ", "), ""),
+			found("replica", Note, replicastatus.DescribeComparison(status.RecordsCompared), ""))
+	}
+	if len(status.LeftOut) > 0 {
+		findings = append(findings, found("replica", Note, "it leaves out "+replicastatus.DescribeLeftOut(status.LeftOut), ""))
 	}
 	for _, p := range status.Problems {
 		finding := Finding{Check: "replica", Status: Warn}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
@@ -20,7 +21,8 @@ type exportAudit interface {
 // exporter gives a replica the credentials of all users. The zero value gives them to nobody.
 type exporter struct {
 	policy mirror.CredentialPolicy
-	audit  exportAudit // may be nil
+	audit  exportAudit    // may be nil
+	visits *mirror.Visits // may be nil
 }
 
 func (e exporter) export(ctx context.Context, call handler.Call, store security.ScramCredentials) (out mirror.Export, err error) {
@@ -29,6 +31,9 @@ func (e exporter) export(ctx context.Context, call handler.Call, store security.
 			return out, err
 		}
 		out.SuperUsers = e.policy.SuperUsers
+	}
+	if out.Refusal == "" && e.visits != nil {
+		e.visits.Last.Store(new(time.Now()))
 	}
 	// A replica asks every few seconds, so a connection is audited only when it learns something new.
 	content := sha256.New()

@@ -12,11 +12,12 @@ type params struct {
 	fx.In
 	Users  security.ScramCredentials `optional:"true"`
 	Policy mirror.CredentialPolicy   `optional:"true"`
+	Visits *mirror.Visits            `optional:"true"`
 	Audit  security.Audit            `optional:"true"`
 }
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("describeuserscramcredentials", fx.Provide(func(p params) handler.Out {
 	audit, _ := p.Audit.(exportAudit)
-	return handler.Out{Handler: describer{p.Users, exporter{p.Policy, audit}}.handler()}
+	return handler.Out{Handler: describer{p.Users, exporter{p.Policy, audit, p.Visits}}.handler()}
 }))

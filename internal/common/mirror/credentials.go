@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,6 +15,9 @@ import (
 
 // CredentialPolicy says whom a gateway gives its users' credentials, and what it tells them beside those.
 type CredentialPolicy struct{ Readers, SuperUsers []string }
+
+// Visits holds when a client last asked for the credentials, and got them. A replica does that every ten seconds.
+type Visits struct{ Last atomic.Pointer[time.Time] }
 
 // Users are SCRAM credentials by user name and mechanism.
 type Users map[string]map[int8]security.ScramCredential

@@ -40,6 +40,10 @@ type Status struct {
 	Commits time.Time `json:"commits_as_of,omitzero"`
 	// Compared is when the last comparison of ACLs, quotas, users and configs began. It is zero while nothing is copied.
 	Compared time.Time `json:"settings_compared_at,omitzero"`
+	// RecordsCompared is the time as of which all records were last compared with the source's. It is zero until then.
+	RecordsCompared time.Time `json:"records_compared_at,omitzero"`
+	// LeftOut lists what is not copied on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
 	// Time is that of the clock which the other times come from.
 	Time    time.Time `json:"time,omitzero"`
 	Mirrors []Mirror  `json:"mirrors"`
@@ -61,6 +65,8 @@ type Problem struct {
 	Error   bool   `json:"error"`
 	Subject string `json:"subject"`
 	Message string `json:"message"`
+	// Difference says that it names something that the two sides do not have alike.
+	Difference bool `json:"difference,omitempty"`
 	// Sensitive says that the message may name ACLs, quotas, users or configs.
 	Sensitive bool `json:"sensitive,omitempty"`
 }
@@ -91,6 +97,25 @@ func (s *Status) Summary() string {
 		lag = "it has the records and commits of " + oldest.UTC().Format(time.RFC3339)
 	}
 	return fmt.Sprintf("it is a replica of %s with %s, and %s", s.Source, english.Plural(len(s.Mirrors), "mirror", ""), lag)
+}
+
+// shownLeftOut is the number of items that DescribeLeftOut names.
+const shownLeftOut = 20
+
+// DescribeLeftOut returns a list of what is left out as one phrase.
+func DescribeLeftOut(items []string) string {
+	if more := len(items) - shownLeftOut; more > 0 {
+		items = append(items[:shownLeftOut:shownLeftOut], fmt.Sprintf("%d more, which the JSON lists", more))
+	}
+	return english.WordSeries(items, "and")
+}
+
+// DescribeComparison says when all records were last compared.
+func DescribeComparison(at time.Time) string {
+	if at.IsZero() {
+		return "the first comparison of all records with the source's has not completed"
+	}
+	return "all records were last compared with the source's as of " + at.UTC().Format(time.RFC3339)
 }
 
 // Redact removes the sensitive messages, for a reader who is not authenticated.

@@ -33,6 +33,9 @@ func (e *examination) checkReplica(ctx context.Context, m *kmsg.MetadataResponse
 				e.add(replica, map[bool]Status{true: Fail, false: Warn}[p.Error], p.Subject, "%s", p.Message)
 			}
 			e.summary[replica] = "it has the state " + string(status.State) + ", and the source " + status.Source
+			if len(status.LeftOut) > 0 {
+				e.summary[replica] += "; it leaves out " + replicastatus.DescribeLeftOut(status.LeftOut)
+			}
 			return
 		}
 	}

@@ -69,7 +69,7 @@ func HasErrors(all []Finding) bool { return assess.HasErrors(all) }
 // Migration is a source and a target. It runs one operation.
 type Migration struct{ pair *pair.Pair }
 
-// New returns a Migration that connects as the clients do. Translate, Promote, Adopt and Discard need no source.
+// New returns a Migration that connects as the clients do. Translate, Promote, Adopt, Accept and Discard need no source.
 func New(source, target *kgo.Client, o Options) (*Migration, error) {
 	p, err := pair.New(source, target, o)
 	if err != nil {
@@ -120,8 +120,16 @@ func (m *Migration) Finish(ctx context.Context, o RunOptions) (*Summary, error) 
 
 // Promote calls [cutover.Promote].
 func (m *Migration) Promote(ctx context.Context) (*Promotion, error) {
-	return cutover.Promote(ctx, m.pair)
+	return cutover.Promote(ctx, m.pair, false)
 }
+
+// Drill is Promote for a drill, after which a replica goes on even if no mirror is left.
+func (m *Migration) Drill(ctx context.Context) (*Promotion, error) {
+	return cutover.Promote(ctx, m.pair, true)
+}
+
+// Accept calls [cutover.Accept].
+func (m *Migration) Accept(ctx context.Context) (string, error) { return cutover.Accept(ctx, m.pair) }
 
 // Adopt calls [cutover.Adopt].
 func (m *Migration) Adopt(ctx context.Context, users []string) ([]string, error) {

@@ -18,6 +18,10 @@ type Status struct {
 	Topics   []assess.Topic `json:"topics"`
 	Groups   []assess.Group `json:"groups"`
 	Findings []Finding      `json:"findings"`
+	// LeftOut lists what is not copied on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
+	// RecordsCompared is the time as of which a following run has compared all records.
+	RecordsCompared time.Time `json:"records_compared_at,omitzero"`
 	// Unselected counts the source's topics that the status does not cover.
 	Unselected int `json:"unselected_topics"`
 	// Offsets is the migration's mode.
@@ -62,21 +66,34 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
-	v := assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Options: p.Options, Approving: true})
+	differences, err := m.differences(ctx, observer, s)
+	if err != nil {
+		return nil, err
+	}
+	v := assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Options: p.Options, Approving: true, Differences: differences})
 	var findings assess.Findings
 	findings.Put(v.Findings...)
 	assess.ReportStreams(s, &findings)
-	if p.State().Claim.ByGateway() {
-		replica, err := replicastatus.Ask(ctx, p.Target.Client)
-		if assess.ReportReplica(replica, &findings); err != nil {
-			findings.Add(assess.Warning, assess.UserSubject, "the replica does not say whether they differ: %v", err)
-		}
-	}
 	status := &Status{Safe: v.Safe(), Topics: v.Topics, Groups: v.Groups, Findings: findings.Sorted(), Offsets: p.Offsets(), Diverged: v.Has(assess.Diverged), verdict: v}
+	status.LeftOut, status.RecordsCompared = v.LeftOut, v.RecordsCompared
 	for _, t := range s.Source.Topics {
 		if scope.Omits(t) {
 			status.Unselected++
 		}
 	}
 	return status, nil
+}
+
+// differences returns how topics, configs, quotas and users differ. Only a replica inside the target can compare all of those.
+func (m *Migration) differences(ctx context.Context, observer *observe.Observer, s *observe.Snapshot) ([]assess.Problem, error) {
+	if s.State.Claim.ByGateway() {
+		replica, err := replicastatus.Ask(ctx, m.pair.Target.Client)
+		if err != nil {
+			return []assess.Problem{{Kind: assess.Notice, Severity: assess.Warning, Subject: assess.UserSubject, Message: "the replica does not say whether they differ: " + err.Error()}}, nil
+		}
+		return assess.ReplicaDifferences(replica), nil
+	}
+	var settings observe.Settings
+	err := observer.CompareTopics(ctx, s, &settings)
+	return assess.Reconcile(settings, assess.SettingRules{State: s.State}).Differences, err
 }

@@ -58,6 +58,9 @@ type follower struct {
 type phase struct {
 	state    replicastatus.State
 	sourceID string
+	// findings are those of a promoted gateway, and diverged counts the topics among them that its former source has written to.
+	findings []assess.Finding
+	diverged int
 }
 
 type outage struct {
@@ -67,12 +70,12 @@ type outage struct {
 
 var errPromoted = errors.New("the replica was promoted")
 
-// follow returns when the replica is promoted or ctx ends.
+// follow returns when ctx ends.
 func (f *follower) follow(ctx context.Context) {
 	f.publish()
 	for {
 		err := f.attempt(ctx)
-		if ctx.Err() != nil || errors.Is(err, errPromoted) {
+		if ctx.Err() != nil {
 			return
 		}
 		pause := pollInterval
@@ -97,14 +100,16 @@ func (f *follower) attempt(ctx context.Context) error {
 	}
 	defer p.Close()
 	own, err := f.awaitTurn(ctx, p)
-	if err != nil {
+	if errors.Is(err, errPromoted) {
+		return f.watch(ctx, p)
+	} else if err != nil {
 		return err
 	}
 	id, err := checkSource(ctx, p, own)
 	if err != nil {
 		return err
 	}
-	f.phase.Store(&phase{replicastatus.Following, id})
+	f.phase.Store(&phase{state: replicastatus.Following, sourceID: id})
 	f.log.Debug("starting to copy", zap.String("source", f.Source), zap.String("cluster", id))
 	_, err = act.Copy(ctx, p, act.Options{Follow: true, Rate: f.Rate, Progress: &f.progress, Found: f.logFinding})
 	return err
@@ -128,12 +133,12 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 			break
 		}
 		s, last := p.State(), f.phase.Load().state
-		switch f.mirrors = p.UnfinishedTopics(own); {
+		switch f.mirrors, _ = p.Mirrors(own); {
 		case s.Ended() && len(f.mirrors) > 0:
 			f.phase.Store(&phase{state: replicastatus.Promoted})
 			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: "the promotion has yet to open some mirrors, which nothing copies; if migrate promote has failed, repeat it"})
 		case !s.Ended() && f.commandActive(p):
-			f.phase.Store(&phase{replicastatus.Waiting, s.Claim.Source})
+			f.phase.Store(&phase{state: replicastatus.Waiting, sourceID: s.Claim.Source})
 			f.publish(assess.Finding{Severity: assess.Warning, Subject: subject, Message: fmt.Sprintf(
 				"a migrate command on %s is in charge; the gateway takes over %v after that has stopped", s.Claim.Host, abandonedAfter)})
 		case s.Ended() || p.AllPromoted(own):
@@ -142,7 +147,7 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 			f.log.Warn("this gateway was promoted, so it follows nothing; replica.source applies again only once its storage is emptied", zap.String("source", f.Source))
 			return own, errPromoted
 		default:
-			if f.phase.Store(&phase{replicastatus.Following, s.Claim.Source}); last != replicastatus.Following {
+			if f.phase.Store(&phase{state: replicastatus.Following, sourceID: s.Claim.Source}); last != replicastatus.Following {
 				f.log.Info("this gateway is a replica", zap.String("source", f.Source))
 				f.publish()
 			}
@@ -170,7 +175,7 @@ func (f *follower) publish(findings ...assess.Finding) {
 	for _, t := range last.Topics {
 		known[t.Name] = t
 	}
-	v := &assess.Verdict{Time: last.Time, Commits: last.Commits, Findings: findings}
+	v := &assess.Verdict{Time: last.Time, Commits: last.Commits, RecordsCompared: last.RecordsCompared, LeftOut: last.LeftOut, Findings: findings}
 	for _, p := range last.Problems {
 		if p.Kind == assess.Differs || p.Kind == assess.Vanished { // nothing has removed them, so their alerts go on
 			v.Problems = append(v.Problems, p)
@@ -196,6 +201,9 @@ func (f *follower) logFinding(found assess.Finding) {
 }
 
 func (f *follower) noteOutage(err error) {
+	if f.phase.Load().state == replicastatus.Promoted {
+		return
+	}
 	f.outage.Store(&outage{time.Now(), err})
 	f.logOutage.Do(func() { f.log.Warn("the copy is waiting", zap.Error(err)) })
 }

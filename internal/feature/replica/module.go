@@ -40,6 +40,7 @@ func Options(settings Settings, several bool) fx.Option {
 		s.follower.phase.Store(&phase{})
 		return s, s
 	})
+	provide = fx.Options(provide, fx.Supply(new(mirror.Visits)), fx.Invoke(expectReplica))
 	if settings.Source != "" {
 		provide = fx.Options(provide, fx.Supply(mirror.StateTopic(settings.Options.StateTopic)))
 	} else if !several {
@@ -80,6 +81,9 @@ func attach(s *Service, p params) error {
 	if f.Source == "" {
 		return nil
 	}
+	if store, ok := backend.As[mirror.StateKeeper](p.Backend); ok {
+		store.KeepSpaceFor(f.Options.StateTopic)
+	}
 	f.Options.Replica = &pair.Replica{Users: p.Users, SuperUsers: p.Authorization.SuperUsers, AllowIfNoACL: p.Authorization.AllowIfNoACL}
 	if audit, ok := p.Audit.(security.ChangeAudit); ok {
 		who := security.Requester{Principal: principal, Host: localhost, Listener: f.target.listener.Name}
@@ -99,5 +103,10 @@ func attach(s *Service, p params) error {
 	} else {
 		p.Lifecycle.Append(fx.Hook{OnStart: start, OnStop: stop})
 	}
-	return errors.Join(p.Metrics.Register(prometheus.CollectorFunc(s.collectState)), p.Metrics.Register(runMetrics{&f.progress}))
+	return errors.Join(p.Metrics.Register(f.stateMetrics()), p.Metrics.Register(f.runMetrics()))
+}
+
+// expectReplica takes credential readers for the sign that the gateway is meant to have a replica. They serve nothing else.
+func expectReplica(s *Service, visits *mirror.Visits, c authorizer.Config, metrics prometheus.Registerer) error {
+	return metrics.Register(s.follower.absenceMetric(len(c.CredentialReaders) > 0, visits))
 }

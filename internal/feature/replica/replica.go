@@ -9,25 +9,22 @@
 //     audit log apply. Its connections are in the process, and pass no authorizer and no quota.
 //  3. A command goes first. The gateway claims the state only after another gateway, or after a
 //     command that has fallen silent.
-//  4. A promotion is in the state, and is never undone.
+//  4. A promotion is in the state, and is never undone. The gateway then only watches its former source.
 //  5. Nothing here delays the start or changes the gateway's readiness. Whatever keeps it from
 //     following is an error in its verdict.
 package replica
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
-	"github.com/iggykafka/gateway/internal/feature/migrate/monitor"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 )
 
@@ -92,10 +89,18 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	f := &s.follower
 	phase, v := f.phase.Load(), f.progress.Verdict.Load()
 	status = replicastatus.Status{State: phase.state, Source: f.Source, SourceID: phase.sourceID}
+	for _, found := range phase.findings {
+		status.Problems = append(status.Problems, replicastatus.Problem{Error: found.Severity == assess.Error, Subject: found.Subject, Message: found.Message})
+	}
 	if v == nil {
 		return status
 	}
 	status.Commits, status.Compared, status.Time = v.Commits, v.Compared, time.Now()
+	status.RecordsCompared, status.LeftOut = v.RecordsCompared, v.LeftOut
+	differences := map[assess.Finding]bool{}
+	for _, p := range v.Problems {
+		differences[assess.Finding{Severity: p.Severity, Subject: p.Subject, Message: p.Message}] = p.Kind == assess.Differs
+	}
 	for _, t := range v.Topics {
 		if !t.Finished {
 			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.Complete})
@@ -108,6 +113,7 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	for _, found := range v.Findings {
 		status.Problems = append(status.Problems, replicastatus.Problem{
 			Error: found.Severity == assess.Error, Subject: found.Subject, Message: flagsAsKeys.Replace(found.Message), Sensitive: sensitive(found.Subject),
+			Difference: differences[found],
 		})
 	}
 	if o := f.outage.Load(); o != nil && o.at.After(v.Time) && time.Since(o.at) < assess.MaxLag {
@@ -118,22 +124,4 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 
 func sensitive(subject string) bool {
 	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject}, subject)
-}
-
-func (s *Service) collectState(out chan<- prometheus.Metric) {
-	state := cmp.Or(s.follower.phase.Load().state, "standby")
-	out <- prometheus.MustNewConstMetric(prometheus.NewDesc("kafka_gateway_replica_state",
-		"1 for the state of a gateway with replica.source: following, waiting for a migrate command, promoted, or standby if it leaves that to another gateway.",
-		[]string{"state"}, nil), prometheus.GaugeValue, 1, string(state))
-}
-
-// runMetrics are those of migrate. Only the gateway that follows has them, and only until its promotion.
-type runMetrics struct{ progress *monitor.Progress }
-
-func (runMetrics) Describe(chan<- *prometheus.Desc) {}
-
-func (m runMetrics) Collect(out chan<- prometheus.Metric) {
-	if m.progress.Verdict.Load() != nil {
-		m.progress.Collect(out)
-	}
 }

@@ -104,3 +104,20 @@ func TestAlertIfOnlyAStandbyHasTheSource(t *testing.T) {
 		s.expect(3 * time.Minute)
 	})
 }
+
+func TestAlertsOfAPrimaryWithoutAReplica(t *testing.T) {
+	evaluate(t, func(t *testing.T, s *scraper) {
+		d := sim.New(t, embedded())
+		primary, replica := d.Add(), d.Add()
+		replica.Config.Replica.Source = []string{primary.Address()}
+		replica.Config.Authorization.CredentialReaders = []string{"User:replicator"}
+		primary.Start()
+		replica.Start()
+		d.Await("both gateways", func() bool { return primary.Backend() != nil && replica.Backend() != nil })
+		s.watch(d)
+		load(t, d, kgo.SeedBrokers(primary.Address())) // it goes on after the promotion
+		s.expectNoneSoFar(12 * time.Minute)
+		require.NoError(t, cli.Run(network.With(t.Context(), d.Clients), []string{"migrate", "promote", "--to", replica.Address()}, nil, io.Discard, io.Discard))
+		s.expect(12*time.Minute, "OldPrimaryDiverged", "ReplicaAbsent")
+	})
+}

@@ -141,7 +141,7 @@ func TestStateForgetsAGroupThatNeitherSideHas(t *testing.T) {
 	p.run()
 	remove(p.source, "billing", "job", "workers")
 	remove(p.target, "job")
-	require.Empty(t, p.run().Findings)
+	require.Regexp(t, "^.*group billing for orders; .* only adds\n.*group workers for orders; .* only adds$", text(p.run().Findings))
 	require.Equal(t, []string{"billing", "workers"}, remembered())
 
 	p.source.Commit(t, "billing", "orders", 0, 9)

@@ -302,7 +302,7 @@ func TestDeletedTopicExpiresUntilItIsDiscarded(t *testing.T) {
 		require.NoError(t, err)
 	}
 	stop := p.following()
-	p.awaitDifferences(3)
+	p.awaitDifferences(4) // the last is the retention of orders
 	require.Len(t, p.target.Read(t, "expiring")[0], 4, "migrate run only adds")
 	stop()
 
@@ -321,7 +321,7 @@ func TestDeletedTopicExpiresUntilItIsDiscarded(t *testing.T) {
 	discarded, err := p.byOperator((*migrate.Migration).Discard, "forever", "recreated")
 	require.NoError(t, err)
 	require.Equal(t, []string{"forever", "recreated"}, discarded)
-	p.awaitDifferences(1)
+	p.awaitDifferences(2)
 	require.Contains(t, p.warnings(), "expiring: the source no longer has this topic; its copy stays a mirror, whose retention goes on")
 	migratetest.RequireMirror(t, p.source, p.target, "recreated")
 	_, err = p.byOperator((*migrate.Migration).Discard, "recreated")

@@ -91,6 +91,8 @@ func TestPromotionThatLeavesAMirrorIsNotResumed(t *testing.T) {
 		require.Empty(t, s.records(s.replica, "orders"))
 		consumer.Close()
 		require.NotContains(t, s.migrate("promote"), "retrying")
+		s.awaitError(s.replica, "the former source has records that this gateway lacks")
+		s.must(s.source, "topics delete orders")
 		s.requireEnded()
 	})
 }
@@ -204,6 +206,8 @@ func TestSwapAfterADisaster(t *testing.T) {
 		require.Equal(t, []string{"0/lost", "1/lost", "2/lost", "3/\xff"}, s.saved(files["orders.jsonl"]))
 		require.Contains(t, files["orders.jsonl"], `"key":"key","value":null,"value_base64":"/w==","headers":[{"key":"name","value":"value"}]`)
 		require.Equal(t, []string{"0/new"}, s.saved(files["new.jsonl"]))
+		require.Contains(t, output, "orders: it had 4 partitions")
+		s.write(s.replica, "new", 0, "new") // save has created it
 		require.Equal(t, []string{"0/again"}, s.saved(files["recreated.jsonl"]))
 
 		s.source.Stop()
@@ -245,18 +249,24 @@ func TestSaveFailsUnlessItHasEverything(t *testing.T) {
 		s.start(s.replica)
 		s.awaitCopied(s.replica)
 		s.migrate("promote")
-		producer := s.Client(kgo.SeedBrokers(s.source.Address()), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+		producer := s.Client(kgo.SeedBrokers(s.source.Address()), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer producer.Close()
 		require.NoError(t, producer.BeginTransaction())
 		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("aborted")}).FirstErr())
 		s.produce(s.source, "orders", "behind")
-		_, output, err := s.save()
-		require.ErrorContains(t, err, "do not empty the source")
-		require.Contains(t, output, "a transaction is open")
-		require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryAbort))
+		other := s.Client(kgo.SeedBrokers(s.source.Address()), kgo.TransactionalID("other"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer other.Close()
+		for _, commit := range []kgo.TransactionEndTry{false, true, false} {
+			require.NoError(t, other.BeginTransaction())
+			require.NoError(t, other.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: fmt.Append(nil, commit)}).FirstErr())
+			require.NoError(t, other.EndTransaction(t.Context(), commit))
+		}
+		time.Sleep(time.Second) // for the last marker
 		files, output, err := s.save()
 		require.NoError(t, err, output)
-		require.Equal(t, []string{"0/behind", "1/behind", "2/behind"}, s.saved(files["orders.jsonl"]))
+		require.Contains(t, output, "a transaction is open")
+		require.Equal(t, []string{"0/behind", "0/true", "1/behind", "2/behind"}, s.saved(files["orders.jsonl"]))
+		require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryAbort))
 
 		_, err = s.run(t.Context(), "migrate save "+t.TempDir()+s.sides())
 		require.ErrorContains(t, err, "does not exist yet")

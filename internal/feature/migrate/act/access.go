@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -16,18 +15,27 @@ import (
 // settingsEvery is the number of intervals between comparisons of configs, ACLs and quotas.
 const settingsEvery = 5
 
-// settingsDue reports whether it is time to compare the ACLs and quotas of a replica again.
-func (r *Run) settingsDue() bool {
-	return r.pair.Same() && time.Since(r.settingsAt) >= settingsEvery*r.Interval
-}
-
 // reconciles reports whether the run reports differences through its settingsSync.
 func (r *Run) reconciles() bool { return r.Follow && r.pair.Same() }
 
-// targetIsIndependent reports whether every mirror has been promoted. A source that has come back is then out of date.
+// targetIsIndependent reports whether every live mirror has been promoted. A source that has come back is then out of date.
 func (r *Run) targetIsIndependent(s *observe.Snapshot) bool {
 	promoted := slices.ContainsFunc(slices.Collect(maps.Values(s.State.Topics)), func(t *state.Topic) bool { return t.Applied })
-	return s.Same && !r.Finishing && promoted && !r.pair.Unfinished(s.Target)
+	return s.Same && !r.Finishing && promoted && r.pair.NothingToFollow(s.Target)
+}
+
+// mayAdd reports whether a run that only adds may add some ACLs or quotas now.
+func (r *Run) mayAdd(ctx context.Context, s *observe.Snapshot, subject string, missing int) (bool, error) {
+	if missing == 0 {
+		return true, nil
+	}
+	allowed, err := r.guard.allows(ctx, s)
+	if s.State.Notes[state.LostTail] != "" {
+		r.Findings.Add(assess.Error, subject, "the target lacks %d of the source's; %s", missing, assess.AwaitsAccept)
+	} else if !allowed && err == nil {
+		r.Findings.Add(assess.Error, subject, "the target lacks %d of the source's, which wait until its logs can be checked for lost records", missing)
+	}
+	return allowed, err
 }
 
 // copyAccess copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
@@ -51,6 +59,10 @@ func (r *Run) copyAccess(ctx context.Context, s *observe.Snapshot, caughtUp bool
 	if !acls.Known() || !r.reconciles() {
 		assess.ReportACLs(acls, s.Same, &r.Findings)
 	}
+	if allowed, err := r.mayAdd(ctx, s, assess.ACLSubject, len(acls.Value.Missing)); !allowed {
+		r.aclsCopied = false
+		return err
+	}
 	added, err := r.Target.AddACLs(ctx, acls.Value.Missing, &r.Findings)
 	r.acls, r.aclsCopied = r.acls+added, !r.Findings.Failed(assess.ACLSubject)
 	return err
@@ -73,22 +85,24 @@ func (r *Run) addQuotas(ctx context.Context, s *observe.Snapshot) error {
 	if left := len(quotas.Value.Missing) - len(missing); left > 0 {
 		r.Findings.Add(assess.Warning, assess.QuotaSubject, "%d could throttle the migration, so finish sets them once every topic is finished", left)
 	}
+	if allowed, err := r.mayAdd(ctx, s, assess.QuotaSubject, len(missing)); !allowed {
+		return err
+	}
 	added, err := r.Target.AlterQuotas(ctx, r.pair.Target.Admin.AlterClientQuotas, missing, &r.Findings)
 	r.quotas, r.quotasCopied = r.quotas+added, !r.Findings.Failed(assess.QuotaSubject)
 	return err
 }
 
-// compareSettings makes the changes of a replica inside its target, and stores what remains different.
-func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) (err error) {
-	var settings observe.Settings
-	if r.reconciles() && !r.targetIsIndependent(s) {
-		settings, err = r.settings.sync(ctx, s)
-	} else {
-		r.settings.differences, r.settings.failures = nil, nil
-		settings, err = r.Observer.Settings(ctx, r.scope, false)
-	}
+// compareSettings makes the changes that the run may make, and stores what remains different.
+func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) error {
+	independent := r.targetIsIndependent(s)
+	settings, err := r.settings.sync(ctx, s, r.reconciles() && !independent)
 	if err != nil {
 		return err
+	}
+	if independent && r.pair.Options.Replica != nil {
+		r.settings.failures = append(r.settings.failures, assess.Finding{Severity: assess.Error, Subject: assess.TopicsSubject,
+			Message: "no live mirror is left beside the promoted topics, so ACLs, quotas and users are not copied; run migrate promote, or create a topic on the source"})
 	}
 	return r.storeSource(ctx, s, settings.ACLs, settings.Quotas)
 }

@@ -25,6 +25,8 @@ type commitGate struct {
 // commits are the offsets that were read from the source at once.
 type commits struct {
 	offsets map[observe.GroupPartition]kadm.Offset
+	// positions are the last stable offsets of the partitions that are held back like commits.
+	positions map[*job]int64
 	// whole says that the read has missed nothing, and asOf is when the snapshot of the last such
 	// read began, up to this one. A read covers only the topics of its snapshot.
 	whole bool
@@ -33,14 +35,19 @@ type commits struct {
 
 // admit takes the commits that were just read, unless earlier ones still wait. Those are not
 // replaced, because the mirrors of a busy source would never reach the latest mark.
-func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *observe.Snapshot) (err error) {
+func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *observe.Snapshot, jobs []*job) (err error) {
 	if c.mark != nil && assess.Outdated(s, c.mark) {
 		c.mark = nil
 	}
 	if c.pass(s); c.mark != nil {
 		return nil
 	}
-	c.held = commits{map[observe.GroupPartition]kadm.Offset{}, s.AllGroupsKnown(), c.passed.asOf}
+	c.held = commits{map[observe.GroupPartition]kadm.Offset{}, map[*job]int64{}, s.AllGroupsKnown(), c.passed.asOf}
+	for _, j := range jobs {
+		if j.positions.held {
+			c.held.positions[j] = s.Partition(j.source.Partition).Source.Value.Stable
+		}
+	}
 	if c.held.whole {
 		c.held.asOf = s.Began
 	}
@@ -49,7 +56,7 @@ func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *o
 			c.held.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}] = o.Source
 		}
 	}
-	if maps.Equal(c.held.offsets, c.passed.offsets) {
+	if maps.Equal(c.held.offsets, c.passed.offsets) && maps.Equal(c.held.positions, c.passed.positions) {
 		c.passed = c.held
 		return nil
 	}
@@ -63,6 +70,9 @@ func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *o
 func (c *commitGate) pass(s *observe.Snapshot) {
 	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
 		c.passed, c.mark = c.held, nil
+		for j, stable := range c.passed.positions {
+			j.positions.limit = stable
+		}
 	}
 }
 

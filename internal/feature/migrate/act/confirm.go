@@ -59,7 +59,7 @@ func (j *job) confirm(ctx context.Context, c observe.Comparer, from cluster.Boun
 	case err != nil:
 		return nil, err
 	case found.Fault != nil:
-		return []state.Entry{j.abandon(found.Fault)}, nil
+		return j.abandon(found.Fault), nil
 	case found.Unsure && (j.epoch < 0 || j.epoch != from.Epoch):
 		entries = j.doubtKeys(from.Stable)
 	}

@@ -23,6 +23,8 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 			r.reportEnd()
 			return r.summary(), nil
 		}
+	} else if _, err := p.ReadTarget(ctx); err != nil {
+		return nil, err
 	}
 	if err := r.Start(ctx, p.GivenScope(), p.Options.Selection); err != nil {
 		return nil, err

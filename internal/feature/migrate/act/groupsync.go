@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -33,7 +34,12 @@ type groupSync struct {
 	// readAt is the time of the last read, or zero if that sync has missed a group.
 	readAt time.Time
 	// gate takes the place of those for mirrors.
-	gate commitGate
+	gate  commitGate
+	guard *tailGuard
+	// removes says that the run deletes the copied commits that the source has deleted.
+	removes bool
+	// lanes are connections to the target, whose commits then share its syncs. There are as many as were needed.
+	lanes []*cluster.Cluster
 }
 
 // aheadOffset is a source offset that was read at a time.
@@ -48,7 +54,7 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 		return err
 	}
 	if s.Same {
-		if err := y.gate.admit(ctx, y.observer, s); err != nil {
+		if err := y.gate.admit(ctx, y.observer, s, y.guard.jobs); err != nil {
 			return err
 		}
 	}
@@ -64,14 +70,27 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 		} else if due[g], err = y.due(ctx, g, ahead); err != nil {
 			return err
 		}
+	}
+	removals, err := y.screen(ctx, s, due)
+	if err != nil {
+		return err
+	}
+	groups = slices.DeleteFunc(groups, func(g *observe.Group) bool { return len(due[g]) == 0 && g.Share == nil })
+	for _, g := range groups {
 		announced = append(announced, commitEntries(g, due[g], false)...)
 	}
 	failed := false
 	if err := y.pair.Log.Append(ctx, announced...); err != nil {
 		return err
 	}
-	for _, g := range groups {
-		switch err := y.commit(ctx, s, g, due[g]); {
+	errs, err := y.inLanes(ctx, s, len(groups), func(ctx context.Context, target *cluster.Cluster, i int) error {
+		return commit(ctx, target, s, groups[i], due[groups[i]])
+	})
+	if err != nil {
+		return err
+	}
+	for i, g := range groups {
+		switch err := errs[i]; {
 		case err == nil:
 			noteCommitted(g, due[g])
 			done = append(done, commitEntries(g, due[g], true)...)
@@ -89,7 +108,81 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 	if y.ahead, y.readAt = ahead, s.Began; failed || !s.AllGroupsKnown() {
 		y.readAt = time.Time{}
 	}
-	return y.pair.Log.Append(ctx, done...)
+	if err := y.pair.Log.Append(ctx, done...); err != nil {
+		return err
+	}
+	return y.remove(ctx, s, removals)
+}
+
+// screen returns the commits that are to be removed. It drops those, and the due ones that move back, if the guard objects.
+func (y *groupSync) screen(ctx context.Context, s *observe.Snapshot, due map[*observe.Group][]observe.Offset) ([]observe.Setting[observe.Commit], error) {
+	removals, _ := assess.ReconcileCommits(s, y.removes)
+	rewinds, guarded := func(o observe.Offset) bool { return o.Translated < o.Target.At }, len(removals) > 0
+	for _, offsets := range due {
+		guarded = guarded || slices.ContainsFunc(offsets, rewinds)
+	}
+	if !guarded {
+		return nil, nil
+	}
+	if allowed, err := y.guard.allows(ctx, s); allowed || err != nil {
+		return removals, err
+	}
+	for g := range due {
+		due[g] = slices.DeleteFunc(due[g], rewinds)
+	}
+	return nil, nil
+}
+
+// remove deletes commits on the target, and drops them from the snapshot. The verdict names those that stay.
+func (y *groupSync) remove(ctx context.Context, s *observe.Snapshot, removals []observe.Setting[observe.Commit]) error {
+	var entries []state.Entry
+	for _, c := range removals {
+		entries = append(entries, s.State.Partition(c.Target.Partition).Withdraw(c.Target.Partition, c.Target.Group, c.Target.At)...)
+	}
+	if err := y.pair.Log.Append(ctx, entries...); err != nil || len(removals) == 0 {
+		return err
+	}
+	errs, err := y.inLanes(ctx, s, len(removals), func(ctx context.Context, target *cluster.Cluster, i int) error {
+		c := removals[i].Target
+		if c.Share {
+			return target.DeleteStartOffsets(ctx, c.Group, c.Partition.Topic)
+		}
+		// A gateway takes the offset -1 for a deletion. Unlike OffsetDelete, that cannot outlast a promotion.
+		return commit(ctx, target, s, &observe.Group{Name: c.Group}, []observe.Offset{{Partition: c.Partition, Translated: -1}})
+	})
+	removed := map[*observe.Commit]bool{}
+	for i, c := range removals {
+		removed[c.Target] = err == nil && errs[i] == nil
+	}
+	s.Commits.Value.Settings = slices.DeleteFunc(s.Commits.Value.Settings, func(c observe.Setting[observe.Commit]) bool { return removed[c.Target] })
+	return err
+}
+
+// There is a lane for so many requests, up to a maximum.
+const requestsPerLane, maxLanes = 8, 32
+
+// inLanes makes n requests to the target, many at once, and returns the error of each.
+func (y *groupSync) inLanes(ctx context.Context, s *observe.Snapshot, n int, request func(context.Context, *cluster.Cluster, int) error) ([]error, error) {
+	lanes, errs := min(1+n/requestsPerLane, maxLanes), make([]error, n)
+	for len(y.lanes) < lanes {
+		lane, err := y.pair.Clone(y.pair.Target)
+		if err != nil {
+			return nil, err
+		}
+		y.lanes = append(y.lanes, lane)
+	}
+	return errs, y.observer.Await(ctx, s, func(ctx context.Context) error {
+		var running sync.WaitGroup
+		for first, lane := range y.lanes[:lanes] {
+			running.Go(func() {
+				for i := first; i < n; i += lanes {
+					errs[i] = request(ctx, lane, i)
+				}
+			})
+		}
+		running.Wait()
+		return ctx.Err()
+	})
 }
 
 // noteCommitted updates a group's offsets on the target.
@@ -144,10 +237,7 @@ func commitEntries(g *observe.Group, offsets []observe.Offset, done bool) (entri
 
 // commit commits as an admin tool does, which the target refuses while the group has members.
 // Only the next sync tries again, because a target that was down may have lost the announcement.
-func (y *groupSync) commit(ctx context.Context, s *observe.Snapshot, g *observe.Group, due []observe.Offset) error {
-	if len(due) == 0 && g.Share == nil {
-		return nil
-	}
+func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g *observe.Group, due []observe.Offset) error {
 	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 	for _, o := range due {
 		t := s.Topic(o.Partition.Topic)
@@ -155,7 +245,7 @@ func (y *groupSync) commit(ctx context.Context, s *observe.Snapshot, g *observe.
 		// The source's leader epoch means nothing on the target.
 		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})
 	}
-	switch target := y.pair.Target; {
+	switch {
 	case g.Share != nil:
 		return copyShareGroup(ctx, target, g, offsets, mirrors)
 	case s.Same:

@@ -61,7 +61,7 @@ func (w *worker) importRound(ctx context.Context, jobs []*job) error {
 // imported moves a job to where the target says that its mirror ends.
 func (w *worker) imported(d delivery, bytes int, got cluster.Imported) {
 	j := d.job
-	switch {
+	switch j.full = errors.Is(got.Err, kerr.KafkaStorageError); {
 	case got.Err == nil:
 		w.progress.Records.Add(d.records)
 		w.progress.Bytes.Add(int64(bytes))
@@ -83,8 +83,13 @@ func (w *worker) imported(d delivery, bytes int, got cluster.Imported) {
 }
 
 // skipTo makes a mirror pass the offsets that the source has deleted, and returns the entry that counts them.
-func (j *job) skipTo(start int64) state.Entry {
+func (j *job) skipTo(start int64) []state.Entry {
 	p := j.state
 	j.chunk = &cluster.Chunk{Next: start}
-	return &state.Trimmed{Partition: j.source.Partition, Start: start, Deleted: p.Deleted + max(0, start-max(p.End, p.SourceStart))}
+	if start == p.SourceStart { // the target has refused the gap before
+		return nil
+	}
+	skipped := max(0, start-max(p.End, p.SourceStart))
+	j.skipped += skipped
+	return []state.Entry{&state.Trimmed{Partition: j.source.Partition, Start: start, Deleted: p.Deleted + skipped}}
 }

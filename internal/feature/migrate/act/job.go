@@ -32,9 +32,15 @@ type job struct {
 	// stable is the source's last stable offset in that epoch, at the time fetched.
 	stable  int64
 	fetched time.Time
+	// full says that the target had no space for the last import.
+	full bool
 	// resending says that a batch has failed, and will be sent again.
 	resending bool
 	keys      keyWatch
+	positions positionHold
+	audit     auditClock
+	// skipped counts the offsets that the source has deleted before they were copied, until a review has judged them.
+	skipped int64
 
 	chunk  *cluster.Chunk // fetched, and not yet sent
 	outage cluster.Outage // since the last progress
@@ -48,17 +54,22 @@ func newJob(p *observe.Partition, now time.Time) *job {
 	return j
 }
 
-// aim sets the job's goal, which rises as transactions end. A source with other bounds than the job expects must be checked again.
+// aim sets the job's goal, which rises as transactions end.
 func (j *job) aim(from cluster.Bounds, now time.Time) {
-	if from.Epoch != j.epoch || from.Stable < j.state.Next {
-		j.confirmed = false
-	}
+	j.recheck(from)
 	j.end = min(j.end, from.End)
 	j.goal = max(j.goal, min(j.end, from.Stable))
 	if from.Stable == from.End {
 		j.blocked.since = time.Time{}
 	} else if j.blocked.since.IsZero() || j.blocked.offset != from.Stable {
 		j.blocked.offset, j.blocked.since = from.Stable, now
+	}
+}
+
+// recheck requires a new check for truncation if the source has other bounds than the job expects.
+func (j *job) recheck(from cluster.Bounds) {
+	if from.Epoch != j.epoch || from.Stable < j.state.Next {
+		j.confirmed = false
 	}
 }
 
@@ -92,10 +103,15 @@ func (j *job) fault(now time.Time) observe.Fact[error] {
 
 func (j *job) stop(err error) { j.stopped, j.chunk = err, nil }
 
-// abandon stops the job, and returns the entry that keeps later runs from resuming it.
-func (j *job) abandon(err error) state.Entry {
+// abandon stops the job after the source has lost records. It returns the entries that keep later runs from
+// resuming it, and from undoing what a mirror's source may have lost beside those.
+func (j *job) abandon(err error) []state.Entry {
 	j.stop(err)
-	return &state.Stop{Partition: j.source.Partition, Reason: err.Error()}
+	entries := []state.Entry{&state.Stop{Partition: j.source.Partition, Reason: err.Error()}}
+	if j.mirror != "" {
+		entries = append(entries, state.Note("", state.LostTail, j.source.Partition.String()))
+	}
+	return entries
 }
 
 func (j *job) stalled() error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -26,7 +27,10 @@ func (r *Run) maintainMirrors(ctx context.Context, s *observe.Snapshot) error {
 	if err := r.followStarts(ctx, s); err != nil {
 		return err
 	}
-	if r.settingsDue() {
+	if err := r.pair.Log.Append(ctx, r.excusePurges(s)...); err != nil {
+		return err
+	}
+	if r.settingsDue {
 		if err := r.forgetGroups(ctx, s); err != nil {
 			return err
 		}
@@ -73,7 +77,7 @@ func (r *Run) followStarts(ctx context.Context, s *observe.Snapshot) error {
 	}
 	startOf := func(j *job) int64 {
 		start := min(s.Partition(j.source.Partition).Source.Value.Start, j.state.End)
-		if commit, exists := behind[j.source.Partition]; exists {
+		if commit, exists := behind[j.source.Partition]; exists && !j.full { // on a full disk, the commit would wait for ever
 			return min(start, max(commit, j.firstRecord()))
 		}
 		return start
@@ -100,6 +104,35 @@ func (r *Run) followStarts(ctx context.Context, s *observe.Snapshot) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// excusePurges returns the entries for the offsets that were never copied and are no loss, because the source has
+// deleted them on purpose, and every group had read them. Kafka Streams does that in its repartition topics.
+func (r *Run) excusePurges(s *observe.Snapshot) (entries []state.Entry) {
+	for _, j := range r.jobs {
+		name, t := j.source.Partition, s.Topic(j.source.Topic)
+		excused := t.State.Purged(name.Index)
+		if excused == j.state.Deleted || !s.AllGroupsKnown() || !t.Configs.Known() {
+			continue
+		}
+		read, unread := r.pair.Options.Replica != nil, false // the one who migrates must learn of it, unless a group vouches
+		for _, g := range s.Groups {
+			if i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == name }); i >= 0 {
+				read, unread = true, unread || g.Offsets[i].Source.At < j.state.SourceStart
+			}
+		}
+		switch c := t.Configs.Value.Configs; {
+		case !read || unread || c.Compacts() || c.Retention("retention.bytes") >= 0:
+		case c.Retention("retention.ms") < 0:
+			excused = j.state.Deleted
+		case s.Began.UnixMilli()-t.State.Complete < c.Retention("retention.ms"): // they were too young to expire
+			excused += j.skipped
+		}
+		if j.skipped = 0; excused > 0 {
+			entries = append(entries, s.State.Renote(t.Name, state.PurgedKey(name.Index), strconv.FormatInt(excused, 10))...)
+		}
+	}
+	return entries
 }
 
 // firstRecord returns an offset below which the mirror is known to have no records.

@@ -24,9 +24,10 @@ type preparer struct {
 	target   provision.Target
 	profile  *provision.Profile
 	findings *assess.Findings
+	follow   bool
 	producer int64 // for partitions that begin in this run
 
-	configured map[string]cluster.Configs // the source's configs from which this run has last set a topic's
+	configured map[string]cluster.Configs // the source's configs from which this run has last set a topic's; settingsSync keeps those of mirrors
 	created    map[string]bool            // topics that this run has created, and not yet adopted
 	failed     map[string]bool            // topics with an error since prepare last began
 	jobs       map[*state.Partition]*job
@@ -114,7 +115,7 @@ func (p *preparer) shape(ctx context.Context, t *observe.Topic, grown map[string
 		}
 		return nil
 	}
-	if last := p.configured[t.Name]; t.State == nil || !t.Finished() && (last == nil || !maps.Equal(last, t.Configs.Value.Configs)) {
+	if last := p.configured[t.Name]; t.State == nil || t.Mirror == "" && !t.Finished() && (last == nil || !maps.Equal(last, t.Configs.Value.Configs)) {
 		if err := p.hold(ctx, t); err != nil {
 			return err
 		}
@@ -196,6 +197,7 @@ func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.T
 		j := p.jobs[copied]
 		if j == nil {
 			j = newJob(partition, s.Began)
+			j.positions.configure(t, p.follow, p.pair.Options.PositionTopics)
 			p.jobs[copied] = j
 		}
 		j.keys.configure(t)

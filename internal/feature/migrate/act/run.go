@@ -17,10 +17,13 @@
 //     no record is copied on top of records that the source has lost. A start, a new epoch and a
 //     failed fetch each need a new check.
 //  3. A mirror gets a commit only once all mirrors have what the source held when it was read. A
-//     topic that is failing or unknown therefore holds back all commits.
+//     topic that is failing or unknown therefore holds back all commits, unless its source has lost
+//     records. The same holds for the records of topics with an application's positions.
 //  4. A copy passes compacted offsets only if they cannot have held a tombstone that it has missed,
 //     or after it has stored that its keys must be compared.
 //  5. A run judges nothing. It adds what it knows to a snapshot, and publishes the verdict on that.
+//  6. Access changes, and a commit moves back or is removed, only if the source has lost no tail
+//     by the time it was read, or an operator has accepted that.
 package act
 
 import (
@@ -50,6 +53,8 @@ type Options struct {
 	Follow bool
 	// Finishing says that the run is that of finish.
 	Finishing bool
+	// Removes makes a run that only adds delete the commits that the source has deleted, as a replica does.
+	Removes bool
 	// Rate limits the bytes per second; with translated offsets, before compression. Zero is no limit.
 	Rate int64
 	// Interval is the time between checks for new topics, partitions and committed offsets (default 2s).
@@ -67,8 +72,8 @@ const (
 	objectRetries = 50 * time.Millisecond
 )
 
-// Run alternates between copying records with all workers, and everything else with none. So the
-// state is shared only in the way that state.Log allows.
+// Run alternates between copying records with all workers, and everything else with none. Only the
+// requests about groups overlap with the workers. So the state is shared only in the way that state.Log allows.
 type Run struct {
 	Options
 	Observer *observe.Observer
@@ -89,6 +94,8 @@ type Run struct {
 	groups   *groupSync
 	settings settingsSync
 	keys     keyComparer
+	auditor  auditor
+	guard    tailGuard
 	workers  []*worker
 	// generation is the one that the caller of New had read.
 	generation int64
@@ -99,7 +106,10 @@ type Run struct {
 	caughtUp                 bool
 	acls, quotas             int // that the run has added or changed
 	aclsCopied, quotasCopied bool
-	settingsAt               time.Time // when ACLs and quotas were last compared
+	settingsAt               time.Time // of the snapshot with which the settings were last compared
+	settingsDue              bool      // in this review
+	// overlapped is how long the workers have copied during this review.
+	overlapped time.Duration
 }
 
 // New returns a run that has not started.
@@ -111,9 +121,7 @@ func New(p *pair.Pair, o Options) *Run {
 		o.Interval = 2 * time.Second
 	}
 	r := &Run{Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, pair: p, began: time.Now(), generation: p.State().Generation()}
-	if r.Findings.Added = o.Found; !o.Finishing {
-		r.Observer.ConfigsEvery = settingsEvery * o.Interval
-	}
+	r.Findings.Added, r.Removes = o.Found, o.Removes || p.Options.Replica != nil
 	return r
 }
 
@@ -137,11 +145,14 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 		return err
 	}
 	r.scope, r.preparer = scope, &preparer{
-		pair: r.pair, observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings, producer: producer,
+		pair: r.pair, observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings, producer: producer, follow: r.Follow,
 		configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{}, jobs: map[*state.Partition]*job{},
 	}
-	r.settings = settingsSync{preparer: r.preparer, refused: map[observe.Config]error{}}
-	r.groups = &groupSync{pair: r.pair, observer: r.Observer, findings: &r.Findings}
+	r.settings = settingsSync{preparer: r.preparer, guard: &r.guard, refused: map[observe.Config]error{}}
+	r.groups = &groupSync{pair: r.pair, observer: r.Observer, findings: &r.Findings, guard: &r.guard, removes: r.Removes, lanes: []*cluster.Cluster{r.pair.Target}}
+	if r.guard.worker = r.workers[0]; r.reconciles() {
+		r.guard.timeout, r.Observer.Await = (settingsEvery-1)*r.Interval, r.whileCopying // it ends before the next comparison
+	}
 	for _, w := range r.workers {
 		w.log = r.pair.Log
 	}
@@ -173,8 +184,13 @@ func (r *Run) addWorkers(ctx context.Context) error {
 		})
 	}
 	source, target, err := r.clients()
-	if err == nil {
-		r.keys.Comparer = observe.Comparer{Source: source.Within(keyRetries), Target: target.Within(keyRetries)}
+	if err != nil {
+		return err
+	}
+	r.keys.Comparer = observe.Comparer{Source: source.Within(keyRetries), Target: target.Within(keyRetries)}
+	if source, target, err = r.clients(); err == nil {
+		pace := min(auditRate, cmp.Or(r.Rate, math.MaxInt64)/2)
+		r.auditor.Comparer = observe.Comparer{Source: source.Within(keyRetries).Paced(pace), Target: target.Within(keyRetries).Paced(pace)}
 	}
 	return err
 }
@@ -192,6 +208,7 @@ func (r *Run) clients() (source, target *cluster.Cluster, err error) {
 func (r *Run) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.keys.wait()
+	defer r.auditor.wait()
 	defer cancel()
 	for _, j := range r.jobs {
 		j.end = r.Snapshot.Partition(j.source.Partition).Source.Value.End
@@ -208,10 +225,10 @@ func (r *Run) CatchUp(ctx context.Context) error {
 			}
 		}
 		// Spend most of the time on records, however many topics and groups there are. One long review was an outage.
-		took := time.Since(began)
+		took := time.Since(began) - r.overlapped
 		phase := max(r.Interval, min(5*min(took, lastTook), 15*r.Interval))
 		lastTook = took
-		if err := r.copyRecords(ctx, time.Now().Add(phase)); err != nil {
+		if err := r.copyRecords(ctx, r.Snapshot, time.Now().Add(phase)); err != nil {
 			return err
 		}
 	}
@@ -221,10 +238,15 @@ func (r *Run) CatchUp(ctx context.Context) error {
 // shows the clients that have used the source since.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	var s *observe.Snapshot
+	r.overlapped, r.settingsDue = 0, r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
+	if r.Observer.ConfigsEvery = settingsEvery * r.Interval; r.settingsDue || r.Finishing {
+		r.Observer.ConfigsEvery = 0
+	}
 	if err := r.Findings.Recheck(func() (err error) {
 		if s, r.jobs, err = r.preparer.prepare(ctx, r.scope); err != nil {
 			return err
 		}
+		r.guard.jobs = r.jobs
 		return r.refresh(ctx, s)
 	}); err != nil {
 		return err
@@ -249,19 +271,23 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 		timeout = assess.MaxLag
 	}
 	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
-		Following: r.Follow, Finishing: r.Finishing, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.groups.gate.mark, Wait: r.Wait,
+		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.groups.gate.mark, Wait: r.Wait,
 		Differences: r.settings.differences, Compared: r.settingsAt,
 	}})
 }
 
 // refresh copies what is not records, and finds each error that still exists.
 func (r *Run) refresh(ctx context.Context, s *observe.Snapshot) error {
-	settingsDue := r.settingsDue()
-	if settingsDue {
+	if r.settingsDue {
 		r.aclsCopied, r.quotasCopied = false, false
 	}
 	if err := r.compareKeys(ctx, r.jobs); err != nil {
 		return err
+	}
+	if r.reconciles() {
+		if err := r.pair.Log.Append(ctx, r.auditor.review(ctx, r.pair.Log, s, r.jobs)...); err != nil {
+			return err
+		}
 	}
 	r.reportJobs(s)
 	r.raiseEpochs(ctx, s) // before the commits that tell a group to switch
@@ -284,8 +310,11 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot) error {
 	}
 	copying := slices.ContainsFunc(r.jobs, func(j *job) bool { return !j.done() })
 	caughtUp := r.caughtUp || !copying && !waiting
-	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (settingsDue || caughtUp != r.caughtUp) {
-		r.settingsAt, err = time.Now(), r.compareSettings(ctx, s)
+	created := slices.ContainsFunc(s.Topics, func(t *observe.Topic) bool {
+		return t.Mirrored() && t.Configs.Known() && t.State.Notes[state.ConfigsOwned] == ""
+	})
+	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (r.settingsDue || created || caughtUp != r.caughtUp) {
+		r.settingsAt, err = s.Began, r.compareSettings(ctx, s)
 	}
 	r.Findings.Put(r.settings.failures...)
 	if r.caughtUp = caughtUp; err != nil || !waiting || copying || r.Follow {
@@ -314,20 +343,44 @@ func (r *Run) reportJobs(s *observe.Snapshot) {
 			end = p.Source.Value.Stable
 		}
 		p.Fault, p.HeldUp = j.fault(s.Began), j.stopped == nil && j.heldUp(s.Began) && (r.Follow || j.state.Next < j.end)
-		if j.stopped == nil {
+		if p.Positions = j.positions.held; j.stopped == nil {
 			remaining += max(0, end-j.state.Next)
 		}
 	}
 	r.Progress.Remaining.Store(remaining)
 }
 
-func (r *Run) copyRecords(ctx context.Context, deadline time.Time) error {
+// shortPhase is how long a review waits for the groups before the workers resume, and how long they then work at a time.
+const shortPhase = 250 * time.Millisecond
+
+// whileCopying calls work, and copies records while that takes long. work must not use what the workers change in the state.
+func (r *Run) whileCopying(ctx context.Context, s *observe.Snapshot, work func(context.Context) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	working, done := context.WithCancel(ctx)
+	group.Go(func() error {
+		defer done()
+		return work(ctx)
+	})
+	group.Go(func() (err error) {
+		for _ = backoff.Sleep(working, shortPhase); err == nil && working.Err() == nil; {
+			began := time.Now()
+			err = r.copyRecords(ctx, s, began.Add(shortPhase))
+			r.overlapped += time.Since(began)
+		}
+		return err
+	})
+	err := group.Wait()
+	r.reportJobs(s)
+	return err
+}
+
+func (r *Run) copyRecords(ctx context.Context, s *observe.Snapshot, deadline time.Time) error {
 	// Partitions with a backlog are dealt out first, so that the workers get equal shares of them.
 	var shares [workers][]*job
 	dealt := 0
 	for _, behind := range []bool{true, false} {
 		for _, j := range r.jobs {
-			if j.stopped == nil && behind == (j.state.Next < r.Snapshot.Partition(j.source.Partition).Source.Value.Stable) {
+			if j.stopped == nil && behind == (j.state.Next < s.Partition(j.source.Partition).Source.Value.Stable) {
 				shares[dealt%workers] = append(shares[dealt%workers], j)
 				dealt++
 			}

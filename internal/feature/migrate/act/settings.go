@@ -12,36 +12,48 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
-// settingsSync compares the ACLs, quotas, users and configs of a following run's sides. Inside the
-// target, it also makes the changes that assess.Reconcile decides on, and expires deleted topics.
+// settingsSync compares the topics, configs, ACLs, quotas and users of both sides, and makes the
+// changes that assess.Reconcile decides on. Inside the target, it also expires deleted topics.
 type settingsSync struct {
 	preparer *preparer
+	guard    *tailGuard
 	refused  map[observe.Config]error
 	// absent says since when neither side has had the items that the replica still owns.
 	absent map[string]time.Time
 	// differences and failures are those of the last sync.
 	differences []assess.Problem
 	failures    []assess.Finding
+	// known says that it has compared the users.
+	known bool
 }
 
-// sync returns the settings as it has left them.
-func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings observe.Settings, err error) {
+// sync returns the settings as it has left them. Unless all is set, it reconciles only the topics and their configs.
+func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot, all bool) (settings observe.Settings, err error) {
 	p := y.preparer.pair
 	for pass, progress := 0, true; progress && err == nil; pass++ {
-		if settings, err = y.preparer.observer.Settings(ctx, s.Scope, true); err != nil {
+		if settings, err = y.preparer.observer.Settings(ctx, s.Scope, all); err == nil {
+			err = y.preparer.observer.CompareTopics(ctx, s, &settings)
+		}
+		if err == nil { // this finds what an operator has adopted or accepted, and fails if the listings may be newer than a promotion
+			err = p.Log.Refresh(ctx)
+		}
+		if err != nil {
 			return settings, err
 		}
-		// This finds adopted users. It also fails if the listings may be newer than a promotion.
-		if err = p.Log.Refresh(ctx); err != nil {
-			return settings, err
-		}
-		c := assess.Reconcile(settings, assess.SettingRules{Replica: p.Options.Replica, Owned: p.State().Owned, Refused: y.refused})
 		var failures assess.Findings
-		assess.ReportUnreadable(settings.ACLs, settings.Quotas, &failures)
+		compared := observe.Settings{Topics: settings.Topics, TopicConfigs: settings.TopicConfigs}
+		if all {
+			compared = settings
+			assess.ReportUnreadable(settings.ACLs, settings.Quotas, &failures)
+		}
+		var c assess.Changes
+		if c, err = y.changes(ctx, s, compared); err != nil {
+			return settings, err
+		}
 		if progress = pass < assess.MaxPasses; progress {
 			progress, err = y.apply(ctx, c, &failures)
 		}
-		y.differences, y.failures = c.Differences, failures.Sorted()
+		y.differences, y.failures, y.known = c.Differences, failures.Sorted(), settings.Users.Known()
 	}
 	if err != nil || p.Options.Replica == nil {
 		return settings, err
@@ -51,15 +63,33 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	return settings, err
 }
 
+// changes leaves out those of access if the guard objects.
+func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, settings observe.Settings) (assess.Changes, error) {
+	rules := assess.SettingRules{Replica: y.preparer.pair.Options.Replica, State: s.State, Refused: y.refused}
+	c := assess.Reconcile(settings, rules)
+	if len(c.ACLs)+len(c.Quotas)+len(c.Users) == 0 {
+		return c, nil
+	}
+	allowed, err := y.guard.allows(ctx, s)
+	if !allowed {
+		c = assess.Reconcile(settings, rules)
+		c.ACLs, c.Quotas, c.Users = nil, nil, nil
+	}
+	return c, err
+}
+
 func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *assess.Findings) (progress bool, err error) {
-	p := y.preparer
-	if err := p.pair.Log.Append(ctx, slices.Concat(state.Own(c.Own, true), state.Own(y.longGone(c.Disown), false))...); err != nil {
+	p, gone := y.preparer, y.longGone(c.Disown)
+	entries := slices.Concat(state.Own(c.Own, true), c.Notes, state.Own(gone, false))
+	for _, key := range gone {
+		entries = append(entries, p.pair.State().Renote("", state.CopyKey(key), "")...)
+	}
+	if err := p.pair.Log.Append(ctx, entries...); err != nil {
 		return false, err
 	}
 	progress, err = p.target.Apply(ctx, c, y.refused, failures)
-	if err == nil && slices.ContainsFunc(c.Configs, func(s observe.Setting[observe.Config]) bool { return s.Item().Group == "" }) {
-		clear(p.configured) // a topic's overrides depend on the target's defaults
-		err = p.profile.ReadDefaults(ctx)
+	if err == nil && slices.ContainsFunc(c.Configs, func(s observe.Setting[observe.Config]) bool { return s.Item().Group+s.Item().Topic == "" }) {
+		err = p.profile.ReadDefaults(ctx) // a new topic's overrides depend on them
 	}
 	return progress, err
 }

@@ -37,6 +37,13 @@ func (r *Run) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict)
 			entries = append(entries, &now)
 		}
 	}
+	if s.Same && !r.Finishing {
+		entries = append(entries, s.State.Renote("", state.LeftOut, strings.Join(v.LeftOut, "\n"))...)
+	}
+	// Once the lost tail is dealt with and no change waits, the source has rolled nothing back.
+	if r.Follow && r.settingsAt.Equal(s.Began) && s.AllGroupsKnown() && !assess.HasErrors(v.Findings) && r.settings.known {
+		entries = append(entries, s.State.Renote("", state.LostTail, "")...)
+	}
 	return r.pair.Log.Append(ctx, entries...)
 }
 

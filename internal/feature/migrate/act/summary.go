@@ -26,6 +26,8 @@ type Summary struct {
 	// Unfinished counts the topics that are mirrors, or have no retention or compaction yet.
 	Unfinished int              `json:"unfinished"`
 	Findings   []assess.Finding `json:"findings"`
+	// LeftOut lists what is not copied on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
 	// Offsets is the migration's mode.
 	Offsets pair.Offsets `json:"offsets"`
 }
@@ -51,6 +53,7 @@ func (r *Run) summary() *Summary {
 	if r.Verdict != nil {
 		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
 		r.count(s)
+		s.LeftOut = r.Verdict.LeftOut
 	}
 	all.Put(r.Findings.Sorted()...)
 	s.Findings = all.Sorted()

@@ -67,7 +67,7 @@ func (w *worker) copy(ctx context.Context, jobs []*job, deadline time.Time) erro
 				break
 			}
 		}
-		if err != nil || time.Now().After(deadline) {
+		if err != nil || !time.Now().Before(deadline) {
 			return err
 		}
 		idle = !slices.ContainsFunc(behind, func(b backlog) bool { return b.advanced() })
@@ -85,7 +85,7 @@ func (b backlog) advanced() bool { return b.from < b.job.state.Next && b.job.sta
 
 // fetch gives the confirmed jobs new chunks. Each read carries the leader epoch in which its job was confirmed.
 func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err error) {
-	if jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return !j.confirmed || j.stopped != nil }); len(jobs) == 0 {
+	if jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return !j.confirmed || j.stopped != nil || j.heldBack() }); len(jobs) == 0 {
 		return nil, nil
 	}
 	w.turn %= len(jobs)
@@ -106,6 +106,7 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 		switch {
 		case got.Err == nil:
 			j.noteFetch(sent, got.Chunk.End)
+			j.positions.cut(ctx, got.Chunk, j.keys.compacts)
 		case errors.Is(got.Err, cluster.ErrThrottled):
 			throttled = 1
 		default:
@@ -116,10 +117,10 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 			outOfRange = append(outOfRange, j)
 		case got.Err != nil:
 			j.tolerate(w.source, got.Err)
-		case !got.Chunk.Empty():
+		case !got.Chunk.Empty() || got.Chunk.Next > j.state.Next:
 			j.chunk, served = got.Chunk, i+1
 			behind = append(behind, backlog{j, j.state.Next, got.Chunk.End})
-		case j.state.Next < max(got.Chunk.End, j.goal):
+		case j.state.Next < max(got.Chunk.End, j.goal) && !j.heldBack():
 			starved = append(starved, j)
 		default:
 			j.outage = cluster.Outage{}
@@ -155,7 +156,7 @@ func (w *worker) skipDeleted(ctx context.Context, jobs []*job) (behind []backlog
 			continue
 		}
 		if behind = append(behind, backlog{j, j.state.Next, b.Stable}); w.same {
-			entries = append(entries, j.skipTo(b.Start))
+			entries = append(entries, j.skipTo(b.Start)...)
 			continue
 		}
 		// Compaction can move the log start offset too.

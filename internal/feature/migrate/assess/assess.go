@@ -23,6 +23,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // MaxLag is how far a copy may fall behind, and how long a fact may be unknown, before a run is unhealthy.
@@ -38,6 +39,8 @@ type Input struct {
 	Options  pair.Options
 	// Approving says that the verdict approves a switch, so that selecting nothing is an error.
 	Approving bool
+	// Differences are those that a command has found, or that the replica has reported to it.
+	Differences []Problem
 	// Run is nil for a command that does not copy. That has the problems that a run has stored.
 	Run *Run
 }
@@ -45,6 +48,8 @@ type Input struct {
 // Run is what a run knows beside its observations.
 type Run struct {
 	Following, Finishing bool
+	// Removes says that it deletes the commits that the source has deleted.
+	Removes bool
 	// Findings are about the run's own actions.
 	Findings []Finding
 	// Differences are those that [Reconcile] has found last, in a comparison that began at Compared.
@@ -68,6 +73,10 @@ type Verdict struct {
 	Commits time.Time
 	// Compared is when a run last began to compare the settings.
 	Compared time.Time
+	// RecordsCompared is the time as of which a run has compared all records. It is zero if none has.
+	RecordsCompared time.Time
+	// LeftOut lists what is not copied on purpose.
+	LeftOut []string
 	// Problems are those of all topics and groups, and those that belong to none.
 	Problems []Problem
 	// Findings are the problems that have a severity, and the findings of the run, errors first.
@@ -92,6 +101,8 @@ type assessor struct {
 	// readersOf has the groups with offsets for each topic, and onSource those that are active on the source.
 	readersOf map[string][]*observe.Group
 	onSource  map[string]bool
+	// leftovers are the copied commits that the source has deleted, by topic and by the subject of their group, if they are to be removed.
+	leftovers map[string]observe.Commit
 }
 
 // Assess returns the verdict on a snapshot.
@@ -111,9 +122,12 @@ func Assess(in Input) *Verdict {
 		a.topics[t.Name] = &v.Topics[i]
 		v.Topics[i] = Topic{Name: t.Name, Finished: t.Finished(), copy: t.State}
 	}
+	v.RecordsCompared, _ = time.Parse(time.RFC3339, in.State.Notes[state.RecordsCompared])
 	if in.TargetOnly {
+		v.LeftOut = strings.FieldsFunc(in.State.Notes[state.LeftOut], func(r rune) bool { return r == '\n' })
 		a.withoutSource()
 	} else {
+		v.LeftOut = in.Scope.LeftOut(in.Source, in.Options)
 		a.withSource(v)
 	}
 	a.collect(v)
@@ -122,6 +136,7 @@ func Assess(in Input) *Verdict {
 
 func (a *assessor) withSource(v *Verdict) {
 	a.indexGroups()
+	a.commits()
 	for _, t := range a.Topics {
 		a.topic(t, a.topics[t.Name])
 	}
@@ -133,7 +148,7 @@ func (a *assessor) withSource(v *Verdict) {
 	a.listing()
 	a.heldCommits()
 	a.access()
-	a.problems = append(a.problems, a.run.Differences...)
+	a.problems = slices.Concat(a.problems, a.run.Differences, a.Differences)
 }
 
 // collect gathers the problems and the findings.

@@ -36,6 +36,9 @@ func (a *assessor) withoutSource() {
 			a.notice(Warning, g.Subject(), "it may be beyond the end of a topic: %v", g.Reason)
 		}
 	}
+	if name := a.State.Notes[state.LostTail]; name != "" && mirrorsLeft {
+		a.notice(Warning, name, "since the source lost records here, the replica has kept its ACLs, quotas and users, and has moved no commit back")
+	}
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
 		if p := a.State.Problems[subject]; !p.Temporary || mirrorsLeft && subject != QuotaSubject && subject != state.EndSubject {
@@ -82,6 +85,9 @@ func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
 				v.add(Lost, Warning, p.Name, "the target no longer has the offset %d that was copied for the group %s", given, g.Name)
 			}
 		}
+	}
+	if v.mismatch {
+		v.Complete = time.Time{}
 	}
 	a.retention(t, v)
 	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == Retention }) // promote sets the Limits

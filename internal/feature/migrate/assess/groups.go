@@ -61,6 +61,21 @@ func (a *assessor) indexGroups() {
 	}
 }
 
+// commits adds how the commits differ, beyond their lag. A command calls nothing safe while a replica has one to remove.
+func (a *assessor) commits() {
+	removes := a.run.Removes || a.Run == nil && a.State.Claim.ByGateway()
+	_, differences := ReconcileCommits(a.Snapshot, removes)
+	a.problems, a.leftovers = append(a.problems, differences...), map[string]observe.Commit{}
+	for _, c := range a.Commits.Value.Settings {
+		if removes && c.Source == nil && c.Target.Copy {
+			a.leftovers[c.Target.Partition.Topic], a.leftovers[observe.GroupPrefix+c.Target.Group] = *c.Target, *c.Target
+		}
+	}
+	if len(a.leftovers) > 0 && a.Approving {
+		a.notice(Error, GroupsSubject, "the replica has yet to delete commits that the source has deleted")
+	}
+}
+
 func (a *assessor) group(g *observe.Group) Group {
 	if !g.Known() {
 		p := a.unknown(g.Subject(), "", g.Certainty)
@@ -76,6 +91,9 @@ func (a *assessor) group(g *observe.Group) Group {
 		if o.Late {
 			late = append(late, fmt.Sprintf("offset %d of %s", o.Source.At, o.Partition))
 		}
+	}
+	if c, exists := a.leftovers[g.Subject()]; exists && v.Safe {
+		v.State, v.Safe, v.Detail = "behind", false, "the replica has yet to delete its offsets for "+c.Partition.Topic
 	}
 	stored, failed := a.stored(g.Subject())
 	switch loss := a.loss(g); {

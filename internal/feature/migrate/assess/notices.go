@@ -1,6 +1,7 @@
 package assess
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -46,6 +47,14 @@ func (a *assessor) selection() {
 	for _, name := range a.Vanished {
 		a.problems = append(a.problems, problem(Vanished, Warning, name, "the source no longer has this topic; %s", fate))
 	}
+}
+
+// Abandoned returns the findings about the mirrors of deleted topics that remain after a replica has ended.
+func Abandoned(topics []string) (findings []Finding) {
+	for _, name := range topics {
+		findings = append(findings, Finding{Warning, name, "it stays a mirror without retention, because the source has deleted it; run migrate discard or promote"})
+	}
+	return findings
 }
 
 // access adds the ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
@@ -114,16 +123,16 @@ func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.F
 	}
 }
 
-// ReportReplica adds the differences in users and configs, which only a replica inside the target can find. status may be nil.
-func ReportReplica(status *replicastatus.Status, f *Findings) {
-	if status == nil {
-		return
-	}
-	for _, p := range status.Problems {
-		if p.Subject == UserSubject || p.Subject == ConfigSubject {
-			f.Put(Finding{Warning, p.Subject, p.Message})
+// ReplicaDifferences returns the differences that only a replica inside the target can find. status may be nil.
+func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
+	for _, p := range cmp.Or(status, new(replicastatus.Status)).Problems {
+		if p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept) {
+			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
+		} else if p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject != ACLSubject && p.Subject != GroupsSubject && p.Difference {
+			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))
 		}
 	}
+	return differences
 }
 
 const streamsAdvice = "stop all instances, run finish, and delete the local state of every instance (its directory in state.dir) before you " +

@@ -40,7 +40,7 @@ func storedMark(t *state.Topic) *mark {
 // recency says how recent a topic's copy is. The copy of a busy topic never has the latest records,
 // so it is as recent as the last mark that it has reached.
 func (a *assessor) recency(t *observe.Topic, v *Topic) {
-	if t.State == nil {
+	if t.State == nil || v.mismatch {
 		return
 	}
 	if last := a.previous[t.Name]; last == nil || last.copy != t.State {
@@ -73,7 +73,7 @@ func (a *assessor) commitsAsOf() time.Time {
 		}
 	}
 	limit(a.Began) // the groups are read later, but only for the topics that existed then
-	if !a.AllGroupsKnown() {
+	if !a.AllGroupsKnown() || len(a.leftovers) > 0 {
 		limit(previous)
 	}
 	for _, g := range a.Groups {
@@ -97,7 +97,8 @@ func (a *assessor) commitsAsOf() time.Time {
 }
 
 // Holders names the topics and partitions whose copies are not known to have reached a mark. Topics
-// that are promoted, or proven to be deleted or recreated, never will, and do not count.
+// that are promoted, or proven to be deleted or recreated, never will, and do not count. Neither do
+// partitions whose source has lost its tail, or that wait for the mark themselves.
 func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 	holders := slices.Clone(k.Unknown)
 	for name, end := range k.Ends {
@@ -106,7 +107,10 @@ func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 			continue
 		}
 		copied := p.Copy()
-		if copied == nil || t.Source.Value.ID != k.IDs[t.Name] || copied.Stopped != "" || copied.Next < end || !p.Fault.Known() || p.Fault.Present() {
+		if copied != nil && (copied.Stopped != "" || p.Positions) {
+			continue
+		}
+		if copied == nil || t.Source.Value.ID != k.IDs[t.Name] || copied.Next < end || !p.Fault.Known() || p.Fault.Present() {
 			holders = append(holders, name.String())
 		}
 	}

@@ -2,25 +2,26 @@ package assess
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/iggykafka/gateway/core/security"
+	"github.com/zeebo/xxh3"
+
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
-// This file decides which ACLs, quotas, users and configs a replica changes. It changes only those
-// that it owns: those that it has copied, or found equal to the source's, and users that an operator
-// has adopted. Everything else that differs is reported.
+// This file decides, for every kind of observe.Item, which differences a run repairs, and reports all
+// of them. A replica changes only what it owns: what it has copied or found equal to the source's, and
+// users that an operator has adopted. It removes only what also has the value that was copied.
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
-	// Replica is nil for a run that only adds ACLs and quotas. That gets only the differences.
+	// Replica is nil for a run that only adds ACLs and quotas. Of those, it gets only the differences.
 	Replica *pair.Replica
-	// Owned has the keys of the items that the replica owns.
-	Owned map[string]bool
+	// State says what the replica owns, and whether the source has lost a tail.
+	State *state.State
 	// Refused says why the target does not take some configs.
 	Refused map[observe.Config]error
 }
@@ -28,8 +29,9 @@ type SettingRules struct {
 // Changes are the next steps towards the source's settings. Each makes one setting like the source's, or
 // removes it if it has no Source. Any of them may be made, in any order. Further steps may wait for these.
 type Changes struct {
-	// Own are keys to be stored before any change. Disown are those of items that neither side has.
+	// Own are keys, and Notes entries, to be stored before any change. Disown are the keys of items that neither side has.
 	Own, Disown []string
+	Notes       []state.Entry
 	ACLs        []observe.Setting[observe.ACL]
 	Quotas      []observe.Setting[observe.Quota]
 	Users       []observe.Setting[observe.User]
@@ -54,11 +56,13 @@ func Reconcile(s observe.Settings, rules SettingRules) Changes {
 		r.differs(ACLSubject, unenforced, n)
 	}
 	// A run reports an error if it cannot read the ACLs or the quotas.
-	r.ACLs = follow(r, kind[observe.ACL]{subject: ACLSubject, keys: observe.ACLKeys, added: true}, s.ACLs.Presence, s.ACLs.Value.Comparison)
-	r.Quotas = follow(r, kind[observe.Quota]{subject: QuotaSubject, keys: observe.QuotaKeys, added: true}, s.Quotas.Presence, s.Quotas.Value.Comparison)
+	r.ACLs = follow(r, accessKind[observe.ACL](r, ACLSubject, observe.ACLKeys), s.ACLs.Presence, s.ACLs.Value.Comparison)
+	r.Quotas = follow(r, accessKind[observe.Quota](r, QuotaSubject, observe.QuotaKeys), s.Quotas.Presence, s.Quotas.Value.Comparison)
 	r.users(s.Users)
-	r.configs(observe.DefaultKeys, s.Defaults)
-	r.configs(observe.GroupKeys, s.GroupConfigs)
+	r.topics(s.Topics)
+	r.configs(observe.DefaultKeys, s.Defaults, nil)
+	r.topicConfigs(s)
+	r.configs(observe.GroupKeys, s.GroupConfigs, nil)
 	if r.Replica != nil {
 		r.order(s.ACLs.Value.Settings)
 	}
@@ -69,56 +73,110 @@ func (r *reconciler) differs(subject, format string, args ...any) {
 	r.Differences = append(r.Differences, problem(Differs, Warning, subject, format, args...))
 }
 
-// kind has what differs between the kinds of settings.
+// kind has what differs between the kinds of items. Its functions may be nil.
 type kind[T observe.Item] struct {
+	// keys is empty for a kind that State.Owned does not cover.
 	subject, keys string
-	// added says that a run which only adds copies them too.
-	added bool
+	// access says that its changes wait after a lost tail.
+	access bool
 	// adoption, unless empty, says how an operator makes the replica own one. Being equal is then not enough.
 	adoption string
-	// hold, unless nil, returns why a setting must not be changed, or "".
+	// elsewhere reports whether another part of a run repairs and reports a difference.
+	elsewhere func(observe.Setting[T]) bool
+	// anyRun reports whether even a run that only adds repairs a difference.
+	anyRun func(observe.Setting[T]) bool
+	// copied reports whether the target's item is a copy, although State.Owned lacks it.
+	copied func(T) bool
+	// hold returns why a setting must not be changed, or "".
 	hold func(observe.Setting[T]) string
 }
 
-// follow returns the settings of a kind that the replica has to change, and reports all that differ.
+func accessKind[T observe.Item](r *reconciler, subject, keys string) kind[T] {
+	return kind[T]{subject: subject, keys: keys, access: true, elsewhere: func(s observe.Setting[T]) bool { return r.Replica == nil && s.Source != nil }}
+}
+
+// AwaitsAccept ends the message of a change that waits after a lost tail.
+const AwaitsAccept = "it waits, because the source has lost records and may be a restored backup: promote the replica if it is the better copy, or else run migrate accept"
+
+// follow returns the settings of a kind that the run has to change, and reports all that differ.
 func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c observe.Comparison[T]) (changes []observe.Setting[T]) {
-	exists := map[string]bool{}
+	if p != observe.Present {
+		return nil
+	}
+	exists, reported := map[string]bool{}, map[string]bool{}
 	for _, s := range c.Settings {
-		key := s.Item().Key()
-		exists[key] = true
-		var why string
-		if r.Replica != nil && k.hold != nil {
+		if k.keys == "" && s.Equal {
+			continue
+		}
+		key, severity, why := s.Item().Key(), Warning, ""
+		acts := r.Replica != nil || k.anyRun != nil && k.anyRun(s)
+		owned := k.keys != "" && r.State.Owned[key] || s.Target != nil && k.copied != nil && k.copied(*s.Target)
+		if exists[key] = true; acts && k.hold != nil && !s.Equal {
 			why = k.hold(s)
 		}
-		switch owned := r.Owned[key]; {
-		case p != observe.Present, !c.Listed && !owned, r.Replica == nil && k.added && s.Source != nil:
+		switch {
+		case !c.Listed && !owned, !s.Equal && k.elsewhere != nil && k.elsewhere(s):
 			continue
 		case s.Equal:
-			if r.Replica != nil && !owned && k.adoption == "" {
-				r.Own = append(r.Own, key)
+			if acts && (owned || k.adoption == "") {
+				r.own(k.keys, key, fingerprint(*s.Target))
 			}
 			continue
-		case r.Replica == nil:
-			why = "change that on the target, because migrate run only adds ACLs and quotas"
+		case !acts:
+			why = "change that on the target, because migrate run only adds"
 		case !c.Listed:
 			why = "the source no longer lists them, which does not prove a removal"
 		case why != "":
 		case s.Target != nil && !owned:
 			why = cmp.Or(k.adoption, "it was not copied, so it stays until you delete it on the target")
+		case s.Source == nil && r.changed(*s.Target):
+			why = "it was changed on the target, so it stays until you delete it there"
+		case k.access && r.State.Notes[state.LostTail] != "":
+			why, severity = AwaitsAccept, Error
 		default:
-			if changes = append(changes, s); !owned {
-				r.Own = append(r.Own, key)
+			if changes, why = append(changes, s), "the change has yet to be made, has failed, or waits for another"; s.Source == nil {
+				r.own(k.keys, key, fingerprint(*s.Target))
+			} else if s.Target == nil || r.changed(*s.Target) {
+				r.own(k.keys, key, fingerprint(*s.Source))
+			} else { // either value is a copy, whenever the run is interrupted
+				r.own(k.keys, key, fingerprint(*s.Source)+fingerprint(*s.Target))
 			}
-			why = "the change has failed, or waits for another"
 		}
-		r.differs(k.subject, "%s; %s", difference(s), why)
+		if message := difference(s) + "; " + why; !reported[message] {
+			reported[message], r.Differences = true, append(r.Differences, Problem{Kind: Differs, Severity: severity, Subject: k.subject, Message: message})
+		}
 	}
-	for key := range r.Owned {
-		if r.Replica != nil && p == observe.Present && c.Listed && strings.HasPrefix(key, k.keys) && !exists[key] {
-			r.Disown = append(r.Disown, key)
+	if k.keys != "" && c.Listed && (r.Replica != nil || k.anyRun != nil) {
+		for key := range r.State.Owned {
+			if strings.HasPrefix(key, k.keys) && !exists[key] {
+				r.Disown = append(r.Disown, key)
+			}
 		}
 	}
 	return changes
+}
+
+// fingerprint identifies an item's content in the state, which must not hold credentials.
+func fingerprint(item observe.Item) string {
+	if item.Content() == "" {
+		return ""
+	}
+	return strconv.FormatUint(xxh3.HashString(item.Content()), 36) + ";"
+}
+
+// own notes that the replica owns a key of a kind, and which values it has copied.
+func (r *reconciler) own(keys, key, fingerprints string) {
+	if keys == "" {
+		return
+	}
+	if r.Notes = append(r.Notes, r.State.Renote("", state.CopyKey(key), fingerprints)...); !r.State.Owned[key] {
+		r.Own = append(r.Own, key)
+	}
+}
+
+// changed reports whether an item of the target is known to have another value than was copied.
+func (r *reconciler) changed(item observe.Item) bool {
+	return !strings.Contains(cmp.Or(r.State.Notes[state.CopyKey(item.Key())], fingerprint(item)), fingerprint(item))
 }
 
 func difference[T observe.Item](s observe.Setting[T]) string {
@@ -129,41 +187,4 @@ func difference[T observe.Item](s observe.Setting[T]) string {
 		return "the target lacks " + s.Item().String()
 	}
 	return s.Item().String() + " differs on the target"
-}
-
-func (r *reconciler) users(f observe.Fact[observe.UserComparison]) {
-	c := f.Value
-	if f.Reason != nil {
-		r.differs(UserSubject, "they cannot be compared: %v", f.Reason)
-	}
-	if r.Replica != nil && c.Withheld != "" && slices.ContainsFunc(c.Settings, func(s observe.Setting[observe.User]) bool { return s.Equal && r.Owned[s.Item().Key()] }) {
-		r.differs(UserSubject, "the passwords of copied users may be out of date, because the source does not reveal credentials: %s", c.Withheld)
-	}
-	r.Users = follow(r, kind[observe.User]{
-		subject: UserSubject, keys: observe.UserKeys, adoption: "it is a local user, which follows the source once migrate adopt has adopted it",
-		hold: func(s observe.Setting[observe.User]) string {
-			switch principal := security.User(s.Item().Name).String(); {
-			case s.Target != nil && s.Target.InFile():
-				return "it is in the target's sasl.users_file, so change it there"
-			case s.Source != nil && c.Withheld != "":
-				return fmt.Sprint("set its password on the target, because the source does not reveal credentials: ", c.Withheld)
-			case slices.Contains(r.Replica.SuperUsers, principal) && !slices.Contains(c.SuperUsers, principal):
-				// Whoever may alter the source's users would gain or take away all permissions on the target.
-				return "it is a super user only on the target, so it is never changed"
-			}
-			return ""
-		},
-	}, f.Presence, c.Comparison)
-}
-
-func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[observe.Config]]) {
-	if f.Reason != nil {
-		r.differs(ConfigSubject, "some cannot be compared: %v", f.Reason)
-	}
-	r.Configs = append(r.Configs, follow(r, kind[observe.Config]{subject: ConfigSubject, keys: keys, hold: func(s observe.Setting[observe.Config]) string {
-		if err := r.Refused[s.Item()]; err != nil && s.Source != nil {
-			return "it is refused: " + err.Error()
-		}
-		return ""
-	}}, f.Presence, f.Value)...)
 }

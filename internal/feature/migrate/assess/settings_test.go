@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // accessModel is one side's ACLs, and its users with their passwords.
@@ -101,11 +102,11 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		source, old := randomAccess(random), randomAccess(random)
 		now := accessModel{maps.Clone(old.acls), maps.Clone(old.passwords)}
-		rules := SettingRules{Replica: &pair.Replica{AllowIfNoACL: random.IntN(2) == 0}, Owned: map[string]bool{"user x": true, "user y": true}}
+		rules := SettingRules{Replica: &pair.Replica{AllowIfNoACL: random.IntN(2) == 0}, State: &state.State{Owned: map[string]bool{"user x": true, "user y": true}}}
 		var local []observe.ACL
 		acls, _ := old.items()
 		for _, a := range acls {
-			if rules.Owned[a.Key()] = seed%4 != 0 || random.IntN(2) == 0; !rules.Owned[a.Key()] {
+			if rules.State.Owned[a.Key()] = seed%4 != 0 || random.IntN(2) == 0; !rules.State.Owned[a.Key()] {
 				local = append(local, a)
 			}
 		}
@@ -130,7 +131,7 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 				Users: observe.Found(observe.UserComparison{Comparison: comparedUsers(sourceUsers, targetUsers)}, time.Time{}),
 			}, rules)
 			for _, key := range c.Own {
-				rules.Owned[key] = true
+				rules.State.Owned[key] = true
 			}
 			steps := now.steps(c)
 			if len(steps) == 0 {
@@ -207,9 +208,9 @@ func TestWhichSettingsChange(t *testing.T) {
 		if c.unknown {
 			s.Defaults.Certainty = observe.Certainty{Reason: errors.New("denied")}
 		}
-		rules := SettingRules{Owned: map[string]bool{}, Refused: map[observe.Config]error{side("bad")[0]: errors.New("no")}}
+		rules := SettingRules{State: &state.State{Owned: map[string]bool{}}, Refused: map[observe.Config]error{side("bad")[0]: errors.New("no")}}
 		if c.owned {
-			rules.Owned[key] = true
+			rules.State.Owned[key] = true
 		}
 		if !c.onlyAdd {
 			rules.Replica = &pair.Replica{}
@@ -250,7 +251,7 @@ func TestWhichUsersChange(t *testing.T) {
 			target = append(target, observe.User{Name: "ops", Credentials: map[int8]security.ScramCredential{security.ScramSHA256: {Iterations: c.target, Fixed: c.inFile}}})
 		}
 		users := observe.UserComparison{Comparison: comparedUsers(source, target), Withheld: c.withheld, SuperUsers: c.superThere}
-		rules := SettingRules{Replica: &pair.Replica{SuperUsers: c.supers}, Owned: map[string]bool{"user ops": c.owned}}
+		rules := SettingRules{Replica: &pair.Replica{SuperUsers: c.supers}, State: &state.State{Owned: map[string]bool{"user ops": c.owned}}}
 		require.Regexp(t, c.want, outcome(Reconcile(observe.Settings{Users: observe.Found(users, time.Time{})}, rules)), name)
 	}
 }

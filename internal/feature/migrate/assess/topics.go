@@ -39,9 +39,11 @@ type Topic struct {
 
 	// hidden says that the source does not describe it, and so hides the groups' offsets for it too.
 	hidden bool
-	copy   *state.Topic // that the next two are about
-	next   *mark
-	pace   pace
+	// mismatch says that some of its records differ, so that it has never been complete.
+	mismatch bool
+	copy     *state.Topic // that the next two are about
+	next     *mark
+	pace     pace
 }
 
 func (t *Topic) add(kind Kind, severity Severity, subject fmt.Stringer, format string, args ...any) {
@@ -165,10 +167,16 @@ func (a *assessor) identity(t *observe.Topic, v *Topic) {
 
 // contents adds what the state tells of the records in a partition's copy.
 func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic) {
-	if v.Deleted += p.Deleted; p.Deleted > 0 {
-		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", p.Deleted)
+	if lost := p.Deleted - v.copy.Purged(name.Index); lost > 0 {
+		v.Deleted += lost
+		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", lost)
 	}
-	switch {
+	switch mismatch := v.copy.Notes[state.MismatchKey(name.Index)]; {
+	case mismatch != "" && v.Finished:
+		v.add(Notice, Warning, name, "%s", mismatch)
+	case mismatch != "":
+		v.add(Stale, Error, name, "%s; %s", mismatch, observe.StartOver)
+		v.mismatch = true
 	case p.Stale && v.Finished: // no run can repair it, and it may have records that exist nowhere else
 		v.add(Stale, Warning, name, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case p.Stale:
@@ -222,6 +230,9 @@ func (a *assessor) position(p *observe.Partition, v *Topic) {
 		}
 		return
 	}
+	if start := p.Target.Value.Start; a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
+		v.add(Notice, Warning, p.Name, "the target has deleted the offsets %d to %d, which the source has; trim them there, or %s", from.Start, start-1, observe.StartOver)
+	}
 	if a.Earlier != nil {
 		var before observe.Fact[cluster.Bounds] // a new partition was empty
 		if earlier := a.Earlier.Partition(p.Name); earlier != nil {
@@ -254,6 +265,9 @@ func OpenTransaction(b cluster.Bounds) string {
 func (a *assessor) readers(v *Topic) {
 	if a.Listing.Reason != nil {
 		v.add(Commits, "", v, "the groups cannot be listed")
+	}
+	if c, exists := a.leftovers[v.Name]; exists {
+		v.add(Commits, "", v, "the source has deleted %v, which the target still has", c)
 	}
 	for _, g := range a.readersOf[v.Name] {
 		switch {

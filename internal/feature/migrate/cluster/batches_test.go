@@ -78,3 +78,23 @@ func TestCorruptBatchIsNotImported(t *testing.T) {
 	_, err := imported(t, newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: log}, 0, Committed), 1<<20)
 	require.ErrorIs(t, err, record.ErrCorrupt)
 }
+
+func TestCutStopsAtAnOffsetThatWasCompactedAway(t *testing.T) {
+	var log []byte
+	for _, offset := range []int64{0, 1, 5} {
+		var b record.Builder
+		b.Begin(log, record.Start{BaseOffset: offset})
+		b.Add(&record.Record{})
+		log = b.Finish(-1)
+	}
+	c := newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: log, LastStableOffset: 6}, 0, Committed)
+	c.Cut(3)
+	added, err := imported(t, c, 1<<20)
+	require.NoError(t, err)
+	require.Equal(t, []int64{0, 1}, offsetsIn(t, added))
+
+	c = newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: log[len(added):], LastStableOffset: 6}, 2, Committed)
+	c.Cut(3)
+	require.True(t, c.Empty() && c.Compacted)
+	require.EqualValues(t, 3, c.Next)
+}

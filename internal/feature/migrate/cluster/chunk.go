@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -39,6 +40,7 @@ type Chunk struct {
 	Compacted bool
 
 	fetch    func(context.Context, int64) Fetched // the partition from another offset
+	hide     func(record.Batch) bool
 	batches  []byte
 	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // those that begin later, in order
 	aborting map[int64]bool                                       // producers within an aborted transaction
@@ -78,6 +80,26 @@ func (c *Chunk) first() []byte {
 
 // Empty reports whether nothing is left to visit.
 func (c *Chunk) Empty() bool { return c.first() == nil }
+
+// Cut drops the batches from an offset on, which must be one at which a batch began.
+func (c *Chunk) Cut(offset int64) {
+	c.End = min(c.End, offset)
+	for rest := *c; !rest.Empty(); rest.batches = rest.batches[len(rest.first()):] {
+		if int64(binary.BigEndian.Uint64(rest.batches)) >= offset { // #nosec G115 -- a signed field
+			if c.batches = c.batches[:len(c.batches)-len(rest.batches)]; c.Empty() {
+				c.skipTo(offset)
+			}
+			return
+		}
+	}
+}
+
+// Peek is Each, but leaves the chunk as it is.
+func (c *Chunk) Peek(ctx context.Context, visit func(*Record) bool) error {
+	view := *c
+	view.aborting = maps.Clone(c.aborting)
+	return view.Each(ctx, visit)
+}
 
 var errDeclined = errors.New("declined")
 
@@ -178,7 +200,7 @@ func (c *Chunk) hidden(b record.Batch) bool {
 	if m, ok := b.Marker(); ok && !m.Commit {
 		delete(c.aborting, b.ProducerID)
 	}
-	return b.Control() || b.Transactional() && c.aborting[b.ProducerID]
+	return c.hide != nil && c.hide(b) || b.Control() || b.Transactional() && c.aborting[b.ProducerID]
 }
 
 func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {

@@ -91,6 +91,7 @@ type Cluster struct {
 	brokers *brokers      // shared with the clones
 	limit   time.Duration // of Within; 0: none
 	id      string        // of Identified, or empty
+	pacing  int64         // of Paced; 0: none
 	// halvings is how often the size of fetches is halved, to fit a quota.
 	halvings int
 	// served is when a fetch of this Cluster or a clone last returned records, in Unix nanoseconds.

@@ -1,12 +1,17 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // Configs are the values of configs, by name.
@@ -42,6 +47,20 @@ func (c Configs) Retention(name string) int64 {
 		return -1
 	}
 	return c.Int(name)
+}
+
+// WithImplied adds the configs that an older source lacks, with the values that it behaves by. Before
+// Kafka 3.6, one config limits timestamps in both directions, and by default it does not.
+func (c Configs) WithImplied() Configs {
+	limit := cmp.Or(c["message.timestamp.difference.max.ms"], strconv.FormatInt(math.MaxInt64, 10))
+	all := Configs{"message.timestamp.before.max.ms": limit, "message.timestamp.after.max.ms": limit}
+	maps.Copy(all, c)
+	return all
+}
+
+// LocalConfig reports whether a topic config belongs to one cluster.
+func LocalConfig(name string) bool {
+	return strings.HasSuffix(name, ".replication.throttled.replicas") || name == topicconfig.MirrorSource || topicconfig.IggyOnly(name)
 }
 
 // Description is the configs of a topic or group, or why they cannot be read.

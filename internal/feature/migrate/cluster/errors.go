@@ -115,3 +115,11 @@ type refusal struct {
 
 func (r refusal) Error() string { return r.code.Message + ": " + r.message }
 func (r refusal) Unwrap() error { return r.code }
+
+// UnlessFull makes the error of a full disk permanent. Waiting for space would keep a replica from freeing any.
+func UnlessFull(err error) error {
+	if errors.Is(err, kerr.KafkaStorageError) {
+		return errors.New("the disk is full or has failed: " + err.Error())
+	}
+	return err
+}

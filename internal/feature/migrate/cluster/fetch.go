@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Isolation says whether a reader gets the records of open and aborted transactions.
@@ -25,6 +28,8 @@ type Read struct {
 	Offset int64
 	// Epoch, unless nil, makes the read fail if the partition's leader epoch is another.
 	Epoch *int32
+	// Hide, unless nil, sees each batch, and leaves out its records by returning true.
+	Hide func(record.Batch) bool
 }
 
 // Fetched is the outcome of a Read.
@@ -84,8 +89,9 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 			for _, p := range t.Partitions {
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
 					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
+					results[i].Chunk.hide = reads[i].Hide
 					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
-						return c.fetchWithinQuota(ctx, Read{refs[i], offset, reads[i].Epoch}, isolation)
+						return c.fetchWithinQuota(ctx, Read{refs[i], offset, reads[i].Epoch, reads[i].Hide}, isolation)
 					}
 					if len(p.RecordBatches) > 0 {
 						c.served.Store(time.Now().UnixNano())
@@ -138,6 +144,46 @@ func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isol
 	return c.scan(ctx, from, end, isolation, scanBytes, visit)
 }
 
+// requestCost is the number of bytes that Paced counts for a request itself.
+const requestCost = 16 << 10
+
+// Paced returns a view of c whose scans read at most so many bytes per second.
+func (c *Cluster) Paced(bytesPerSecond int64) *Cluster {
+	view := *c
+	view.pacing = max(bytesPerSecond, 1)
+	return &view
+}
+
+// ScanCommitted is Scan for the committed records up to a log's end, even behind a transaction that is open.
+// A broker withholds those, so it finds the outcome of each later transaction itself.
+func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log Bounds, visit func(*Record) bool) error {
+	more := true
+	err := c.Scan(ctx, from, min(end, log.Stable), Committed, func(r *Record) bool {
+		more = visit(r)
+		return more
+	})
+	if from.Offset = max(from.Offset, log.Stable); err != nil || !more || from.Offset >= end {
+		return err
+	}
+	committed, open := map[int64]bool{}, map[int64][]int64{} // base offsets; the latter by producer
+	outcomes := Read{Ref: from.Ref, Offset: from.Offset, Hide: func(b record.Batch) bool {
+		if m, ends := b.Marker(); ends {
+			for _, base := range open[b.ProducerID] {
+				committed[base] = m.Commit
+			}
+			delete(open, b.ProducerID)
+		} else if b.Transactional() {
+			open[b.ProducerID] = append(open[b.ProducerID], b.BaseOffset)
+		}
+		return true
+	}}
+	if err := c.Scan(ctx, outcomes, log.End, Uncommitted, func(*Record) bool { return true }); err != nil {
+		return err
+	}
+	from.Hide = func(b record.Batch) bool { return b.Transactional() && !committed[b.BaseOffset] }
+	return c.Scan(ctx, from, end, Uncommitted, visit)
+}
+
 // Sample is Scan for a caller that wants only a few committed records.
 func (c *Cluster) Sample(ctx context.Context, from Read, end int64, visit func(*Record) bool) error {
 	return c.scan(ctx, from, end, Committed, sampleBytes, visit)
@@ -149,6 +195,11 @@ func (c *Cluster) scan(ctx context.Context, from Read, end int64, isolation Isol
 			chunk, err := c.fetchOrSkip(ctx, from, isolation, limit)
 			if err != nil {
 				return err
+			}
+			if c.pacing > 0 {
+				if err := backoff.Sleep(ctx, time.Duration(len(chunk.batches)+requestCost)*time.Second/time.Duration(c.pacing)); err != nil {
+					return err
+				}
 			}
 			err = chunk.Each(ctx, func(r *Record) bool {
 				more = r.Offset < end && visit(r)

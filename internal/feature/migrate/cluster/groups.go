@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 // ListGroups returns the groups that some brokers coordinate. With an error, it returns those of
@@ -75,37 +78,57 @@ type GroupOffsets struct {
 // listed as share groups. Only the latter can be negative. Its own error is [Fatal]. It retries.
 func (c *Cluster) FetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
 	all := make(map[string]GroupOffsets, len(names))
+	var (
+		mu       sync.Mutex
+		requests errgroup.Group
+	)
+	requests.SetLimit(offsetRequests)
 	for chunk := range slices.Chunk(names, NamesPerRequest) {
-		left := slices.Clone(chunk)
-		if err := c.Retry(ctx, func() (again error) {
-			var fetched kadm.FetchOffsetsResponses
-			if consumers := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return IsShare(listed[name]) }); len(consumers) > 0 {
-				fetched = c.Admin.FetchManyOffsets(ctx, consumers...)
-			}
-			left = slices.DeleteFunc(left, func(name string) bool {
-				got, responded := fetched[name]
-				switch {
-				case IsShare(listed[name]):
-					got.Fetched, got.Err = c.StartOffsets(ctx, name)
-				case !responded:
-					got.Err = errOmitted
-				default:
-					got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.Err == nil })
-				}
-				err := cmp.Or(got.Err, got.Fetched.Error())
-				if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
-					all[name] = GroupOffsets{OffsetResponses: got.Fetched}
-				} else if all[name] = (GroupOffsets{Err: c.named(Needing(err, "DESCRIBE on the group"))}); Temporary(err) {
-					again = err
-				}
-				return !Temporary(all[name].Err)
-			})
-			return again
-		}); Fatal(ctx, err) {
-			return nil, err
-		}
+		requests.Go(func() error {
+			some, err := c.fetchOffsets(ctx, chunk, listed)
+			mu.Lock()
+			defer mu.Unlock()
+			maps.Copy(all, some)
+			return err
+		})
 	}
-	return all, ctx.Err()
+	err := requests.Wait()
+	return all, cmp.Or(err, ctx.Err())
+}
+
+// offsetRequests is how many requests FetchOffsets has in flight, so that it does not take a round trip for each.
+const offsetRequests = 8
+
+func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
+	all, left := make(map[string]GroupOffsets, len(names)), slices.Clone(names)
+	if err := c.Retry(ctx, func() (again error) {
+		var fetched kadm.FetchOffsetsResponses
+		if consumers := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return IsShare(listed[name]) }); len(consumers) > 0 {
+			fetched = c.Admin.FetchManyOffsets(ctx, consumers...)
+		}
+		left = slices.DeleteFunc(left, func(name string) bool {
+			got, responded := fetched[name]
+			switch {
+			case IsShare(listed[name]):
+				got.Fetched, got.Err = c.StartOffsets(ctx, name)
+			case !responded:
+				got.Err = errOmitted
+			default:
+				got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.Err == nil })
+			}
+			err := cmp.Or(got.Err, got.Fetched.Error())
+			if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
+				all[name] = GroupOffsets{OffsetResponses: got.Fetched}
+			} else if all[name] = (GroupOffsets{Err: c.named(Needing(err, "DESCRIBE on the group"))}); Temporary(err) {
+				again = err
+			}
+			return !Temporary(all[name].Err)
+		})
+		return again
+	}); Fatal(ctx, err) {
+		return nil, err
+	}
+	return all, nil
 }
 
 // StartOffsets returns a share group's start offsets in the form of committed offsets.
@@ -118,4 +141,18 @@ func (c *Cluster) StartOffsets(ctx context.Context, name string) (kadm.OffsetRes
 		}
 	}
 	return offsets, cmp.Or(err, described[name].Err)
+}
+
+// DeleteStartOffsets deletes all of a share group's start offsets in a topic.
+func (c *Cluster) DeleteStartOffsets(ctx context.Context, group, topic string) error {
+	req := kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return err
+	}
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		err = cmp.Or(err, kerr.ErrorForCode(t.ErrorCode))
+	}
+	return err
 }

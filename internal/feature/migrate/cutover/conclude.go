@@ -2,6 +2,8 @@ package cutover
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -31,7 +33,11 @@ func awaitSettings(ctx context.Context, p *pair.Pair, f *assess.Findings) error 
 		case asked.IsZero():
 			asked = status.Time
 		case status.Compared.After(asked):
-			assess.ReportReplica(status, f)
+			differences := assess.FindingsOf(assess.ReplicaDifferences(status))
+			if i := slices.IndexFunc(differences, func(f assess.Finding) bool { return f.Severity == assess.Error }); i >= 0 {
+				return errors.New(differences[i].Message)
+			}
+			f.Put(differences...)
 			return nil
 		}
 		if err := backoff.Sleep(ctx, minRound); err != nil {
@@ -42,18 +48,19 @@ func awaitSettings(ctx context.Context, p *pair.Pair, f *assess.Findings) error 
 	return nil
 }
 
-// conclude is the last step of a command that promotes mirrors. If none is left, it stores the end
+// conclude is the last step of a command that promotes mirrors. If no live one is left, it stores the end
 // of the replica. Otherwise, if the claim before the command's was the gateway's, it restores that.
 func conclude(ctx context.Context, p *pair.Pair, previous state.Claim, f *assess.Findings) error {
 	target, err := p.Target.Metadata(ctx)
 	if err != nil {
 		return err
 	}
-	switch left := len(p.UnfinishedTopics(target)); {
-	case left == 0:
+	switch live, deleted := p.Mirrors(target); {
+	case p.NothingToFollow(target):
+		f.Put(assess.Abandoned(deleted)...)
 		return p.Log.StoreEnd(ctx)
 	case previous.ByGateway() && !p.State().Ended():
-		f.Add(assess.Warning, "run", "the gateway is still a replica, and goes on copying %s; that ends when no mirror is left", english.Plural(left, "mirror", ""))
+		f.Add(assess.Warning, "run", "the gateway is still a replica, and goes on copying %s; that ends when the last one is promoted without --drill", english.Plural(len(live), "mirror", ""))
 		return p.Log.ClaimForGateway(ctx, previous, p.State().Generation())
 	}
 	return nil

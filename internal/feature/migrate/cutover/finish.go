@@ -68,7 +68,7 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	if o.Wait && !p.Same() {
 		return nil, errors.New("--wait needs a migration with --offsets same, because only a mirror makes its producers wait")
 	}
-	o.Follow, o.Finishing = false, true
+	o.Follow, o.Finishing, o.Removes = false, true, p.State().Claim.ByGateway()
 	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, previous: p.State().Claim, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
 	if f.previous.ByGateway() {
 		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.Log.Refresh(ctx)); err != nil {
@@ -102,6 +102,9 @@ func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
 }
 
 func (f *finisher) finish(ctx context.Context) error {
+	if err := f.pair.Log.Append(ctx, f.pair.State().Renote("", state.Drill, "")...); err != nil {
+		return err
+	}
 	for again := true; again; {
 		if err := f.CatchUp(ctx); err != nil {
 			return err

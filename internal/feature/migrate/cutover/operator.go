@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // This file has the steps by which an operator lets a replica lose something. Each needs only the target, and ends no run.
@@ -39,14 +40,25 @@ func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string
 	if unmatched := pair.Unmatched(patterns, users); len(unmatched) > 0 {
 		return nil, fmt.Errorf("%q matches no user of the target; a replica copies those that it lacks by itself", unmatched[0])
 	}
-	keys := make([]string, len(users))
-	for i, name := range users {
-		keys[i] = observe.User{Name: name}.Key()
+	var entries []state.Entry
+	for _, name := range users { // whatever credentials it has now count as copies
+		key := observe.User{Name: name}.Key()
+		entries = slices.Concat(entries, state.Own([]string{key}, true), p.State().Renote("", state.CopyKey(key), ""))
 	}
-	if err := p.Log.Adopt(ctx, keys); err != nil {
+	if err := p.Log.Interject(ctx, entries...); err != nil {
 		return nil, err
 	}
 	return users, nil
+}
+
+// Accept lets a replica follow its source's access and commits again after a lost tail. It returns the
+// partition in which that was last found, or "" if nothing waits.
+func Accept(ctx context.Context, p *pair.Pair) (partition string, _ error) {
+	if _, err := openReplica(ctx, p); err != nil {
+		return "", err
+	}
+	partition = p.State().Notes[state.LostTail]
+	return partition, p.Log.Interject(ctx, p.State().Renote("", state.LostTail, "")...)
 }
 
 // Discard deletes mirrors whose topics a run has seen deleted on the source, and returns their names.

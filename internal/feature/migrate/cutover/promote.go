@@ -27,6 +27,8 @@ type Promotion struct {
 	// Quotas counts those that were set.
 	Quotas   int              `json:"quotas"`
 	Findings []assess.Finding `json:"findings"`
+	// LeftOut lists what the last run did not copy on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
 }
 
 // PromotedTopic says how recent the copy of a topic is.
@@ -61,9 +63,9 @@ type promoter struct {
 }
 
 // Promote makes the selected mirrors ordinary topics, whatever they lack. It needs only the target,
-// and ends any run. Without a selection, it ends a gateway's replica for good. The promotion is nil
-// if nothing was changed.
-func Promote(ctx context.Context, p *pair.Pair) (*Promotion, error) {
+// and ends any run. Without a selection, it ends a gateway's replica for good, as does the promotion
+// of the last live mirror, unless it is a drill. The promotion is nil if nothing was changed.
+func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) {
 	all := len(p.Options.Selection.Topics)+len(p.Options.Selection.ExcludeTopics) == 0
 	target, err := p.OpenTarget(ctx)
 	if all && errors.Is(err, pair.ErrNotStarted) && isReplica(ctx, p) { // its source may yet appear
@@ -105,6 +107,9 @@ func Promote(ctx context.Context, p *pair.Pair) (*Promotion, error) {
 		err = p.Log.StoreEnd(ctx)
 	}
 	if err == nil {
+		err = p.Log.Append(ctx, p.State().Renote("", state.Drill, map[bool]string{true: "yes"}[drill])...)
+	}
+	if err == nil {
 		err = observer.Positions(ctx, s)
 	}
 	if err == nil {
@@ -128,6 +133,7 @@ func Promote(ctx context.Context, p *pair.Pair) (*Promotion, error) {
 
 func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) error {
 	r.findings.Put(verdict.Findings...)
+	r.result.LeftOut = verdict.LeftOut
 	overrun, err := r.rewindToEnds(ctx)
 	if err != nil {
 		return err

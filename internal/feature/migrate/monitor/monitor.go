@@ -69,8 +69,8 @@ func (p *Progress) Collect(out chan<- prometheus.Metric) {
 		value      int
 	}{
 		{"errors", "Problems that keep something from being copied.", n.Errors},
-		{"differences", "ACLs, quotas, users and configs that differ from the source's, and topics that the source has deleted.", n.Differences},
-		{"stale_topics", "Compacted topics whose copy has keys that the source has deleted.", n.StaleTopics},
+		{"differences", "Topics, commits, ACLs, quotas, users and configs that differ from the source's, and topics that the source has deleted.", n.Differences},
+		{"stale_topics", "Topics whose copy lacks records of the source, or has keys that the source has deleted.", n.StaleTopics},
 		{"vanished_topics", "Topics that the source has deleted, and whose copy is kept.", n.VanishedTopics},
 		{"unknown_topics", "Topics for which the run cannot tell whether the copy is right.", n.UnknownTopics},
 		{"unknown_groups", "Groups whose offsets cannot be read or committed.", n.UnknownGroups},

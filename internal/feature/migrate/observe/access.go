@@ -36,6 +36,9 @@ func (a ACL) Key() string {
 	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeys, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
 }
 
+// Content implements Item.
+func (ACL) Content() string { return "" }
+
 // Denies reports whether it is a DENY ACL.
 func (a ACL) Denies() bool { return a.Permission == kmsg.ACLPermissionTypeDeny }
 
@@ -144,6 +147,9 @@ func (q Quota) Key() string {
 	}
 	return key
 }
+
+// Content implements Item.
+func (q Quota) Content() string { return fmt.Sprint(q.Value) }
 
 func (q Quota) String() string {
 	return fmt.Sprintf("%s=%s of %v", q.Name, strconv.FormatFloat(q.Value, 'f', -1, 64), q.Entity)

@@ -53,6 +53,12 @@ var (
 	connectKey   = regexp.MustCompile(`^(session-key$|connector-|status-(connector|task|topic)-|\["[^"]+", ?\{)`)
 )
 
+// positionKey matches the keys in Connect's offset topic: a connector's name and a source partition.
+var positionKey = regexp.MustCompile(`^(\{"schema":null,"payload":)?\["[^"]+", ?(\{|null\])`)
+
+// IsConnectPosition reports whether a record of a compacted topic holds the position of a source connector.
+func IsConnectPosition(r *cluster.Record) bool { return positionKey.Match(r.Key) }
+
 // Applications adds the internal topics of Kafka Connect and of schema registries to a snapshot,
 // among those that are selected or that a run has copied.
 func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {

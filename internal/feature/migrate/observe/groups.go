@@ -37,18 +37,34 @@ type sourceOffset struct {
 }
 
 // Groups adds the selected groups to a snapshot.
-func (o *Observer) Groups(ctx context.Context, s *Snapshot) error { return o.groups.read(ctx, s) }
+func (o *Observer) Groups(ctx context.Context, s *Snapshot) error {
+	var read groupOffsets
+	if err := o.Await(ctx, s, func(ctx context.Context) (err error) {
+		read, err = o.groups.fetch(ctx, s)
+		return err
+	}); err != nil {
+		return err
+	}
+	return o.groups.add(ctx, s, read)
+}
 
 // GroupFailed makes a group of the last snapshot unknown.
 func (o *Observer) GroupFailed(g *Group, reason error) { o.groups.fail(g, reason) }
 
 func (r *groupReader) fail(g *Group, reason error) { g.Certainty = r.ages.unknown(g.Subject(), reason) }
 
-func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
+// groupOffsets are the offsets of the groups on both sides, by name.
+type groupOffsets struct {
+	from, to map[string]cluster.GroupOffsets
+}
+
+// fetch reads the offsets, and sets last to the groups that have some on the source, or may have. It reads
+// nothing of the state that the copy of records changes.
+func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets, _ error) {
 	r.ages.beginRound(time.Now())
 	listing, err := r.source.all(ctx, s.Source, slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))...)
 	if err != nil {
-		return err
+		return read, err
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(listing.Names, pair.Literals(s.Scope.Groups)))))
 	names = slices.DeleteFunc(names, func(name string) bool { return !s.Scope.Group(name) })
@@ -62,7 +78,7 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 		err = r.checkTopics(ctx, s, from)
 	}
 	if err != nil {
-		return err
+		return read, err
 	}
 	s.Listing = r.listingOf(r.source, listing)
 	hidden := slices.DeleteFunc(slices.Clone(s.Topics), func(t *Topic) bool { return t.Source.Known() })
@@ -76,33 +92,56 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 		}
 		return !slices.ContainsFunc(offsets.Partitions().Topics(), func(t string) bool { return s.Topic(t) != nil })
 	})
-	if r.last, s.Groups = slices.Clone(names), nil; len(names) == 0 {
-		return nil
+	switch r.last, read.from = slices.Clone(names), from; {
+	case s.Same:
+		listing, err = r.target.all(ctx, s.Target, slices.AppendSeq(names, maps.Keys(s.State.GroupNames()))...)
+		names = slices.DeleteFunc(listing.Names, func(name string) bool { return !s.Scope.Group(name) })
+	case len(names) > 0:
+		err = r.target.list(ctx, s.Target)
 	}
-	if err := r.target.list(ctx, s.Target); err != nil {
-		return err
+	if err == nil {
+		kinds := kadm.ListedGroups{}
+		maps.Copy(kinds, r.target.listed)
+		for _, name := range r.last {
+			kinds[name] = r.source.listed[name]
+		}
+		read.to, err = r.target.offsets(ctx, names, kinds)
 	}
-	to, err := r.target.offsets(ctx, names, r.source.listed)
-	if err != nil {
-		return err
-	}
-	if r.pair.Log != nil { // a run that is going on may have made those commits
+	return read, err
+}
+
+// add adds the groups and the comparison of their commits to a snapshot.
+func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) error {
+	if r.pair.Log != nil && len(read.to) > 0 { // a run that is going on may have made those commits
 		if err := r.pair.Log.Refresh(ctx); err != nil {
 			return err
 		}
 	}
+	var source, target []Commit
 	before := r.copiedIn
-	r.copiedIn = map[string]map[cluster.Partition]int32{}
-	for _, name := range names {
+	r.copiedIn, s.Groups = map[string]map[cluster.Partition]int32{}, nil
+	for _, name := range slices.Sorted(maps.Keys(read.to)) {
+		_, onSource := slices.BinarySearch(r.last, name)
+		if !onSource && len(read.to[name].OffsetResponses) == 0 {
+			continue
+		}
 		if r.copiedIn[name] = before[name]; before[name] == nil {
 			r.copiedIn[name] = map[cluster.Partition]int32{}
 		}
-		g, err := r.group(ctx, s, name, from[name], to[name])
+		g, err := r.group(ctx, s, name, read.from[name], read.to[name])
 		if err != nil {
 			return err
 		}
-		s.Groups = append(s.Groups, g)
+		if onSource {
+			s.Groups = append(s.Groups, g)
+		} else if cluster.IsShare(r.target.listed[name]) {
+			g.Share = &ShareGroup{}
+		}
+		if s.Same && g.Known() {
+			source, target = append(source, commitsOf(s, g, read.from[name])...), append(target, commitsOf(s, g, read.to[name])...)
+		}
 	}
+	s.Commits = Fact[Comparison[Commit]]{s.Listing.Certainty, Compare(source, target, true, Identical)}
 	return r.translate(ctx, s)
 }
 
@@ -111,6 +150,9 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 // group has offsets for a selected topic that was created since, because the snapshot cannot take them.
 func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[string]cluster.GroupOffsets) error {
 	now, err := r.pair.Source.Metadata(ctx)
+	if now.ID != s.Source.ID { // the offsets may be those of another cluster at the same address
+		r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain))
+	}
 	for _, t := range s.Topics {
 		if _, listed := now.Topics[t.Name]; t.Source.Present() && !listed {
 			r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("%s: %w", t.Name, cluster.ErrNoTopic))

@@ -20,6 +20,8 @@ const CommandRetries = 10 * time.Second
 type Observer struct {
 	// ConfigsEvery is the age from which the source's configs are read again.
 	ConfigsEvery time.Duration
+	// Await calls the part of Groups whose time grows with their number. A run goes on copying records meanwhile.
+	Await func(ctx context.Context, s *Snapshot, work func(context.Context) error) error
 
 	pair *pair.Pair
 	// source and target give up on one object after a while.
@@ -34,6 +36,7 @@ type Observer struct {
 // New returns an Observer that retries each object for the given time before it calls that unknown.
 func New(p *pair.Pair, retries time.Duration) *Observer {
 	o := &Observer{pair: p, target: p.Target.Within(retries), uncopied: map[string]bool{}, last: &Snapshot{}}
+	o.Await = func(ctx context.Context, _ *Snapshot, work func(context.Context) error) error { return work(ctx) }
 	if p.Source != nil {
 		o.source = p.Source.Within(retries)
 	}

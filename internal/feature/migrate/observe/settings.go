@@ -18,62 +18,14 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 )
 
-// Settings is what the two sides have beside their topics and commits.
+// Settings is what the two sides have beside their records and commits. A kind that was not compared is unknown.
 type Settings struct {
-	ACLs                   Fact[ACLDifference]
-	Quotas                 Fact[QuotaDifference]
-	Users                  Fact[UserComparison]
-	Defaults, GroupConfigs Fact[Comparison[Config]]
+	ACLs                                 Fact[ACLDifference]
+	Quotas                               Fact[QuotaDifference]
+	Users                                Fact[UserComparison]
+	Topics                               Fact[Comparison[TopicShape]]
+	Defaults, GroupConfigs, TopicConfigs Fact[Comparison[Config]]
 }
-
-// Item is an ACL, a quota, a user or a config.
-type Item interface {
-	fmt.Stringer
-	// Key is the same on both sides. The state stores it.
-	Key() string
-}
-
-// The keys of each kind of Item begin with one of these.
-const (
-	ACLKeys, QuotaKeys, UserKeys = "acl ", "quota ", "user "
-	DefaultKeys, GroupKeys       = "default ", "group "
-)
-
-// Setting is an item that at least one side has. It is nil on a side that does not.
-type Setting[T Item] struct {
-	Source, Target *T
-	Equal          bool
-}
-
-// Item returns the source's item, or else the target's.
-func (s Setting[T]) Item() T { return *cmp.Or(s.Source, s.Target) }
-
-// Comparison is all settings of one kind.
-type Comparison[T Item] struct {
-	Settings []Setting[T]
-	// Listed says that the source has listed its items, so that those it has omitted do not exist.
-	// One without an authorizer, or without the API, has not.
-	Listed bool
-}
-
-// Compare pairs the items of the two sides by their keys.
-func Compare[T Item](source, target []T, listed bool, equal func(a, b T) bool) Comparison[T] {
-	c, at := Comparison[T]{Listed: listed}, map[string]int{}
-	for _, item := range source {
-		at[item.Key()], c.Settings = len(c.Settings), append(c.Settings, Setting[T]{Source: &item})
-	}
-	for _, item := range target {
-		if i, both := at[item.Key()]; both {
-			c.Settings[i].Target, c.Settings[i].Equal = &item, equal(*c.Settings[i].Source, item)
-		} else {
-			c.Settings = append(c.Settings, Setting[T]{Target: &item})
-		}
-	}
-	return c
-}
-
-// Identical is the equality of items that can be compared with ==.
-func Identical[T comparable](a, b T) bool { return a == b }
 
 // Settings compares the ACLs and quotas and, if all is set, also the users and the configs.
 func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s Settings, err error) {
@@ -110,6 +62,14 @@ type User struct {
 // Key implements Item.
 func (u User) Key() string    { return UserKeys + u.Name }
 func (u User) String() string { return "the user " + u.Name }
+
+// Content implements Item.
+func (u User) Content() (content string) {
+	for _, mechanism := range security.ScramMechanisms {
+		content += string(u.Credentials[mechanism].StoredKey) + " "
+	}
+	return content
+}
 
 // InFile reports whether the user is in its gateway's users file.
 func (u User) InFile() bool {
@@ -180,23 +140,40 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 	return e, true, err
 }
 
-// Config is a group's config or, without a group, a topic default of the cluster.
-type Config struct{ Group, Name, Value string }
+// Config is a config of a mirror or of a group or, with neither, a topic default of the cluster.
+type Config struct {
+	Topic, Group, Name, Value string
+	// Mirror is the topic's mirror.source.
+	Mirror string
+	// Longer says that it limits a topic's retention, and that the target keeps more than the source.
+	Longer bool
+}
 
 // Key implements Item.
 func (c Config) Key() string {
-	if c.Group == "" {
-		return DefaultKeys + c.Name
+	switch {
+	case c.Topic != "":
+		return ConfigKeys + c.Name + " " + c.Topic
+	case c.Group != "":
+		return GroupKeys + c.Name + " " + c.Group
 	}
-	return GroupKeys + c.Name + " " + c.Group
+	return DefaultKeys + c.Name
 }
 
+// Content implements Item.
+func (c Config) Content() string { return "=" + c.Value }
+
 func (c Config) String() string {
-	if c.Group == "" {
-		return fmt.Sprintf("the topic default %s=%s", c.Name, c.Value)
+	switch {
+	case c.Topic != "":
+		return fmt.Sprintf("%s=%s of the topic %s", c.Name, c.Value, c.Topic)
+	case c.Group != "":
+		return fmt.Sprintf("%s=%s of the group %s", c.Name, c.Value, c.Group)
 	}
-	return fmt.Sprintf("%s=%s of the group %s", c.Name, c.Value, c.Group)
+	return fmt.Sprintf("the topic default %s=%s", c.Name, c.Value)
 }
+
+func sameValue(a, b Config) bool { return a.Value == b.Value }
 
 // errUnlisted says that a cluster cannot list a kind of configs.
 var errUnlisted = errors.New("the configs cannot be listed")
@@ -210,7 +187,7 @@ func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list fu
 			err = nil
 		}
 	}
-	return factOf(ctx, Compare(source, target, listed, Identical), cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster and the groups"))
+	return factOf(ctx, Compare(source, target, listed, sameValue), cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster and the groups"))
 }
 
 // catalog knows which broker configs are topic defaults.
@@ -247,7 +224,7 @@ func groupConfigs(ctx context.Context, c *cluster.Cluster, scope pair.Scope) (al
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, slices.DeleteFunc(groups, func(name string) bool { return !scope.Group(name) }))
 	for group, d := range described {
 		for name, value := range d.Overrides {
-			all = append(all, Config{group, name, value})
+			all = append(all, Config{Group: group, Name: name, Value: value})
 		}
 		err = cmp.Or(err, d.Err)
 	}

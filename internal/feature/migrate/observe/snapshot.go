@@ -33,6 +33,8 @@ type Snapshot struct {
 	Groups []*Group
 	// Listing is unknown if there may be more groups.
 	Listing Fact[Listing]
+	// Commits pairs the offsets for mirrors of the known groups of both sides, even of those that only the target has.
+	Commits Fact[Comparison[Commit]]
 
 	ACLs   Fact[ACLDifference]
 	Quotas Fact[QuotaDifference]
@@ -144,6 +146,8 @@ type Partition struct {
 	Fault Fact[error]
 	// HeldUp says that the run has reached a transaction that stays open.
 	HeldUp bool
+	// Positions says that the run holds its records back as it does commits.
+	Positions bool
 	// Expired is the target's log start offset if it has deleted records that the source still has, or 0.
 	Expired int64
 }

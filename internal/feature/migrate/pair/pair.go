@@ -19,12 +19,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // DefaultStateTopic is the topic on the target that holds the progress and the offset map.
-const DefaultStateTopic = "__kafka_gateway_migration"
+const DefaultStateTopic = mirror.DefaultStateTopic
 
 // Options apply to all operations.
 type Options struct {
@@ -35,6 +36,9 @@ type Options struct {
 	// Selection chooses the topics and groups. If it is empty, Plan and Run take all, and the
 	// other operations take those of earlier runs.
 	Selection Selection
+	// PositionTopics are patterns of the topics that hold an application's positions, beside those of
+	// Kafka Connect. A run that follows with the same offsets holds them back as it does commits.
+	PositionTopics []string
 	// SkipACLs and SkipQuotas leave those out.
 	SkipACLs, SkipQuotas bool
 	// Accept names the problems that do not keep a topic from being finished.
@@ -261,8 +265,26 @@ func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
 	return names
 }
 
-// AllPromoted reports whether finish or promote came last, and has left no mirror.
+// Mirrors returns the target's unfinished topics, divided by whether a run has seen them deleted on the source.
+func (p *Pair) Mirrors(target cluster.Metadata) (live, deleted []string) {
+	for _, name := range p.UnfinishedTopics(target) {
+		if slices.Contains(p.State().Source.DeletedTopics, name) {
+			deleted = append(deleted, name)
+		} else {
+			live = append(live, name)
+		}
+	}
+	return live, deleted
+}
+
+// NothingToFollow reports whether no live mirror is left, other than because of a drill.
+func (p *Pair) NothingToFollow(target cluster.Metadata) bool {
+	live, _ := p.Mirrors(target)
+	return len(live) == 0 && p.State().Notes[state.Drill] == ""
+}
+
+// AllPromoted reports whether finish or promote came last, and has left nothing to follow.
 func (p *Pair) AllPromoted(target cluster.Metadata) bool {
 	claim := p.State().Claim
-	return claim.Same && claim.Finishing && !p.Unfinished(target)
+	return claim.Same && claim.Finishing && p.NothingToFollow(target)
 }

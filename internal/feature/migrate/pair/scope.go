@@ -18,13 +18,14 @@ type Selection = state.Selection
 type Scope struct {
 	Selection
 	stateTopic string
+	same       bool
 	// earlier are topics of earlier runs, which are covered whatever the patterns say.
 	earlier map[string]*state.Topic
 }
 
-// GivenScope is what the options select.
+// GivenScope is what the options select. It depends on the mode, so the state must have been read.
 func (p *Pair) GivenScope() Scope {
-	return Scope{Selection: p.Options.Selection, stateTopic: p.Options.StateTopic}
+	return Scope{Selection: p.Options.Selection, stateTopic: p.Options.StateTopic, same: p.Same()}
 }
 
 // RunsScope is what the options select, or else what the runs have selected. Exclusions alone narrow that.
@@ -44,6 +45,41 @@ func (p *Pair) RunsScope() Scope {
 // SystemPrefix begins the names of topics that brokers and hosted services keep for themselves.
 const SystemPrefix = "__"
 
+// brokerTopics are patterns of the topics that brokers and hosted services are known to keep for themselves.
+var brokerTopics = []string{
+	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata",
+	"__amazon_msk_canary*", "__redpanda.*", DefaultStateTopic,
+}
+
+// system reports whether a topic is covered only if a pattern with SystemPrefix names it. A copy with the same
+// offsets may be a replica, which must have every topic of an application, whatever its name.
+func (s Scope) system(name string) bool {
+	return strings.HasPrefix(name, SystemPrefix) && (!s.same || Selected(brokerTopics, nil, name))
+}
+
+// LeftOut lists, in order, what a copy of a source lacks on purpose, other than the internal topics that every cluster has.
+func (s Scope) LeftOut(source cluster.Metadata, o Options) (items []string) {
+	for name, t := range source.Topics {
+		if !s.Topic(t) && !t.Internal && name != s.stateTopic && name != DefaultStateTopic {
+			items = append(items, "the topic "+name)
+		}
+	}
+	slices.Sort(items)
+	if len(s.Groups) > 0 {
+		items = append(items, "the groups other than "+strings.Join(s.Groups, " and "))
+	}
+	for _, pattern := range s.ExcludeGroups {
+		items = append(items, "the groups that match "+pattern)
+	}
+	if o.SkipACLs {
+		items = append(items, "the ACLs")
+	}
+	if o.SkipQuotas {
+		items = append(items, "the quotas")
+	}
+	return items
+}
+
 // Topic reports whether a topic is covered.
 func (s Scope) Topic(t cluster.Topic) bool {
 	if t.Internal || t.Name == s.stateTopic {
@@ -52,7 +88,7 @@ func (s Scope) Topic(t cluster.Topic) bool {
 	if s.earlier[t.Name] != nil {
 		return true
 	}
-	if strings.HasPrefix(t.Name, SystemPrefix) && !slices.ContainsFunc(s.Topics, func(pattern string) bool {
+	if s.system(t.Name) && !slices.ContainsFunc(s.Topics, func(pattern string) bool {
 		return strings.HasPrefix(pattern, SystemPrefix) && Match(pattern, t.Name)
 	}) {
 		return false
@@ -70,7 +106,7 @@ func (s Scope) Names(topic string) bool {
 
 // Omits reports whether a topic would be covered without a selection, and is not.
 func (s Scope) Omits(t cluster.Topic) bool {
-	return !s.Topic(t) && Scope{stateTopic: s.stateTopic}.Topic(t)
+	return !s.Topic(t) && Scope{stateTopic: s.stateTopic, same: s.same}.Topic(t)
 }
 
 // Literals returns the patterns that name exactly one topic or group.

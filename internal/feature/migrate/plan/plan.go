@@ -28,6 +28,7 @@ type Plan struct {
 	ACLs     int              `json:"acls"`
 	Quotas   int              `json:"quotas"`
 	Findings []assess.Finding `json:"findings"`
+	LeftOut  []string         `json:"left_out,omitempty"`
 	// Offsets is the migration's mode.
 	Offsets pair.Offsets `json:"offsets"`
 }
@@ -77,6 +78,9 @@ type planner struct {
 // does, and with scanAll those of all topics.
 func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err error) {
 	p := planner{Pair: sides, observer: observe.New(sides, observe.CommandRetries), scanAll: scanAll, denied: map[string]bool{}}
+	if _, err := p.ReadTarget(ctx); err != nil {
+		return nil, err
+	}
 	if p.snapshot, err = p.observer.Survey(ctx, p.GivenScope()); err != nil {
 		return nil, err
 	}
@@ -88,7 +92,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	}
 	p.verdict = assess.Assess(assess.Input{Snapshot: p.snapshot, Options: p.Options})
 	p.findings.Put(p.verdict.Findings...)
-	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets()}
+	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets(), LeftOut: p.verdict.LeftOut}
 	for _, step := range []func(context.Context, *Plan) error{
 		p.topicPermissions, p.pluginRefusals, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users,
 	} {

@@ -1,17 +1,14 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
@@ -45,25 +42,14 @@ type TopicConfigs struct {
 	Final, Copying cluster.Configs
 }
 
-// withImplied adds the configs that an older source lacks, with the values that it behaves by. Before
-// Kafka 3.6, one config limits timestamps in both directions, and by default it does not.
-func withImplied(source cluster.Configs) cluster.Configs {
-	all := cluster.Configs{}
-	for _, name := range []string{timestampBefore, timestampAfter} {
-		all[name] = cmp.Or(source["message.timestamp.difference.max.ms"], held[name])
-	}
-	maps.Copy(all, source)
-	return all
-}
-
 // ConfigsFor chooses the overrides that make a target topic behave as the source's does: the source's
 // own overrides, and its defaults where the target's differ. The source's configs must be known.
 func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Findings) (TopicConfigs, error) {
 	c, source := TopicConfigs{Final: cluster.Configs{}}, t.Configs.Value
-	for name, value := range withImplied(source.Configs) {
+	for name, value := range source.Configs.WithImplied() {
 		byDefault, known := p.Defaults[name]
 		_, overridden := source.Overrides[name]
-		if differs := known && byDefault != value || len(p.Defaults) == 0 && held[name] != ""; local(name) || !overridden && !differs {
+		if differs := known && byDefault != value || len(p.Defaults) == 0 && held[name] != ""; cluster.LocalConfig(name) || !overridden && !differs {
 			continue
 		}
 		switch why, err := p.refuses(ctx, name, value); {
@@ -101,7 +87,7 @@ func (t Target) SetConfigs(ctx context.Context, topic string, wanted cluster.Con
 	}
 	var changes []kadm.AlterConfig
 	for name := range present.Overrides {
-		if _, set := wanted[name]; !set && !local(name) {
+		if _, set := wanted[name]; !set && !cluster.LocalConfig(name) {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 		}
 	}
@@ -114,9 +100,4 @@ func Setting(configs cluster.Configs) (changes []kadm.AlterConfig) {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: new(configs[name])})
 	}
 	return changes
-}
-
-// local reports whether a config belongs to one cluster.
-func local(config string) bool {
-	return strings.HasSuffix(config, ".replication.throttled.replicas") || config == mirror.SourceConfig || topicconfig.IggyOnly(config)
 }

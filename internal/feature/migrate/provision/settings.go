@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
@@ -47,10 +49,13 @@ func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe
 	}
 	for _, s := range c.Configs {
 		err := t.changeConfig(ctx, s)
+		if topic := s.Item().Topic; topic != "" && err == nil { // one config can limit another
+			maps.DeleteFunc(refused, func(c observe.Config, _ error) bool { return c.Topic == topic })
+		}
 		if s.Source != nil && (errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest)) {
 			refused[*s.Source], err = err, nil
 		}
-		note(assess.ConfigSubject, s.Item(), err)
+		note(cmp.Or(s.Item().Topic, assess.ConfigSubject), s.Item(), err)
 	}
 	return progress, fatal
 }
@@ -100,6 +105,13 @@ func (t Target) changeUser(ctx context.Context, s observe.Setting[observe.User])
 
 func (t Target) changeConfig(ctx context.Context, s observe.Setting[observe.Config]) error {
 	c := s.Item()
+	if c.Topic != "" {
+		changes := Setting(cluster.Configs{mirror.SourceConfig: c.Mirror})
+		if s.Source == nil {
+			return t.AlterTopic(ctx, c.Topic, append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: c.Name}))
+		}
+		return t.AlterTopic(ctx, c.Topic, append(changes, Setting(cluster.Configs{c.Name: c.Value})...))
+	}
 	resource := kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: c.Group,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: c.Name, Value: &c.Value}},

@@ -37,7 +37,7 @@ func (t Target) CreateTopic(ctx context.Context, name string, partitions int, c 
 			return err
 		}
 		created = responses[name].Err == nil
-		return cluster.Explained(responses[name].Err, responses[name].ErrMessage)
+		return cluster.UnlessFull(cluster.Explained(responses[name].Err, responses[name].ErrMessage))
 	})
 	return created, err
 }
@@ -57,7 +57,7 @@ func (t Target) GrowTopic(ctx context.Context, name, source string, partitions i
 				return err
 			}
 		}
-		return cluster.Refusal(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage)
+		return cluster.UnlessFull(cluster.Refusal(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage))
 	})
 }
 

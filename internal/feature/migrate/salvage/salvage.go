@@ -2,7 +2,7 @@
 //
 // These invariants hold:
 //
-//  1. It changes neither side.
+//  1. It never changes the source. On a promoted target, it creates the missing topics of saved records.
 //  2. It passes on every committed record of the selected topics that is not known to have been
 //     copied, also of topics that no run has selected. In doubt, it passes on too many.
 //  3. Whatever it cannot read is an error, and so is a source that still gets records. Without an
@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/provision"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
@@ -26,12 +27,16 @@ import (
 type Result struct {
 	Topics   []Topic          `json:"topics"`
 	Findings []assess.Finding `json:"findings"`
+	// LeftOut lists the topics that were not looked at.
+	LeftOut []string `json:"left_out,omitempty"`
 }
 
 // Topic counts the records of a topic that the target never got.
 type Topic struct {
 	Name    string `json:"name"`
 	Records int64  `json:"records"`
+	// Detail says what was done, or must be done, so that they can be appended on the target.
+	Detail string `json:"detail,omitempty"`
 }
 
 // Writer stores a record, whose bytes are valid only during the call. The topics come one after another.
@@ -45,8 +50,9 @@ type saver struct {
 	observe.Comparer
 	write    Writer
 	findings assess.Findings
-	records  int64 // of the current topic
-	failed   error // of write
+	profile  *provision.Profile // nil until a topic is created
+	records  int64              // of the current topic
+	failed   error              // of write
 }
 
 // Save passes the records to write. The result is nil if it could not start.
@@ -67,12 +73,12 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 		return nil, pair.ErrNoTopics
 	}
 	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.Within(observe.CommandRetries), Target: p.Target.Within(observe.CommandRetries)}}
-	result := &Result{Topics: []Topic{}}
+	result := &Result{Topics: []Topic{}, LeftOut: before.Scope.LeftOut(before.Source, p.Options)}
 	for _, t := range before.Topics {
 		if err := s.topic(ctx, t); err != nil {
 			return nil, err
 		}
-		result.Topics = append(result.Topics, Topic{t.Name, s.records})
+		result.Topics = append(result.Topics, Topic{t.Name, s.records, s.makeAppendable(ctx, p, before, t)})
 	}
 	after, err := observer.Snapshot(ctx, p.GivenScope())
 	if err != nil {
@@ -107,17 +113,28 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.Source.Reason, p.Target.Reason, cluster.ErrNoTopic))
 	}
 	bounds, from := p.Source.Value, p.Source.Value.Start
-	if p.InTransaction() { // it hides later records, even of others
-		return fmt.Errorf("a transaction is open at offset %d; repeat this when it has timed out", bounds.Stable)
+	if p.InTransaction() {
+		s.findings.Add(assess.Warning, p.Name.String(), "a transaction is open at offset %d; it was not committed, so its records are not saved", bounds.Stable)
+	}
+	save := func(r *cluster.Record) bool {
+		if s.failed == nil {
+			s.records, s.failed = s.records+1, s.write(p.Name, r)
+		}
+		return s.failed == nil
 	}
 	if copied := p.Copy(); copied != nil {
-		match, err := s.Ends(ctx, observe.Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: true, Compacts: p.Topic.MayCompact()}, bounds)
+		var err error
+		match := observe.Match{Unsure: true}
+		if bounds.Stable >= min(copied.End, bounds.End) && p.Topic.State.Notes[state.MismatchKey(p.Name.Index)] == "" {
+			match, err = s.Ends(ctx, observe.Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: true, Compacts: p.Topic.MayCompact()}, bounds)
+		}
 		switch {
 		case err != nil:
 			return err
 		case match.Fault != nil || match.Unsure || copied.Stopped != "":
 			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
-			if err := s.differing(ctx, p, min(copied.End, bounds.End)); err != nil {
+			both := observe.KeyRange{Source: p.SourceRef(), Target: p.TargetRef(), End: min(copied.End, bounds.End)}
+			if _, err := s.Records(ctx, both, from, bounds, save); err != nil {
 				return err
 			}
 		case from > copied.End:
@@ -125,40 +142,37 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 		}
 		from = max(from, copied.End)
 	}
-	return s.missing(ctx, p, from, bounds.End, nil)
+	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
 }
 
-// window is the number of the target's records that are compared at a time.
-const window = 100_000
-
-// differing saves the source's records below an offset that the target does not have at the same offset.
-func (s *saver) differing(ctx context.Context, p *observe.Partition, end int64) error {
-	for from := p.Source.Value.Start; from < end && s.failed == nil; {
-		copies, to := map[int64]state.Hash{}, end
-		if err := s.Target.Scan(ctx, cluster.Read{Ref: p.TargetRef(), Offset: from}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
-			if copies[r.Offset] = state.Fingerprint(r); len(copies) == window {
-				to = r.Offset + 1
-			}
-			return len(copies) < window
-		}); err != nil {
-			return err
-		}
-		if err := s.missing(ctx, p, from, to, copies); err != nil {
-			return err
-		}
-		from = to
+// makeAppendable creates a topic with saved records that a promoted target lacks, because its partitions and configs
+// are lost with the source. It adds no partitions, which would move the keys of running producers. It returns a Topic's Detail.
+func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) string {
+	partitions := len(t.Partitions)
+	switch {
+	case s.records == 0 || len(t.Target.Value.Leaders) >= partitions:
+		return ""
+	case t.Target.Present():
+		return fmt.Sprintf("it had %d partitions; add them on the target, or produce with --partition-by-key", partitions)
 	}
-	return nil
-}
-
-// missing saves the source's records between two offsets, except those with the given fingerprints.
-func (s *saver) missing(ctx context.Context, p *observe.Partition, from, to int64, copies map[int64]state.Hash) error {
-	return s.Source.Scan(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, to, cluster.Committed, func(r *cluster.Record) bool {
-		if hash, exists := copies[r.Offset]; s.failed == nil && (!exists || hash != state.Fingerprint(r)) {
-			s.records, s.failed = s.records+1, s.write(p.Name, r)
-		}
-		return s.failed == nil
-	})
+	target, err := provision.Target{Pair: p}, t.Configs.Reason
+	if !p.State().Ended() && !p.AllPromoted(snapshot.Target) {
+		err = errors.New("the replica has not been promoted")
+	}
+	if err == nil && s.profile == nil {
+		s.profile, err = target.Profile(ctx, snapshot.Target, &s.findings)
+	}
+	var configs provision.TopicConfigs
+	if err == nil {
+		configs, err = s.profile.ConfigsFor(ctx, t, &s.findings)
+	}
+	if err == nil {
+		_, err = target.CreateTopic(ctx, t.Name, partitions, configs.Final)
+	}
+	if err != nil {
+		return fmt.Sprintf("create it on the target with --partitions %d, because save cannot: %v", partitions, err)
+	}
+	return "the target lacked it, so it was created there with the source's partitions and configs"
 }
 
 // reportWrites finds the partitions that have received records while they were saved.

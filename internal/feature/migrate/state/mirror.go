@@ -128,6 +128,18 @@ func (e *Forget) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { delete(p.commits, e.Group) })
 }
 
+// Withdraw returns the entries that announce the deletion of a group's copied offset. The target is then no longer
+// expected to have one, but if the deletion fails or is lost, what the target has still counts as a copy.
+func (p *Partition) Withdraw(name cluster.Partition, group string, offset int64) []Entry {
+	entries := []Entry{&Forget{name, group}}
+	if c := p.commits[group]; c != nil {
+		for _, earlier := range c.unknown {
+			entries = append(entries, &Commit{name, group, earlier, false})
+		}
+	}
+	return append(entries, &Commit{name, group, offset, false})
+}
+
 // GroupNames returns the groups that the migration has given an offset, or has tried to.
 func (s *State) GroupNames() map[string]bool {
 	names := map[string]bool{}

@@ -34,10 +34,10 @@ func (s *State) own(e *Problem) bool {
 	return is
 }
 
-// Adopt stores that the replica owns some keys. It needs no Claim, and so does not end the run.
-func (l *Log) Adopt(ctx context.Context, keys []string) (err error) {
+// Interject stores entries of Own and Note for an operator. It needs no Claim, and so does not end the run.
+func (l *Log) Interject(ctx context.Context, entries ...Entry) (err error) {
 	l.producer, err = l.target.NewProducer(ctx)
-	for entries := Own(keys, true); len(entries) > 0 && err == nil; {
+	for len(entries) > 0 && err == nil {
 		generation := l.State.Generation()
 		value, rest := encode(generation, entries, maxRecord)
 		if _, err = l.write(ctx, value); l.State.Generation() == generation { // or else a claim has made it void

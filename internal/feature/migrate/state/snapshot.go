@@ -43,12 +43,12 @@ func (s *State) entries() []Entry {
 		for index, p := range t.Partitions {
 			all = append(all, p.entries(cluster.Partition{Topic: name, Index: index})...)
 		}
-		all = append(all, &Finish{name, t.Finished, t.Applied})
+		all = append(append(all, &Finish{name, t.Finished, t.Applied}), noteEntries(name, t.Notes)...)
 	}
 	for _, p := range s.Problems {
 		all = append(all, &p)
 	}
-	return append(all, Own(slices.Collect(maps.Keys(s.Owned)), true)...)
+	return slices.Concat(all, Own(slices.Collect(maps.Keys(s.Owned)), true), noteEntries("", s.Notes))
 }
 
 func (p *Partition) entries(name cluster.Partition) []Entry {

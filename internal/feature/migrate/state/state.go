@@ -39,6 +39,8 @@ type State struct {
 	Source Source
 	// Owned has the keys of the ACLs, quotas, users and configs that a replica may change and remove.
 	Owned map[string]bool
+	// Notes are those about the whole migration.
+	Notes map[string]string
 
 	claimed      position // where Claim is; generation 0 before the first run
 	lastSnapshot struct{ offset, size int64 }
@@ -84,6 +86,7 @@ type Topic struct {
 	Complete int64
 	// Groups is the last such entry.
 	Groups Groups
+	Notes  map[string]string
 }
 
 // Partition is the state of a partition.
@@ -278,7 +281,7 @@ func (e *Stale) apply(s *State, _ position) error {
 }
 
 func (e *Problem) apply(s *State, _ position) error {
-	if s.own(e) {
+	if s.own(e) || s.note(e) {
 		return nil
 	}
 	if s.Problems == nil {

@@ -24,6 +24,7 @@ type Verification struct {
 	Equal    bool             `json:"equal"`
 	Topics   []VerifiedTopic  `json:"topics"`
 	Findings []assess.Finding `json:"findings"`
+	LeftOut  []string         `json:"left_out,omitempty"`
 	// Offsets is the migration's mode.
 	Offsets pair.Offsets `json:"offsets"`
 }
@@ -71,7 +72,7 @@ func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verific
 		return nil, pair.ErrNoTopics
 	}
 	verdict := assess.Assess(assess.Input{Snapshot: s, Options: p.Options})
-	result := &Verification{Equal: true, Topics: []VerifiedTopic{}, Findings: []assess.Finding{}, Offsets: p.Offsets()}
+	result := &Verification{Equal: true, Topics: []VerifiedTopic{}, Findings: []assess.Finding{}, Offsets: p.Offsets(), LeftOut: verdict.LeftOut}
 	for _, problem := range verdict.Problems {
 		if problem.Kind == assess.Notice || problem.Kind == assess.Vanished {
 			result.Findings = append(result.Findings, assess.FindingsOf([]assess.Problem{problem})...)
