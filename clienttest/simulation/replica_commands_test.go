@@ -70,7 +70,7 @@ func (s *replicaScene) migrate(name string, flags ...string) *migrateProcess {
 	var ctx context.Context
 	ctx, p.cancel = context.WithCancel(network.With(s.t.Context(), p.Process))
 	args := slices.Concat([]string{"migrate", name, "--json", "--to", s.replica.Address()}, flags)
-	if name != "promote" {
+	if name != "promote" && name != "accept" {
 		args = append(args, "--from", s.source.Address())
 	}
 	log := s.Log.Named(name)

@@ -42,6 +42,13 @@ func (s *replicaScene) promote(fleet []*rawProducer) {
 	s.heal(func(*replicaOutage) bool { return true })
 	s.wait(s.upTo(5 * time.Second))
 
+	full := s.replica.Config.Storage.Backend == "embedded" && s.random.IntN(3) == 0
+	if s.wait(time.Until(s.replica.fullUntil) + time.Millisecond); full {
+		s.active = append(s.active, s.fillDisk(s.replica))
+		s.active[len(s.active)-1].until = time.Now().Add(time.Hour)
+		s.log.Info(struck, ": the disk is full at the promotion")
+		s.wait(diskCheckTime)
+	}
 	s.replica.observe()
 	before := slices.Clone(s.replica.history.of(fleetPlace).now.records)
 	p := s.migrate("promote")
@@ -55,6 +62,8 @@ func (s *replicaScene) promote(fleet []*rawProducer) {
 			require.LessOrEqual(s.t, offset, log.End, "lost: %s would skip records of the promoted %v", group, at)
 		}
 	}
+	s.heal(func(*replicaOutage) bool { return true })
+	s.wait(time.Until(s.replica.fullUntil))
 	s.produceThroughPromotion(fleet)
 	for _, r := range before {
 		if !s.source.history.of(fleetPlace).trimmed[r] {

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -53,6 +55,13 @@ var replicaFaults = []struct {
 	{"a topic is recreated", (*replicaScene).recreateTopic},
 	{"a topic gets a partition", (*replicaScene).growTopic},
 	{"tombstones expire while the run is down", (*replicaScene).expireTombstones},
+	{"the source is restored from a backup", (*replicaScene).restoreSource},
+	{"the source is killed between two writes", func(s *replicaScene) *replicaOutage { return s.killAtWrite(s.source) }},
+	{"the replica is killed between two writes", func(s *replicaScene) *replicaOutage { return s.killAtWrite(s.replica) }},
+	{"the source's disk is full", func(s *replicaScene) *replicaOutage { return s.fillDisk(s.source) }},
+	{"the replica's disk is full", func(s *replicaScene) *replicaOutage { return s.fillDisk(s.replica) }},
+	{"the operator creates something on the replica", (*replicaScene).makeLocal},
+	{"the operator changes a copy on the replica", (*replicaScene).spoilCopy},
 }
 
 // strike injects a fault at a random request of migrate, and so in any phase of a run or command.
@@ -60,7 +69,8 @@ func (s *replicaScene) strike(lasts time.Duration) {
 	trap := &requestTrap{reached: make(chan string, 1), resume: make(chan struct{})}
 	trap.countdown.Store(1 + s.random.Int64N(100))
 	s.trap.Store(trap)
-	defer close(trap.resume)
+	s.rollback, s.resume = nil, sync.OnceFunc(func() { close(trap.resume) })
+	defer s.resume()
 	defer s.trap.Store(nil)
 	phase := "between requests"
 	select {
@@ -76,7 +86,7 @@ func (s *replicaScene) strike(lasts time.Duration) {
 				if o.until.IsZero() {
 					o.until = time.Now().Add(lasts)
 				}
-				s.active = append(s.active, o)
+				s.active, s.struck = append(s.active, o), s.struck+1
 				s.log.Infof("%s: %s (%s), %s, for %v", struck, f.name, o.subject, phase, time.Until(o.until).Round(time.Second))
 				return
 			}
@@ -87,7 +97,7 @@ func (s *replicaScene) strike(lasts time.Duration) {
 // heal ends the outages that are due.
 func (s *replicaScene) heal(due func(*replicaOutage) bool) {
 	s.active = slices.DeleteFunc(s.active, func(o *replicaOutage) bool {
-		if !due(o) || o.needsSource && !s.source.up() {
+		if !due(o) || o.needsSource && !s.source.writable() {
 			return false
 		}
 		s.log.Info("healing: ", o.subject)
@@ -108,12 +118,43 @@ func (s *replicaScene) stop(side *replicaSide, crash func()) *replicaOutage {
 	return &replicaOutage{subject: side.name, heal: func() { s.boot(side) }, blocks: allPlaces}
 }
 
+// killAtWrite lets the run go on, and kills a side before a random write to its files.
+func (s *replicaScene) killAtWrite(side *replicaSide) *replicaOutage {
+	if side.Config.Storage.Backend != "embedded" {
+		return nil
+	}
+	return s.stop(side, func() {
+		s.resume()
+		side.BeforeWrite(1+s.random.Int64N(30), 3*time.Second, side.Kill)
+	})
+}
+
+func (s *replicaScene) fillDisk(side *replicaSide) *replicaOutage {
+	if !side.writable() || side.Config.Storage.Backend != "embedded" {
+		return nil
+	}
+	free := side.FillDisk()
+	side.fullUntil = time.Now().Add(time.Hour)
+	return &replicaOutage{subject: "the disk of the " + side.name, blocks: func(place) bool { return side == s.replica }, heal: func() {
+		free()
+		side.fullUntil = time.Now().Add(diskCheckTime)
+	}}
+}
+
+// diskCheckTime is above the time in which a store notices a change of its free space.
+const diskCheckTime = 6 * time.Second
+
 // powerOff calls restarted with the state of each partition before the failure, while migrate is still cut off.
-func (s *replicaScene) powerOff(side *replicaSide, restarted func(p place, old, now logState)) *replicaOutage {
-	o := s.stop(side, func() { side.PowerOff(s.random, pick(s.random, 0, 0, 50)) })
+// The crash is a power failure, unless it is given.
+func (s *replicaScene) powerOff(side *replicaSide, crash func(), restarted func(p place, old, now logState)) *replicaOutage {
+	if crash == nil {
+		crash = func() { side.PowerOff(s.random, pick(s.random, 0, 0, 50)) }
+	}
+	o, alone := s.stop(side, crash), s.struck == 0
 	if o == nil {
 		return nil
 	}
+	side.losses++
 	before := map[place]logState{}
 	for _, p := range side.history.places() {
 		before[p] = side.history.of(p).now
@@ -124,7 +165,7 @@ func (s *replicaScene) powerOff(side *replicaSide, restarted func(p place, old, 
 			defer s.Network.Cut(s.replica.IP, s.source.IP)()
 		}
 		settings := settingHistory{maps.Clone(side.settings.since), maps.Clone(side.settings.until)}
-		if s.boot(side); side == s.replica && s.inside {
+		if s.boot(side); side == s.replica {
 			side.removeRevived(settings)
 		}
 		for _, p := range side.history.places() {
@@ -134,6 +175,9 @@ func (s *replicaScene) powerOff(side *replicaSide, restarted func(p place, old, 
 			}
 			restarted(p, old, now)
 		}
+		if side == s.source {
+			s.watchForRollback(alone && s.struck == 1)
+		}
 	}
 	return o
 }
@@ -141,10 +185,10 @@ func (s *replicaScene) powerOff(side *replicaSide, restarted func(p place, old, 
 // loseTail is a power failure. Half of the time, the logs have grown past their old ends before migrate gets through again.
 func (s *replicaScene) loseTail() *replicaOutage {
 	regrows := s.random.IntN(2) == 0
-	return s.powerOff(s.source, func(p place, old, now logState) {
+	return s.powerOff(s.source, nil, func(p place, old, now logState) {
 		// A marker may have taken the place of the last batch.
 		if epoch, exists := now.epochs[old.End-1]; old.End > old.Start && (!exists || epoch != old.epochs[old.End-1]) || now.End < old.End {
-			s.judge.damaged[p.topic] = true
+			s.judge.damaged[p.topic], s.tailLost = true, true
 		}
 		for end := now.End; regrows && end < old.End; end++ {
 			s.applications.write(p)
@@ -152,8 +196,16 @@ func (s *replicaScene) loseTail() *replicaOutage {
 	})
 }
 
+// restoreSource goes back to the start of the round, when the source had all topics.
+func (s *replicaScene) restoreSource() *replicaOutage {
+	if s.sourceBackup == nil || slices.ContainsFunc(s.active, func(o *replicaOutage) bool { return strings.HasPrefix(o.subject, "the topic ") }) {
+		return nil
+	}
+	return s.powerOff(s.source, s.sourceBackup, func(p place, _, _ logState) { s.judge.damaged[p.topic], s.tailLost = true, true })
+}
+
 func (s *replicaScene) powerOffReplica() *replicaOutage {
-	return s.withService(s.powerOff(s.replica, func(place, logState, logState) {}))
+	return s.withService(s.powerOff(s.replica, nil, func(place, logState, logState) {}))
 }
 
 // restoreReplica goes back to the start of the round. A power failure takes no records from a mirror, which is synced.
@@ -162,6 +214,7 @@ func (s *replicaScene) restoreReplica() *replicaOutage {
 		return nil
 	}
 	s.judge.damaged[compactedTopic] = true
+	s.replica.losses++
 	return s.withService(s.stop(s.replica, s.restore))
 }
 
@@ -266,7 +319,7 @@ func (s *replicaScene) deny(blocks func(place) bool, denials ...denial) *replica
 func (s *replicaScene) recreateTopic() *replicaOutage {
 	t := pick(s.random, replicaTopics...)
 	o := &replicaOutage{subject: "the topic " + t.name, blocks: placesOf(t.name), sparesCommits: true, needsSource: true, heal: func() { s.source.createTopic(t) }}
-	if !s.source.up() || s.suffers(o.subject) {
+	if !s.source.writable() || s.suffers(o.subject) {
 		return nil
 	}
 	s.source.deleteTopic(t.name)
@@ -283,7 +336,7 @@ func (s *replicaScene) recreateTopic() *replicaOutage {
 // growTopic is no failure, but it makes what a run knows of a topic incomplete.
 func (s *replicaScene) growTopic() *replicaOutage {
 	t, places := pick(s.random, replicaTopics...), s.source.history.places()
-	if !s.source.up() || t.name == compactedTopic || !slices.Contains(places, place{t.name, 0}) || slices.Contains(places, place{t.name, t.partitions}) {
+	if !s.source.writable() || t.name == compactedTopic || !slices.Contains(places, place{t.name, 0}) || slices.Contains(places, place{t.name, t.partitions}) {
 		return nil
 	}
 	resp := ask[*kmsg.CreatePartitionsResponse](s.source, 1, &kmsg.CreatePartitionsRequest{

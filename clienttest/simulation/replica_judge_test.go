@@ -26,6 +26,10 @@ type replicaJudge struct {
 	replicaOracle
 	sourceSettings, replicaSettings *settingHistory
 	t                               *testing.T
+	// removes says that the replica deletes the commits that the source has deleted.
+	removes bool
+	// positionsJudged is when positions was last called, and recopied when recopy was.
+	positionsJudged, recopied time.Time
 	// damaged has the topics whose copy a fault may have made useless, and whether that holds back commits.
 	damaged map[string]bool
 	// copyable and committable say since when nothing has kept a partition's records, and any commit, from being copied.
@@ -35,10 +39,10 @@ type replicaJudge struct {
 	behind time.Time
 }
 
-func newReplicaJudge(t *testing.T, source, replica *replicaSide) *replicaJudge {
+func newReplicaJudge(t *testing.T, source, replica *replicaSide, removes bool) *replicaJudge {
 	return &replicaJudge{
 		replicaOracle: replicaOracle{source.history, replica.history}, sourceSettings: &source.settings, replicaSettings: &replica.settings,
-		t: t, damaged: map[string]bool{}, copyable: map[place]time.Time{}, committable: time.Now(),
+		t: t, removes: removes, damaged: map[string]bool{}, copyable: map[place]time.Time{}, committable: time.Now(),
 	}
 }
 
@@ -49,7 +53,7 @@ type claim struct {
 	topic, group string
 	// records says that none is missing, exact that there are no others, and commits that the groups have theirs.
 	records, exact, commits bool
-	// added says that no ACL or quota is missing, and alike that the ACLs, quotas and users are the same.
+	// added says that no ACL or quota is missing, and alike that all settings are the same.
 	added, alike bool
 	// present says that it is not enough if the replica has had the data, and has lost it since.
 	present bool
@@ -77,6 +81,9 @@ func (j *replicaJudge) refute(c claim) (why string) {
 		for _, group := range replicaGroups {
 			if c.commits && cmp.Or(c.group, group) == group {
 				why = cmp.Or(why, j.uncommitted(group, p, c.asOf, had))
+				if j.removes {
+					why = cmp.Or(why, j.leftover(group, p, c.asOf))
+				}
 			}
 		}
 	}
@@ -106,7 +113,7 @@ func (j *replicaJudge) signals(s runSignals) {
 	}
 	j.require("commit_lag_seconds is low", claim{asOf: observedBy(s.commits()), commits: noErrors})
 	if asOf := observedBy(s.commits()); noErrors && !asOf.IsZero() {
-		j.require("errors is 0", claim{asOf: asOf.Add(-settingsTime), added: true})
+		j.require("errors is 0", claim{asOf: asOf.Add(-settingsTime), added: !j.removes}) // a replica counts what waits as a difference
 		j.require("differences is 0", claim{asOf: asOf.Add(-settingsTime), alike: s.metrics["differences"] == 0})
 	}
 	if s.ready {
@@ -182,20 +189,38 @@ func (r migrateReport) names(object string) bool {
 	return false
 }
 
-// progress requires that whatever no fault keeps from being copied is copied in time.
-func (j *replicaJudge) progress(active []*replicaOutage) {
+// positions requires that a position arrives only after the records that the source had before it.
+func (j *replicaJudge) positions() {
+	for r, arrived := range j.replica.of(place{positionTopic, 0}).since {
+		written := j.source.of(place{positionTopic, 0}).since[r]
+		if arrived.After(j.positionsJudged) && written.After(j.recopied) && len(j.damaged) == 0 {
+			asOf := written.Add(-time.Second)
+			for _, p := range j.source.places() {
+				if why := j.missing(p, asOf, asOf); why != "" && p.topic != positionTopic {
+					j.t.Fatalf("overtaken: the replica has the position %v, but %s", r, why)
+				}
+			}
+		}
+	}
+	j.positionsJudged = time.Now()
+}
+
+// progress requires that whatever no fault keeps from being copied is copied in time. After a lost tail, rewinds may wait.
+func (j *replicaJudge) progress(active []*replicaOutage, mayWait bool) {
 	now := time.Now()
 	for _, holds := range j.damaged {
 		if holds {
 			j.committable = now
 		}
 	}
-	if slices.ContainsFunc(active, func(o *replicaOutage) bool { return !o.sparesCommits }) {
+	if mayWait || slices.ContainsFunc(active, func(o *replicaOutage) bool { return !o.sparesCommits }) {
 		j.committable = now
 	}
 	for _, p := range j.source.places() {
 		blocked := slices.ContainsFunc(active, func(o *replicaOutage) bool { return o.blocks(p) })
-		if p.topic == compactedTopic {
+		if p.topic == positionTopic {
+			blocked = blocked || j.committable.Equal(now)
+		} else if p.topic == compactedTopic {
 			j.noteTombstones(blocked)
 		}
 		if _, damaged := j.damaged[p.topic]; blocked || damaged || j.copyable[p].IsZero() {
@@ -232,7 +257,7 @@ func (j *replicaJudge) noteTombstones(blocked bool) {
 // recopy notes that the operator has deleted a topic's copy. Any other topic has to recover by itself.
 func (j *replicaJudge) recopy(topic string) {
 	delete(j.damaged, topic)
-	j.committable = time.Now()
+	j.committable, j.recopied = time.Now(), time.Now()
 	for p := range j.copyable {
 		if p.topic == topic {
 			j.copyable[p] = time.Now()

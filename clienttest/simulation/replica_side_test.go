@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
@@ -35,6 +36,9 @@ type replicaSide struct {
 	// runIP is the address from which the side gets the run's requests.
 	runIP netip.Addr
 	trap  *atomic.Pointer[requestTrap]
+	// losses counts its power failures and restores. fullUntil is when it has noticed that its disk has space again.
+	losses    int
+	fullUntil time.Time
 	// denied are the ACLs against migrate that the side is meant to have.
 	denied []denial
 
@@ -60,10 +64,12 @@ func newReplicaSide(t *testing.T, name string, g *sim.Gateway, trap *atomic.Poin
 
 func (s *replicaSide) up() bool { return s.Backend() != nil }
 
+func (s *replicaSide) writable() bool { return s.up() && time.Now().After(s.fullUntil) }
+
 func (s *replicaSide) observe() {
 	if b := s.Backend(); b != nil {
 		require.NoError(s.t, s.history.observe(s.t.Context(), b), "reading the %s", s.name)
-		settings, err := s.stores.Load().read(s.t.Context())
+		settings, err := s.stores.Load().read(s.t.Context(), b)
 		require.NoError(s.t, err, "reading the settings of the %s", s.name)
 		s.settings.update(settings)
 	}
@@ -169,9 +175,11 @@ func (s *replicaSide) storeACLs() {
 	if !s.up() || s.name != "source" {
 		return
 	}
-	for _, deleted := range s.stores.Load().ACLs.DeleteACLs(s.t.Context(), []security.ACLFilter{
-		aclsOf(kmsg.ACLResourceTypeTopic, nil), aclsOf(kmsg.ACLResourceTypeGroup, nil), aclsOf(kmsg.ACLResourceTypeCluster, nil),
-	}) {
+	filters := []security.ACLFilter{aclsOf(kmsg.ACLResourceTypeTopic, nil), aclsOf(kmsg.ACLResourceTypeGroup, nil), aclsOf(kmsg.ACLResourceTypeCluster, nil)}
+	for i := range filters {
+		filters[i].Principal = new("User:*")
+	}
+	for _, deleted := range s.stores.Load().ACLs.DeleteACLs(s.t.Context(), filters) {
 		require.NoError(s.t, deleted.Err)
 	}
 	var req kmsg.CreateACLsRequest

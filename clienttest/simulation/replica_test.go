@@ -3,12 +3,14 @@
 package simulation
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -71,6 +73,17 @@ type replicaScene struct {
 	active  []*replicaOutage
 	// restore brings back the replica's backup. It is nil if there is none.
 	restore func()
+	// sourceBackup is restore for the source.
+	sourceBackup func()
+	// resume lets the request go on that a fault has held.
+	resume func()
+	// struck counts the faults since roundBegan.
+	struck     int
+	roundBegan time.Time
+	// tailLost says that the source has at some time lost records.
+	tailLost bool
+	// rollback, unless nil, must last until the next fault or repair.
+	rollback *rollbackWatch
 	// signals are the latest, and zero if the run did not respond.
 	signals runSignals
 	// quiet stops the applications. settled says that the replica has been healthy. ending says that the run may end.
@@ -100,7 +113,7 @@ func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
 		s.replica.Config.Storage.Compaction.Interval = time.Hour
 	}
 	s.log.Infof("seed %d: the replica's backend is %s; it runs inside the gateway: %t", seed, s.replica.Config.Storage.Backend, s.inside)
-	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source, s.replica)
+	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source, s.replica, s.inside)
 	s.monitor = &http.Client{Transport: &http.Transport{DialContext: s.Clients.DialContext, DisableCompression: true}}
 	t.Cleanup(func() {
 		s.monitor.CloseIdleConnections()
@@ -128,6 +141,7 @@ func (s *replicaScene) followFromInside() {
 	s.replica.IP = netip.MustParseAddr("127.0.0.2")
 	c := &s.replica.Config
 	c.Replica.Source, c.Replica.User, c.Replica.PasswordFile, c.Replica.Mechanism = []string{address}, replicatorUser, password, "SCRAM-SHA-256"
+	c.Replica.PositionTopics = []string{positionTopic}
 	c.Server.Listen, c.Admin.Listen = s.replica.Address(), netip.AddrPortFrom(s.replica.IP, 9644).String()
 	s.source.runIP, s.replica.runIP = s.replica.IP, netip.MustParseAddr("127.0.0.1")
 }
@@ -144,7 +158,7 @@ func (s *replicaScene) boot(side *replicaSide) {
 
 func (s *replicaScene) startService() {
 	if !s.inside {
-		s.service = s.migrate("run", "--offsets", "same", "--follow", "--admin-listen", replicaAdmin)
+		s.service = s.migrate("run", "--offsets", "same", "--follow", "--position-topics", positionTopic, "--admin-listen", replicaAdmin)
 	}
 }
 
@@ -168,7 +182,9 @@ func (s *replicaScene) tick() {
 		s.judge.signals(signals)
 	}
 	if !s.ending {
-		s.judge.progress(s.active)
+		s.requireNoRollback()
+		s.judge.positions()
+		s.judge.progress(s.active, s.tailLost && s.signals.metrics["errors"] > 0)
 	}
 }
 
@@ -187,6 +203,10 @@ func (s *replicaScene) round() {
 	if s.settled && s.replica.Config.Storage.Backend == "embedded" {
 		s.restore = s.replica.Backup()
 		defer func() { s.restore = nil }()
+	}
+	if s.struck, s.roundBegan = 0, time.Now(); s.settled {
+		s.sourceBackup = s.source.Backup()
+		defer func() { s.sourceBackup = nil }()
 	}
 	s.wait(s.upTo(pick(s.random, time.Second, 30*time.Second))) // unsynced data builds up
 	// Most faults are short, which is cheap. Some outlast the minute that /readyz allows.
@@ -226,11 +246,11 @@ func (s *replicaScene) status() migrateReport {
 }
 
 // recover returns once the replica is healthy. The operator does only what the manual says: delete the
-// copy of a topic that status calls broken, and reset a commit that is beyond the end of the source's log.
-// The run is not restarted.
+// copy of a topic that status calls broken, reset a commit that is beyond the end of the source's log, remove
+// what was made on the replica, and accept the changes that wait after a lost tail. The run is not restarted.
 func (s *replicaScene) recover() {
 	healed := time.Now()
-	for repaired := healed; !s.judge.healthy(s.signals, healed, s.inside); s.tick() {
+	for repaired := healed; !s.judge.healthy(s.signals, healed, s.inside) || slices.ContainsFunc(s.replica.settings.sorted(), isLocal); s.tick() {
 		if time.Since(healed) > recoveryTime {
 			s.status()
 			s.t.Fatalf("stuck: the replica is not healthy %v after the faults: %s %v", recoveryTime, s.signals.reason, s.signals.metrics)
@@ -241,23 +261,33 @@ func (s *replicaScene) recover() {
 		}
 	}
 	s.log.Info("the replica is healthy")
+	s.rollback = nil
 	clear(s.judge.damaged)
 	s.settled = true
 }
 
 func (s *replicaScene) repair() {
+	s.rollback = nil
+	s.removeLocal()
 	for _, p := range s.source.history.places() {
 		for _, group := range replicaGroups {
 			if log := s.source.history.of(p).now; log.commits[group] > log.End {
-				s.applications.commit(group, p, log.End)
+				s.source.commit(group, p, log.End)
 			}
 		}
 	}
-	if len(s.judge.damaged) == 0 {
+	if len(s.judge.damaged) == 0 && (!s.tailLost || s.signals.metrics["errors"] == 0) {
 		return
 	}
-	for _, t := range s.status().Topics {
-		if !slices.Contains([]string{"stopped", "blocked", "stale"}, t.State) || !slices.Contains(s.replica.history.places(), place{t.Name, 0}) {
+	report := s.status()
+	if s.tailLost && strings.Contains(fmt.Sprint(report.Findings, s.signals.reason), "migrate accept") {
+		p := s.migrate("accept")
+		s.await(p)
+		require.NoError(s.t, p.err, "stuck: accept fails")
+	}
+	for _, t := range report.Topics {
+		grown := strings.Contains(fmt.Sprint(report.Findings), "the topic "+t.Name+" differs on the target; it has")
+		if !slices.Contains([]string{"stopped", "blocked", "stale"}, t.State) && !grown || !slices.Contains(s.replica.history.places(), place{t.Name, 0}) {
 			continue
 		}
 		if _, damaged := s.judge.damaged[t.Name]; damaged {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/core/security"
 )
 
 // The applications of a replica's source. They send single requests from the test's goroutine, so
@@ -27,6 +28,8 @@ type replicaTopic struct {
 const (
 	busyTopic      = "orders"
 	compactedTopic = "prices"
+	// positionTopic is held back like commits. Its name is like those of a broker's own topics.
+	positionTopic = "__positions"
 	// tombstoneTime is the compacted topic's delete.retention.ms.
 	tombstoneTime = 30 * time.Second
 	// keptRecords and liveKeys keep the logs short, and so the oracle cheap.
@@ -40,6 +43,7 @@ var (
 			"cleanup.policy": "compact", "delete.retention.ms": fmt.Sprint(tombstoneTime.Milliseconds()), "max.compaction.lag.ms": "5000",
 		}},
 		{"audit", 1, nil},
+		{positionTopic, 1, nil},
 	}
 	replicaGroups = []string{"billing", "reports"} // the first commits more often
 )
@@ -106,13 +110,14 @@ type sourceApplications struct {
 	// transaction is nil unless one is open. committed counts those that were.
 	transaction *rawProducer
 	committed   int
+	varied      security.ACL // the last of varyACL
 }
 
 // step does what the applications do in one tick.
 func (a *sourceApplications) step() {
 	for _, p := range a.source.history.places() {
-		// The last topic is idle most of the time.
-		if _, offline := a.source.isOffline(p); offline || a.random.IntN(2) == 0 || p.topic == "audit" && a.random.IntN(10) > 0 {
+		// The audit topic is idle most of the time.
+		if _, offline := a.source.isOffline(p); offline || a.random.IntN(2) == 0 || p.topic == "audit" && a.random.IntN(10) > 0 || p.topic == positionTopic && a.random.IntN(3) > 0 {
 			continue
 		}
 		a.write(p)
@@ -121,13 +126,21 @@ func (a *sourceApplications) step() {
 			if a.random.IntN(100) == 0 {
 				rewind = a.random.Int64N(keptRecords)
 			}
-			a.commit(replicaGroups[a.random.IntN(5)/4], p, max(log.Start, log.LastStable-rewind))
+			a.source.commit(replicaGroups[a.random.IntN(5)/4], p, max(log.Start, log.LastStable-rewind))
 		} else if p.topic != compactedTopic && log.LastStable-log.Start > 2*keptRecords {
 			a.trim(p, log.LastStable-keptRecords)
 		}
 	}
-	if a.random.IntN(8) == 0 {
+	if a.random.IntN(4) == 0 {
 		a.administer()
+	}
+	if a.random.IntN(30) == 0 {
+		group := pick(a.random, replicaGroups...)
+		if a.source.observe(); a.random.IntN(2) == 0 {
+			ask[*kmsg.DeleteGroupsResponse](a.source, 1, &kmsg.DeleteGroupsRequest{Groups: []string{group}})
+		} else {
+			a.source.remove(setting{kind: commitKind, name: group + "/" + pick(a.random, replicaTopics...).name})
+		}
 	}
 	if a.random.IntN(3) == 0 && !a.endTransaction() {
 		a.beginTransaction()
@@ -151,15 +164,17 @@ func (a *sourceApplications) records(p place) []recordtest.Record {
 }
 
 func (a *sourceApplications) write(p place) {
-	require.NoError(a.t, a.source.produce(nil, p, a.records(p)...))
+	if err := a.source.produce(nil, p, a.records(p)...); a.source.writable() {
+		require.NoError(a.t, err)
+	}
 }
 
-func (a *sourceApplications) commit(group string, p place, offset int64) {
+func (s *replicaSide) commit(group string, p place, offset int64) {
 	partitions := []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset, LeaderEpoch: -1}}
-	resp := ask[*kmsg.OffsetCommitResponse](a.source, 7, &kmsg.OffsetCommitRequest{
+	resp := ask[*kmsg.OffsetCommitResponse](s, 7, &kmsg.OffsetCommitRequest{
 		Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: p.topic, Partitions: partitions}},
 	})
-	require.NoError(a.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	require.NoError(s.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
 func (a *sourceApplications) trim(p place, before int64) {
