@@ -73,7 +73,7 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), migration(), profiles(o)}
+	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), rehearse(o), migration(), profiles(o)}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes

@@ -36,6 +36,7 @@ var requiredPermissions = map[string]string{
 	"offsets list":      "DESCRIBE on each topic",
 	"produce":           "WRITE on the topic",
 	"consume":           "READ on the topics, and on the group with --group",
+	"rehearse":          "CREATE, WRITE, READ and DELETE on the topics, READ and DELETE on the groups, and WRITE on the transactional IDs that begin with --prefix",
 	"acls list":         "DESCRIBE on the cluster",
 	"acls create":       "ALTER on the cluster",
 	"acls delete":       "ALTER on the cluster",

@@ -1,0 +1,2 @@
+// Package rehearsal tests the command rehearse against simulated deployments.
+package rehearsal
