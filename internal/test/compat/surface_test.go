@@ -57,6 +57,7 @@ func takeTour(t *testing.T, p program) *tour {
 	o.iggy()
 	o.scaleOut()
 	o.offlineCommands()
+	o.localCommands()
 	o.rehearsal()
 	o.migration()
 	o.replica()
