@@ -187,6 +187,7 @@ func (p *actionPage) skipRecord(ctx context.Context, client kmsg.Requestor) erro
 	p.Form.Set("offsets", fmt.Sprintln(step.Topic, step.Index, step.New))
 	err := p.resetOffsets(ctx, client)
 	p.Done = fmt.Sprintf("The record was skipped. When you start the group's members, they continue at offset %d of partition %d.", step.New, step.Index)
+	p.Next = choice{Label: "Open the skipped record", Link: linkWith("message", recordQuery(step.Topic, step.Index, step.New-1))}
 	return err
 }
 

@@ -60,7 +60,9 @@ func (p *actionPage) typedRecord() (r record.Record, err error) {
 	case p.Form.Has("tombstone") && value != "":
 		return r, errors.New("value: a tombstone has none")
 	case p.Form.Has("tombstone"):
-	case edited.schema.Type != "" && p.Schemas.Value.Missing:
+	case p.Form.Has("decoded") && !edited.Decoded() && !p.Form.Has("plain"):
+		return r, errors.New("value: the record's own schema cannot be read now, so its type is unknown; try again")
+	case edited.Decoded() && p.Schemas.Value.Missing:
 		return r, fmt.Errorf("value: it was decoded from a schema, but the subject %s does not exist", p.Schemas.Value.Subject)
 	default:
 		if r.Value, err = p.Schemas.Value.encode([]byte(value), edited.schema); err != nil {

@@ -42,6 +42,9 @@ type editable struct {
 	KeptHeaders []browse.Header
 }
 
+// Decoded reports whether the value was decoded with a schema.
+func (e editable) Decoded() bool { return e.schema.Type != "" }
+
 // KeepsKey reports whether an empty field stands for the record's own key.
 func (e editable) KeepsKey() bool { return e.KeptKey != nil }
 
@@ -138,6 +141,9 @@ func (s *sourceRecord) fill(form url.Values, t backend.Topic) {
 	form.Set("key", s.key)
 	form.Set("value", s.value)
 	form.Set("headers", s.headers)
+	if s.Decoded() {
+		form.Set("decoded", "on")
+	}
 	if s.Value.Data == nil {
 		form.Set("tombstone", "on")
 	}

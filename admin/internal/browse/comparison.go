@@ -36,7 +36,7 @@ var (
 func parseComparison(text string) *comparison {
 	text = strings.TrimSpace(text)
 	parts := member.FindStringSubmatch(text)
-	if parts == nil {
+	if parts == nil || text[0] != '"' && strings.Contains(text, "=") { // as in dc:title=Dune
 		if parts = equality.FindStringSubmatch(text); parts == nil {
 			return nil
 		}

@@ -31,7 +31,8 @@ func TestComparison(t *testing.T) {
 		require.Nil(t, parseComparison(text), text)
 	}
 	for text, document := range map[string]string{
-		"value == Plain": "plain", "value=1": `{"value":1}`, "$ref=a": `{"$ref":"a"}`, "$[1].id=2": `[{},{"id":2}]`, "$=7": "7", "$..a=1": `{"a":{"a":1}}`,
+		"value == Plain": "plain", "value=1": `{"value":1}`, "dc:title=x": `{"dc:title":"x"}`, `"a": "b=c"`: `{"a":"b=c"}`,
+		"$ref=a": `{"$ref":"a"}`, "$[1].id=2": `[{},{"id":2}]`, "$=7": "7", "$..a=1": `{"a":{"a":1}}`,
 		strings.Repeat("..a", 30) + "=1": strings.Repeat(`{"a":`, 60) + "1" + strings.Repeat("}", 60),
 	} {
 		require.True(t, parseComparison(text).holdsIn(".value", []byte(document)), text)

@@ -46,7 +46,6 @@ func TestGettingPastABadRecordInABrowser(t *testing.T) {
 		require.Equal(t, "Partition 1, offset 1", b.text(t, "h1"))
 	}
 	require.Zero(t, eval[int](t, bob, `document.querySelectorAll(".actions a").length`))
-	record := eval[string](t, alice, "location.href")
 	// refuseBob has bob submit the form that alice has open.
 	refuseBob := func(reason string) {
 		before := g.state(t)
@@ -63,7 +62,7 @@ func TestGettingPastABadRecordInABrowser(t *testing.T) {
 	alice.follow(t, "form.action button")
 	require.Contains(t, g.state(t), "billing:orders/0=1 billing:orders/1=2")
 
-	alice.open(t, record, 1280)
+	alice.follow(t, ".notice a")
 	alice.follow(t, `.actions a[href*="/console/produce"]`)
 	refuseBob(`needs WRITE on TOPIC "orders"`)
 	alice.quiet(t, "the pages of alice")

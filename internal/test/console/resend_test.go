@@ -32,7 +32,7 @@ func (g running) contents(t *testing.T, topic string, partition, offset int) (fi
 // filledForm returns what the form for producing would submit as it is.
 func filledForm(page string) url.Values {
 	form := url.Values{}
-	for _, name := range []string{"key", "partition"} {
+	for _, name := range []string{"key", "partition", "decoded"} {
 		form[name] = matches(`name="`+name+`" value="([^"]*)"`, page)
 	}
 	for _, name := range []string{"value", "headers"} {
@@ -181,6 +181,8 @@ func TestAnEditedRecordKeepsItsType(t *testing.T) {
 	require.Contains(t, words(g.decoded(t, "messages?name=protobuf&offset=1")), `Key "customer-1" Avro, schema 4 Value {"sku":"A-1","sizes":[38,40]} Protobuf shop.Refund.Line`)
 	require.Empty(t, g.contents(t, "protobuf", 0, 1)["headers"])
 	g.submit(t, edit+"notes", form, http.StatusBadRequest, "the subject notes-value does not exist")
+	require.NoError(t, g.client.ProduceSync(t.Context(), &kgo.Record{Topic: "protobuf", Value: []byte("\x00\x00\x00\x00\x63lost")}).FirstErr())
+	g.submit(t, "produce?name=protobuf&source=protobuf&partition=0&offset=2", form, http.StatusBadRequest, "its type is unknown")
 }
 
 func TestOnlyAProducerLearnsTheSchema(t *testing.T) {
