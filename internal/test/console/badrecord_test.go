@@ -87,7 +87,7 @@ func TestSkippingARecord(t *testing.T) {
 
 	// The group stays known while the user looks further on.
 	later := g.page(t, linkTo(t, g.page(t, linkTo(t, record, "Messages")), "Offset 2"))
-	require.Contains(t, words(g.page(t, linkTo(t, later, "Skip this record"))), "This also skips the 1 offset before the record")
+	require.Contains(t, words(g.page(t, linkTo(t, later, "Skip this record"))), "This also skips 1 earlier offset")
 
 	g.submit(t, skip, "from=0", http.StatusBadRequest, "has moved since the preview")
 	g.submit(t, skip, "from=1&offsets=jobs+0+3", http.StatusOK, "continue at offset 2 of partition 1")
