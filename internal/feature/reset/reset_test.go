@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestPlan(t *testing.T) {
 	p := Partition{Topic: "orders", Index: 1, Committed: 12, Start: 10, End: 20, AtTime: 17}
