@@ -29,11 +29,16 @@ import (
 // Partitions that are added later cannot be renewed like that: a native client may write to them at
 // once, and a late deletion would take their records.
 
-// maxRenewals limits how often a new topic's partitions are replaced because of new connections.
-const maxRenewals = 5
+const (
+	// maxRenewals limits how often a new topic's partitions are replaced because of new connections.
+	maxRenewals = 5
+	// maxStagings limits how often a creation starts over because of other gateways' sweeps.
+	maxStagings = 10
+)
 
 var (
 	errRestarting = errors.New("the Iggy server may have restarted while it created a topic")
+	errSwept      = errors.New("another gateway has taken a new topic for a leftover, and deleted it")
 	errNotErased  = errors.New("the Iggy server has not yet removed the files of a topic")
 )
 
@@ -49,13 +54,24 @@ type staging struct {
 	swept sync.Map
 }
 
-// createStaged creates a topic whose directories hold nothing of an earlier one.
-func (d *Driver) createStaged(ctx context.Context, t driver.Topic, partitions uint32, options codec.Options) (err error) {
+// createStaged creates a topic whose directories hold nothing of an earlier one. A sweep cannot tell a
+// leftover from another gateway's work, so that gateway starts over. It does so without a sweep of its own.
+func (d *Driver) createStaged(ctx context.Context, t driver.Topic, partitions uint32, options codec.Options) error {
+	for range maxStagings {
+		if err := d.stage(ctx, t, partitions, options); !errors.Is(err, errSwept) {
+			return err
+		}
+	}
+	return driver.Unavailable(errSwept)
+}
+
+// stage is one attempt of createStaged.
+func (d *Driver) stage(ctx context.Context, t driver.Topic, partitions uint32, options codec.Options) (err error) {
 	staged := driver.Topic{Stream: t.Stream, Name: fmt.Sprint(driver.StagedPrefix, "topic-", rand.Uint64())} // #nosec G404 -- no secret
 	d.staging.active.Store(staged, true)
 	defer func() {
 		d.forget(staged)
-		if d.staging.active.Delete(staged); err != nil {
+		if d.staging.active.Delete(staged); err != nil && !errors.Is(err, errSwept) {
 			d.staging.swept.Delete(t.Stream)
 		}
 	}()
@@ -77,7 +93,10 @@ func (d *Driver) createStaged(ctx context.Context, t driver.Topic, partitions ui
 	case err == nil:
 		d.logs.created(t, began, generation)
 	case isMissingPartition(err):
-		return driver.Unavailable(errors.New("another gateway has taken a new topic for a leftover, and deleted it"))
+		if err := d.DeleteTopic(ctx, staged); err != nil && !driver.IsMissing(err) { // it may lack only a partition
+			return withoutEffect(err)
+		}
+		return errSwept
 	case driver.Code(err) != 0, ctx.Err() != nil: // otherwise the server is in trouble, and the next sweep deletes it
 		_ = d.DeleteTopic(context.WithoutCancel(ctx), staged)
 	}

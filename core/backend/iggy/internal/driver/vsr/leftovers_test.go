@@ -15,6 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
+const storeOffset = 121 // the code of the request
+
 var smallSegments = driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityWritten, SegmentSize: minSegmentSize}
 
 func (f fixture) create() {
@@ -71,7 +73,6 @@ func TestNewTopicHasNoFilesOfADeletedOne(t *testing.T) {
 }
 
 func TestCrashAtEveryRequestOfACreation(t *testing.T) {
-	const storeOffset = 121
 	for _, at := range []standintest.Fault{
 		{Code: wiretest.CreateTopic}, {Code: storeOffset}, {Code: wiretest.DeletePartitions}, {Code: wiretest.CreatePartitions},
 		{Code: storeOffset, Nth: 2}, {Code: wiretest.UpdateTopic},
@@ -99,6 +100,30 @@ func TestCrashAtEveryRequestOfACreation(t *testing.T) {
 				require.Equal(t, []string{topic.Name}, f.topicNames())
 			})
 		}
+	}
+}
+
+// Gateways share the stream of a topic's bases, and create the first generation of the journal at the same time.
+func TestCreationSurvivesTheSweepOfAnotherGateway(t *testing.T) {
+	for _, code := range []uint32{storeOffset, wiretest.DeletePartitions, wiretest.CreatePartitions, wiretest.UpdateTopic} {
+		t.Run(fmt.Sprint(code), func(t *testing.T) {
+			f, server := fake(t, iggytest.V09)
+			other, err := start(t, config(server), optionsFor(server))
+			require.NoError(t, err)
+			held, created := server.Inject(standintest.Fault{Code: code, Kind: standintest.SilentBefore}), make(chan error)
+			go func() {
+				created <- f.CreateTopic(t.Context(), driver.Topic{Stream: topic.Stream, Name: "first"}, smallSegments)
+			}()
+			<-held.Struck()
+			require.NoError(t, other.CreateTopic(t.Context(), driver.Topic{Stream: topic.Stream, Name: "second"}, smallSegments))
+
+			// The first gateway must not answer with a sweep of its own, or the two would take turns.
+			busy := driver.StagedPrefix + "of the other"
+			require.NoError(t, other.change(t.Context(), pool.NameCreateTopic, codec.CreateTopic(topic.Stream, busy, 1, nil), 1))
+			held.Release()
+			require.NoError(t, <-created)
+			require.ElementsMatch(t, []string{topic.Name, "first", "second", busy}, f.topicNames())
+		})
 	}
 }
 
