@@ -161,10 +161,18 @@ func (l *durableLog) copyFromSource(w *logWriter, n int) {
 	}
 }
 
-// observe reads the last record, and takes the store at its word about what is synced.
+// trustStore takes the store at its word about what is synced. That includes the records that
+// retention is deleting, which a power failure can bring back incompletely.
+func (l *durableLog) trustStore() {
+	if !l.expires {
+		l.raiseSafe(l.m.store.Durable(l.id))
+	}
+}
+
+// observe reads the last record.
 func (l *durableLog) observe() {
 	store := l.m.store
-	l.raiseSafe(store.Durable(l.id))
+	l.trustStore()
 	bounds, err := store.Bounds(l.m.Context(), l.id)
 	if err != nil || bounds.End == bounds.Start {
 		return
@@ -203,7 +211,7 @@ func (l *durableLog) allSafe() {
 
 // idled is called after a working store has had time for flush.ms.
 func (l *durableLog) idled() {
-	if l.raiseSafe(l.m.store.Durable(l.id)); l.flushMs {
+	if l.trustStore(); l.flushMs {
 		l.allSafe()
 	}
 }
@@ -268,7 +276,7 @@ func (l *durableLog) verify() {
 		switch got, ok := found[offset]; {
 		case ok:
 			require.Equal(m, want, got, "%s: offset %d", state, offset)
-		case offset < bounds.Start && (offset < l.doomed || l.expires):
+		case offset < l.doomed, offset < bounds.Start && l.expires:
 		case l.compacted && lastOfKey[want.key()] > offset:
 		default:
 			m.Fatalf("%s: record %v at offset %d is lost", state, want, offset)
@@ -290,5 +298,5 @@ func (l *durableLog) verify() {
 	if l.known = found; m.sync {
 		l.safeBelow = math.MaxInt64
 	}
-	l.safeBelow = min(l.safeBelow, bounds.End)
+	l.safeBelow, l.doomed = min(l.safeBelow, bounds.End), bounds.Start
 }
