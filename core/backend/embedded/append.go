@@ -190,10 +190,10 @@ func (p *partition) roll(now int64) (*segment, error) {
 		if err := p.syncTo(context.Background(), old, old.size); err != nil {
 			return nil, err
 		}
-	} else if old != nil && p.topic.mirrorSource() != "" {
-		// A mirror is a copy of another cluster's topic. Copying resumes at the log end offset, so
-		// it would never refill an earlier segment that a power failure had cut short. Sync the old
-		// segment first.
+	} else if old != nil && p.topic.flushConfig().FlushMessages > 0 {
+		// A power failure must not cut the old segment short and keep the new one. A producer's
+		// retry of a batch in that gap would be acknowledged as a duplicate. A mirror, whose copying
+		// resumes at the log end offset, would never refill it.
 		if err := p.ensureFlusher().flush(p.next); err != nil {
 			return nil, err
 		}

@@ -78,7 +78,7 @@ func run(files []string) error {
 	}
 	var earlier []byte
 	if *resume != "" {
-		if earlier, err = os.ReadFile(*resume); err != nil {
+		if earlier, err = os.ReadFile(*resume); err != nil { // #nosec G304 -- the developer names it
 			return err
 		}
 	}
