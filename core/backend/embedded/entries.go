@@ -17,7 +17,7 @@ type entryStore struct {
 func (e entryStore) all(kind string) (map[string][]byte, error) {
 	found := map[string][]byte{}
 	prefix := entryKey(kind, "")
-	return found, e.meta.scan(prefix, func(key, value []byte) error {
+	return found, e.meta.scanSynced(prefix, func(key, value []byte) error {
 		found[string(key[len(prefix):])] = bytes.Clone(value)
 		return nil
 	})

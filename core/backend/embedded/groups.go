@@ -47,20 +47,19 @@ func (gs groupStore) save(group string, state []byte) error {
 // page returns the next page of groups in name order, beginning at the name start.
 // It reads saved states and committed offsets from one Pebble snapshot.
 func (gs groupStore) page(start string) (page []savedGroup, err error) {
-	snapshot := gs.meta.db.NewSnapshot()
-	defer snapshot.Close()
-	states, err := snapshot.NewIter(&pebble.IterOptions{
+	offsets, err := gs.meta.syncedIter(plainKey(keyOffset))
+	if err != nil {
+		return nil, err
+	}
+	defer offsets.Close()
+	states, err := offsets.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{
 		LowerBound: groupStateKey(start), UpperBound: plainKey(keyGroup + 1),
-	})
+	}})
 	if err != nil {
 		return nil, storageError(err)
 	}
 	defer states.Close()
-	names, err := newOffsetNames(snapshot, start) // iterates over the groups with committed offsets
-	if err != nil {
-		return nil, err
-	}
-	defer names.close()
+	names := newOffsetNames(offsets, start) // iterates over the groups with committed offsets
 	// Merge two sorted sequences: the groups with a saved state, and those with committed offsets.
 	moreStates := states.First()
 	for size := 0; len(page) < groupsPerPage && size < groupsPageBytes; {

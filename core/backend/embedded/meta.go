@@ -31,6 +31,8 @@ type meta struct {
 	cache *pebble.Cache
 	log   *zap.Logger
 	sync  bool // acknowledged commits are synced to disk
+	// unsynced is used only if sync is set.
+	unsynced unsyncedCommits
 	// volatile means that there is no write-ahead log: the memtable is lost unless
 	// the store is closed.
 	volatile bool
@@ -160,6 +162,8 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 // apply writes a batch and closes it. After an error the store has failed, and
 // only reopening it shows whether the batch reached the disk.
 func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
+	commit := &unsyncedCommit{done: make(chan struct{})}
+	defer close(commit.done) // runs last, so that a waiter sees the failure
 	defer func() {
 		if r := recover(); r != nil {
 			m.panicked.Store(true)
@@ -173,6 +177,9 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 		return nil // the deferred function sets the error
 	}
 	if b.Empty() {
+		if how == acknowledged {
+			m.unsynced.await() // the batch may be empty because an unsynced one has deleted its keys
+		}
 		return b.Close()
 	}
 	if sequence := m.lastSynced.Swap(0); sequence != 0 {
@@ -189,7 +196,15 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 		m.fs.durableCommits.Add(1)
 		defer m.fs.durableCommits.Add(-1)
 	}
-	if err := m.db.Apply(b, opts); err != nil {
+	if toDisk && m.sync {
+		if err = m.unsynced.apply(m.db, b, commit); err == nil && m.failure() == nil {
+			m.unsynced.show(commit)
+		}
+	} else {
+		err = m.db.Apply(b, opts)
+	}
+	if err != nil {
+		m.fail(err)
 		return storageError(err)
 	}
 	if toDisk {
@@ -226,6 +241,21 @@ func storageError(err error) error {
 	return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 }
 
+// syncedIter returns an iterator over the keys with the prefix, as clients may see them: with
+// storage.sync, it leaves out the commits that are not synced yet.
+func (m *meta) syncedIter(prefix []byte) (*pebble.Iterator, error) {
+	return m.unsynced.newIter(m.db, prefix, prefixEnd(prefix))
+}
+
+// scanSynced is scan for what clients may see; see syncedIter.
+func (m *meta) scanSynced(prefix []byte, fn func(key, value []byte) error) error {
+	it, err := m.syncedIter(prefix)
+	if err != nil {
+		return err
+	}
+	return scanAndClose(it, fn)
+}
+
 // scan calls fn for every key with the prefix, in order. The key and value are
 // valid only during the call.
 func (m *meta) scan(prefix []byte, fn func(key, value []byte) error) error {
@@ -238,6 +268,10 @@ func (m *meta) scanRange(from, to []byte, fn func(key, value []byte) error) erro
 	if err != nil {
 		return storageError(err)
 	}
+	return scanAndClose(it, fn)
+}
+
+func scanAndClose(it *pebble.Iterator, fn func(key, value []byte) error) error {
 	for ok := it.First(); ok; ok = it.Next() {
 		if err := fn(it.Key(), it.Value()); err != nil {
 			err = fmt.Errorf("%w: metadata store, key %x: %w", backend.ErrStorage, it.Key(), err)
@@ -278,6 +312,7 @@ func (m *meta) close() (err error) {
 			err = fmt.Errorf("pebble: %v", r)
 		}
 	}()
+	m.unsynced.close()
 	// Flush the memtable to a table file: corruption at the end of the write-ahead
 	// log looks like a crash, but in a table it is always detected. A failed flush
 	// loses data only if the store is volatile.

@@ -21,14 +21,9 @@ type offsetNames struct {
 	firstErr error
 }
 
-// newOffsetNames begins at the first name that is not before from.
-func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
-	it, err := store.NewIter(&pebble.IterOptions{
-		LowerBound: plainKey(keyOffset), UpperBound: plainKey(keyOffset + 1),
-	})
-	if err != nil {
-		return nil, storageError(err)
-	}
+// newOffsetNames begins at the first name that is not before from. The iterator must cover exactly
+// the keys of offsets.
+func newOffsetNames(it *pebble.Iterator, from string) *offsetNames {
 	n := &offsetNames{it: it}
 	for length := 0; ; length++ {
 		name, ok := n.nameFrom(lengthKey(length))
@@ -45,7 +40,7 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 		}
 	}
 	slices.Sort(n.heads)
-	return n, nil
+	return n
 }
 
 // nameFrom returns the group of the first key at or after key.
@@ -86,8 +81,6 @@ func (n *offsetNames) advance() {
 }
 
 func (n *offsetNames) err() error { return n.firstErr }
-
-func (n *offsetNames) close() { n.it.Close() }
 
 // lengthKey returns the key prefix of the offsets of all groups whose names
 // have the given length.

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
@@ -21,7 +22,6 @@ type offsetStore struct {
 	// groupLocks keep a group's offsets from expiring during a commit. A commit first takes the lock
 	// topics.committing, which keeps its topics from being deleted, and then its group's lock.
 	groupLocks *groupLocks
-	pending    pendingOffsets
 	// budget limits the total size of the committed offsets.
 	budget *offsetBudget
 	// counter returns the total size of the committed offsets in bytes, and gives up when quit is
@@ -52,13 +52,11 @@ func (o *offsetStore) commit(ctx context.Context, group string, commits []backen
 	if err := o.admit(ctx, changes); err != nil {
 		return err
 	}
-	return o.pending.commit(o.meta, changes, func() error {
-		b := o.meta.batch()
-		for _, c := range changes {
-			b.change(c.key, c.value)
-		}
-		return b.commit(acknowledged) // survives kill -9, and with storage.sync a power failure
-	})
+	b := o.meta.batch()
+	for _, c := range changes {
+		b.change(c.key, c.value)
+	}
+	return b.commit(acknowledged) // survives kill -9, and with storage.sync a power failure
 }
 
 // offsetChanges encodes the commits whose partitions exist.
@@ -81,29 +79,29 @@ func (o *offsetStore) offsetChanges(group string, commits []backend.Commit) []of
 func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
 	found := map[backend.Partition]backend.CommittedOffset{}
 	if ps == nil {
-		return found, o.meta.scan(groupOffsetsPrefix(group), func(key, value []byte) error {
+		return found, o.meta.scanSynced(groupOffsetsPrefix(group), func(key, value []byte) error {
 			_, p, ok := splitOffset(key)
 			if !ok {
 				return errBadValue
-			}
-			if value = o.pending.visible(key, value); value == nil {
-				return nil
 			}
 			c, err := offsetvalue.Decode(value)
 			found[p] = c
 			return err
 		})
 	}
+	it, err := o.meta.syncedIter(groupOffsetsPrefix(group))
+	if err != nil {
+		return nil, err
+	}
+	defer it.Close()
 	for _, p := range ps {
-		key := offsetKey(group, p)
-		v, err := o.meta.get(key)
-		if err != nil {
-			return nil, err
-		}
-		if v = o.pending.visible(key, v); v == nil {
+		if key := offsetKey(group, p); !it.SeekGE(key) || !bytes.Equal(it.Key(), key) {
+			if err := it.Error(); err != nil { // the next seek would clear it
+				return nil, storageError(err)
+			}
 			continue
 		}
-		c, err := offsetvalue.Decode(v)
+		c, err := offsetvalue.Decode(it.Value())
 		if err != nil {
 			return nil, fmt.Errorf("%w: committed offset of group %q: %w", backend.ErrStorage, group, err)
 		}
@@ -121,11 +119,12 @@ func (o *offsetStore) delete(group string) error {
 // offsetGroups returns the sorted names of the groups with offsets. It reads
 // one key per group.
 func offsetGroups(m *meta) (groups []string, _ error) {
-	names, err := newOffsetNames(m.db, "")
+	it, err := m.syncedIter(plainKey(keyOffset))
 	if err != nil {
 		return nil, err
 	}
-	defer names.close()
+	defer it.Close()
+	names := newOffsetNames(it, "")
 	for name, ok := names.current(); ok; name, ok = names.current() {
 		groups = append(groups, name)
 		names.advance()

@@ -1,0 +1,152 @@
+package embedded_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// metadataBox is a store with an offset, a group's state and an entry. fresh has no offset yet.
+type metadataBox struct {
+	*volumeBox
+	known, fresh backend.Partition
+}
+
+func newMetadataBox(t *testing.T, v *volumeBox) metadataBox {
+	b := metadataBox{v, newTopic(v.box, "known"), newTopic(v.box, "fresh")}
+	require.NoError(t, b.commitTo("group", 7, b.known))
+	require.NoError(t, v.store.SaveGroup(t.Context(), "saved", []byte("old")))
+	require.NoError(t, b.setEntry([]byte("old")))
+	return b
+}
+
+func (b metadataBox) commitTo(group string, offset int64, ps ...backend.Partition) error {
+	var commits []backend.Commit
+	for _, p := range ps {
+		commits = append(commits, backend.Commit{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: offset}})
+	}
+	return b.store.CommitOffsets(b.Context(), group, commits)
+}
+
+func (b metadataBox) setEntry(value []byte) error {
+	return b.store.ChangeEntries(b.Context(), "kind", map[string][]byte{"name": value})
+}
+
+// shown returns the result of every call that reads offsets, groups or entries.
+func (b metadataBox) shown() (text string) {
+	add := func(result any, err error) {
+		assert.NoError(b, err)
+		text += fmt.Sprintln(result)
+	}
+	add(b.store.FetchOffsets(b.Context(), "group", nil))
+	add(b.store.FetchOffsets(b.Context(), "group", []backend.Partition{b.known, b.fresh}))
+	add(b.store.OffsetGroups(b.Context()))
+	add(b.store.Entries(b.Context(), "kind"))
+	assert.NoError(b, b.store.EachGroup(b.Context(), func(group string, state []byte) error {
+		add(group+"="+string(state), nil)
+		return nil
+	}))
+	return text
+}
+
+// holdSyncs makes each sync of the metadata wait for its outcome from the returned channel.
+func (b metadataBox) holdSyncs() chan<- error {
+	outcomes := make(chan error)
+	b.inject(func(op errorfs.Op) error {
+		if !isSync(op) || !strings.Contains(op.Path, "meta") {
+			return nil
+		}
+		return <-outcomes
+	})
+	return outcomes
+}
+
+func TestMetadataIsShownAndAcknowledgedOnlyOnceItIsSynced(t *testing.T) {
+	t.Parallel()
+	changes := map[string]func(metadataBox) error{
+		"a commit":         func(b metadataBox) error { return b.commitTo("group", 8, b.known, b.fresh) },
+		"a new group":      func(b metadataBox) error { return b.commitTo("other", 8, b.known) },
+		"a deleted offset": func(b metadataBox) error { return b.commitTo("group", -1, b.known) },
+		"deleted offsets":  func(b metadataBox) error { return b.store.DeleteOffsets(b.Context(), "group") },
+		"a deleted topic":  func(b metadataBox) error { return b.store.DeleteTopic(b.Context(), b.known.Topic) },
+		"a group's state":  func(b metadataBox) error { return b.store.SaveGroup(b.Context(), "saved", []byte("new")) },
+		"a deleted state":  func(b metadataBox) error { return b.store.SaveGroup(b.Context(), "saved", nil) },
+		"an entry":         func(b metadataBox) error { return b.setEntry([]byte("new")) },
+		"a deleted entry":  func(b metadataBox) error { return b.setEntry(nil) },
+		"an expired offset": func(b metadataBox) error {
+			_, err := b.store.ExpireOffsets(b.Context(), "group", time.Now().Add(time.Hour), nil)
+			return err
+		},
+	}
+	for name, change := range changes {
+		for _, outcome := range []error{nil, syscall.EIO} {
+			onVolume(t, fmt.Sprint(name, ", sync error ", outcome), true, func(t *testing.T, v *volumeBox) {
+				b := newMetadataBox(t, v)
+				before, outcomes, result := b.shown(), b.holdSyncs(), make(chan error, 1)
+				go func() { result <- change(b) }()
+				synctest.Wait()
+				assert.Equal(t, before, b.shown())
+				assert.Empty(t, result)
+
+				outcomes <- outcome
+				close(outcomes)
+				require.ErrorIs(t, <-result, outcome)
+				after := b.shown()
+				assert.Equal(t, outcome != nil, before == after, after)
+				v.mend()
+				v.remount()
+				assert.Equal(t, after, b.shown())
+			})
+		}
+	}
+}
+
+func TestRepeatedDeletionWaitsForTheFirstOnesSync(t *testing.T) {
+	t.Parallel()
+	for _, outcome := range []error{nil, syscall.EIO} {
+		onVolume(t, fmt.Sprint("sync error ", outcome), true, func(t *testing.T, v *volumeBox) {
+			outcomes, results := newMetadataBox(t, v).holdSyncs(), make(chan error, 2)
+			for range 2 {
+				go func() { results <- v.store.DeleteOffsets(t.Context(), "group") }()
+				synctest.Wait()
+			}
+			assert.Empty(t, results)
+			outcomes <- outcome
+			close(outcomes)
+			assert.ErrorIs(t, <-results, outcome)
+			assert.ErrorIs(t, <-results, outcome)
+		})
+	}
+}
+
+func TestSyncShowsExactlyTheCommitsThatItCovers(t *testing.T) {
+	t.Parallel()
+	onVolume(t, "one commit, then two that share a sync", true, func(t *testing.T, v *volumeBox) {
+		b := newMetadataBox(t, v)
+		outcomes := b.holdSyncs()
+		var commits sync.WaitGroup
+		defer commits.Wait()
+		defer close(outcomes)
+		for _, group := range []string{"a", "b", "c"} {
+			commits.Go(func() { assert.NoError(t, b.commitTo(group, 1, b.known)) })
+			synctest.Wait()
+		}
+		for _, want := range [][]string{{"a", "group"}, {"a", "b", "c", "group"}} {
+			outcomes <- nil
+			synctest.Wait()
+			groups, err := v.store.OffsetGroups(t.Context())
+			assert.NoError(t, err)
+			assert.Equal(t, want, groups)
+		}
+	})
+}
