@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -37,5 +38,13 @@ func (e entryStore) change(kind string, changes map[string][]byte) error {
 		}
 		b.change(entryKey(kind, name), value)
 	}
-	return b.commit(acknowledged) // this level survives kill -9, and with storage.sync also a power failure
+	if err := e.meta.failure(); err != nil {
+		return err
+	}
+	// This level survives kill -9, and with storage.sync also a power failure.
+	if err := b.commit(acknowledged); err != nil {
+		// The changes may be there once the store has reopened, so the caller must then read them again.
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	}
+	return nil
 }

@@ -1,9 +1,11 @@
 package embedded_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -14,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
 // metadataBox is a store with an offset, a group's state and an entry. fresh has no offset yet.
@@ -148,5 +151,30 @@ func TestSyncShowsExactlyTheCommitsThatItCovers(t *testing.T) {
 			assert.NoError(t, err)
 			assert.Equal(t, want, groups)
 		}
+	})
+}
+
+// ACLs, users and quotas are served from such a copy, which a restart must not change.
+func TestCopyOfEntriesGetsAFailedChangeThatRecoveryHasKept(t *testing.T) {
+	t.Parallel()
+	onVolume(t, "one sync fails", true, func(t *testing.T, v *volumeBox) {
+		b := newMetadataBox(t, v)
+		var copied atomic.Value
+		reader := entrysync.New(v.store, "kind", func(ctx context.Context) error {
+			entries, err := v.store.Entries(ctx, "kind")
+			copied.Store(string(entries["name"]))
+			return err
+		})
+		defer reader.Close()
+		require.NoError(t, reader.Load(t.Context()))
+
+		outcomes := b.holdSyncs()
+		go func() { outcomes <- syscall.EIO; close(outcomes) }()
+		err := b.setEntry([]byte("new"))
+		require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
+		require.NotErrorIs(t, b.setEntry([]byte("rejected")), backend.ErrOutcomeUnknown)
+		reader.Ended(err)
+		v.wait(time.Minute)
+		require.Equal(t, "new", copied.Load())
 	})
 }
