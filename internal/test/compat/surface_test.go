@@ -198,6 +198,9 @@ func (o *tour) builtInReplica() {
 	await("migrate adopt", "--to", target, "alice")
 	o.run(o.program, "topics delete", "deleted", "--bootstrap", source)
 	await("migrate discard", "--to", target, "deleted")
+	if strings.Contains(o.program.try(o.t, "migrate", "--help").stdout, "\n  accept ") { // releases up to 0.6.0 lack it
+		await("migrate accept", "--to", target)
+	}
 	o.scrape()
 	await("migrate promote", "--to", target)
 	c.produce("orders", 0, recordtest.Values("late"))

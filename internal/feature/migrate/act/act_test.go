@@ -40,10 +40,10 @@ func TestCommitsDoNotWaitForTheEndOfARecreatedTopic(t *testing.T) {
 		mark: &observe.Mark{At: now, Ends: map[cluster.Partition]int64{firstOfOrders: 1000}},
 	}
 	for _, s := range []*observe.Snapshot{snapshotOfOrders(now.Add(-time.Second), 950, 950), snapshotOfOrders(now.Add(time.Second), 950, 1000)} {
-		require.NoError(t, gate.admit(t.Context(), nil, s))
+		require.NoError(t, gate.admit(t.Context(), nil, s, nil))
 		require.Equal(t, []string{"orders/0"}, assess.Holders(s, gate.mark))
 	}
-	require.NoError(t, gate.admit(t.Context(), nil, snapshotOfOrders(now.Add(time.Minute), 10, 10)))
+	require.NoError(t, gate.admit(t.Context(), nil, snapshotOfOrders(now.Add(time.Minute), 10, 10), nil))
 	require.Nil(t, gate.mark)
 	require.Empty(t, gate.passed.offsets, "the held commits belong to the old topic")
 }
