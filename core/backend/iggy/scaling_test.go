@@ -345,3 +345,31 @@ func TestWaitingConsumerNoticesANativeMessageBesideOnesThatLag(t *testing.T) {
 		}
 	})
 }
+
+// A consumer's fetches never wait while one of its topics is busy, so it watches none of the others.
+func TestBusyConsumerNoticesANativeMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWideTopic(t, 1, map[string]string{"iggy.format": "record"})
+		for i := range 60 {
+			w.add(fmt.Sprint("t", i), 1, nil)
+		}
+		ends := make([]int64, len(w.ids))
+		count := func() (bytes int64) {
+			for i, id := range w.ids {
+				n, _, err := w.store.Available(t.Context(), id, ends[i], 1<<20)
+				require.NoError(t, err)
+				bytes += n
+			}
+			return bytes
+		}
+		for range 5 {
+			require.Zero(t, count())
+			time.Sleep(3 * w.cfg.PollInterval)
+			require.NoError(t, w.send(t.Context(), driver.Topic{Stream: w.cfg.Stream, Name: "t"}, 0, natives("native")))
+			time.Sleep(2 * w.cfg.PollInterval)
+			require.Positive(t, count())
+			ends[0]++
+		}
+	})
+}

@@ -25,8 +25,8 @@ import (
 // The readers of all other partitions use the known bounds without a request. Counters can hide
 // a change, for example a write and a deletion of equal size, so a slow sweep checks everything.
 //
-// The checks of a stream cost more with every topic, so they are paced by their bytes. Topics that a consumer
-// waits for get far more than the others, whose readers have records to fetch anyway.
+// The checks of a stream cost more with every topic, so they are paced by their bytes. Topics whose end a
+// consumer has reached get far more than the others, whose readers have records to fetch anyway.
 
 const (
 	// MinPollInterval applies after a native client has written.
@@ -102,6 +102,15 @@ func (t *Stats) Follow() {
 	}
 }
 
+// FollowEnd is Follow for a reader that has reached the end of a partition. Such a reader need not be a
+// watcher: its fetches do not wait while another topic has records.
+func (t *Stats) FollowEnd() {
+	if !t.reached.Load() {
+		t.reached.Store(true)
+	}
+	t.Follow()
+}
+
 func (o *Poller) follow(t *Stats) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -171,7 +180,7 @@ func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, sla
 	next, rate := &p.routine, routineRate
 	if now.Before(p.routine) {
 		next, rate = &p.urgent, urgentRate
-		topics = slices.DeleteFunc(topics, func(t *Stats) bool { return now.Before(p.urgent) || t.current.Load() && !t.watched() })
+		topics = slices.DeleteFunc(topics, func(t *Stats) bool { return now.Before(p.urgent) || !t.urgent(now) })
 	}
 	_, bytes := o.plan(stream, topics)
 	if bytes <= freeBytes {
@@ -198,6 +207,9 @@ func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 		} else if t.used.Swap(false) || expired {
 			u.usedAt = now
 			o.followed[t] = u
+		}
+		if t.reached.Swap(false) {
+			t.reachedAt = now
 		}
 		streams[t.At.Stream] = append(streams[t.At.Stream], t)
 	}

@@ -44,6 +44,8 @@ type Stats struct {
 
 	// followed is true while the poller checks the topic. used tells it that there was a reader.
 	followed, used atomic.Bool
+	// reached tells it that a reader was at the end of a partition.
+	reached atomic.Bool
 	// current is true if the topic is followed and its last check succeeded.
 	current atomic.Bool
 	// failed is true if the poller's last check has failed.
@@ -56,8 +58,9 @@ type Stats struct {
 	seeding    part.Mutex // held while a reader requests them for its Sizes
 
 	// These belong to the poller.
-	sweptTo int
-	swept   bool // the next check must describe the topic
+	reachedAt time.Time
+	sweptTo   int
+	swept     bool // the next check must describe the topic
 
 	// mu is held during a check, and guards the rest.
 	mu part.Mutex
@@ -128,6 +131,11 @@ func (t *Stats) keepFollowing() bool {
 // watched reports whether a consumer is waiting for any of the partitions.
 func (t *Stats) watched() bool {
 	return slices.ContainsFunc(t.partitions(), func(p *Tracker) bool { return p.Watchers.Len() > 0 })
+}
+
+// urgent reports whether a late check would delay a consumer, or make it poll for itself.
+func (t *Stats) urgent(now time.Time) bool {
+	return !t.current.Load() || now.Sub(t.reachedAt) < Linger || t.watched()
 }
 
 // sweep makes the next check describe the topic, and marks the next few partitions.

@@ -128,7 +128,7 @@ func (p *Reader) CurrentBounds(ctx context.Context) (backend.Bounds, error) {
 func (p *Reader) boundsFor(ctx context.Context, offset int64, asked time.Time) (backend.Bounds, error) {
 	b, startOK, endOK, err := p.Bounds.Freshness(offset, asked)
 	if offset == b.End {
-		p.Stats.Follow()
+		p.Stats.FollowEnd()
 	}
 	if err != nil || startOK && endOK {
 		return b, err
