@@ -101,7 +101,14 @@ func (s *Store) reopen(ctx context.Context) error {
 	}
 	s.meta = nil
 	s.dir.volume.syncErr.Store(nil)
-	if s.reopenErr = s.recoverState(ctx); s.reopenErr != nil {
+	if s.reopenErr = s.recoverState(ctx); s.reopenErr == nil && s.cfg.Sync {
+		// Recovery has read commits whose sync may have failed, and must not show them unless it could
+		// store them. A full disk is the exception, as at a start: it must stay readable.
+		if err := s.meta.failure(); errors.Is(err, errFsync) || !vfs.IsNoSpaceError(err) {
+			s.reopenErr = err
+		}
+	}
+	if s.reopenErr != nil {
 		s.closeFiles()
 		s.log.Error("cannot reopen the store; will retry", errorField(s.reopenErr))
 		return s.reopenErr

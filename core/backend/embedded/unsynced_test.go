@@ -178,3 +178,27 @@ func TestCopyOfEntriesGetsAFailedChangeThatRecoveryHasKept(t *testing.T) {
 		require.Equal(t, "new", copied.Load())
 	})
 }
+
+func TestReopeningShowsNoCommitThatItCannotSync(t *testing.T) {
+	t.Parallel()
+	onVolume(t, "only the probe's syncs succeed", true, func(t *testing.T, v *volumeBox) {
+		b := newMetadataBox(t, v)
+		v.inject(func(op errorfs.Op) error {
+			if isSync(op) && strings.Contains(op.Path, "meta") {
+				return syscall.EIO
+			}
+			return nil
+		})
+		require.Error(t, b.commitTo("group", 8, b.known))
+		v.wait(10 * time.Second)
+		offsets, err := v.store.FetchOffsets(t.Context(), "group", nil)
+		require.ErrorIs(t, err, backend.ErrUnavailable, "shown: %v", offsets)
+
+		v.mend()
+		v.wait(time.Minute)
+		require.NoError(t, v.health())
+		shown := b.shown()
+		v.remount()
+		require.Equal(t, shown, b.shown())
+	})
+}
