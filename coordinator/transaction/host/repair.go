@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"go.uber.org/zap"
 
@@ -79,7 +80,8 @@ func (h *Host) removeID(id string, outdated transaction.Producer) error {
 		return fmt.Errorf("remove the outdated state of transactional ID %q: %v", id, code)
 	}
 	h.log.Warn("removed a transactional ID whose epoch was lower than in a partition; its producer must start again",
-		zap.String("transactional_id", id), zap.Int64("producer_id", outdated.ID), zap.Int16("epoch", outdated.Epoch))
+		zap.String("transactional_id", id), zap.Int64("producer_id", outdated.ID), zap.String("producer_id_string", strconv.FormatInt(outdated.ID, 10)),
+		zap.Int16("epoch", outdated.Epoch))
 	return nil
 }
 
@@ -152,7 +154,8 @@ func (h *Host) endOrphan(ctx context.Context, e *entry, t OpenTransaction) error
 		return fmt.Errorf("end the orphaned transaction of producer %d: %w", t.Producer.ID, err)
 	}
 	h.log.Warn("ended a transaction that was open in a partition but not in the coordinator",
-		zap.Int64("producer_id", t.Producer.ID), zap.Stringer("topic_id", t.Partition.Topic),
+		zap.Int64("producer_id", t.Producer.ID), zap.String("producer_id_string", strconv.FormatInt(t.Producer.ID, 10)),
+		zap.Stringer("topic_id", t.Partition.Topic),
 		zap.Int32("partition", t.Partition.Index), zap.Bool("committed", marker.Commit))
 	return nil
 }

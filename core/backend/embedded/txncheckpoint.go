@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strconv"
 
 	"go.uber.org/zap"
 
@@ -134,7 +135,8 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 		}
 		for id := range index.Settle(txnindex.Loss{At: first}) {
 			p.logger().Warn("a transaction is open where a partition has lost records; it is aborted and its producer is fenced, unless the coordinator can prove a commit",
-				zap.Int64("producer_id", id), zap.Int64("offset", first))
+				zap.Int64("producer_id", id), zap.String("producer_id_string", strconv.FormatInt(id, 10)),
+				zap.Int64("offset", first))
 		}
 	}
 	if replayAll {

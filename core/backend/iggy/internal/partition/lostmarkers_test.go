@@ -152,7 +152,8 @@ func TestTransactionInDoubt(t *testing.T) {
 					require.NoError(t, guard(backend.TransactionalWrite{EpochPerTransaction: true}), "it is the same transaction")
 					f.again()
 				}
-				require.NotZero(t, f.logs.FilterField(zap.String("outcome", "unknown")).FilterField(zap.Int64("producer_id", 7)).Len())
+				require.NotZero(t, f.logs.FilterField(zap.String("outcome", "unknown")).FilterField(zap.Int64("producer_id", 7)).
+					FilterField(zap.String("producer_id_string", "7")).Len())
 				marker := c.marker // the formats run in parallel
 				marker.Partition, marker.ProducerID = f.id(0), 7
 				require.NoError(t, f.WriteMarkers(t.Context(), []backend.Marker{marker})[0])

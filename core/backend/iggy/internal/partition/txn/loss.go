@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 
 	"go.uber.org/zap"
 
@@ -68,7 +69,8 @@ func (t *Index) settle(offset int64) {
 	for ; len(t.losses) > 0 && t.losses[0].At <= offset; t.losses = t.losses[1:] {
 		for id, outcome := range t.index.Settle(t.losses[0]) {
 			t.who.Log.Warn("a transaction is open where a partition has lost records; if its outcome is unknown, it is aborted and its producer is fenced, unless the coordinator can prove a commit",
-				zap.Int64("producer_id", id), zap.Int64("offset", t.losses[0].At), zap.String("outcome", string(outcome)))
+				zap.Int64("producer_id", id), zap.String("producer_id_string", strconv.FormatInt(id, 10)),
+				zap.Int64("offset", t.losses[0].At), zap.String("outcome", string(outcome)))
 		}
 	}
 }
