@@ -44,7 +44,7 @@ func TestWhoGetsCredentials(t *testing.T) {
 		req := ask()
 		mirror.AskForExport(req)
 		call := handler.Call{MaxFrame: 1 << 20, Principal: c.who, Listener: handler.Listener{Protocol: c.protocol}, Peer: &handler.Peer{Loopback: c.loopback}}
-		resp, err := describer{users, exporter{c.policy, &log}}.describe(t.Context(), call, req)
+		resp, err := describer{users, exporter{policy: c.policy, audit: &log}}.describe(t.Context(), call, req)
 		require.NoError(t, err, name)
 		require.Len(t, resp.Results, 1, name)
 		export, err := mirror.ExportOf(resp)
@@ -64,7 +64,7 @@ func TestExportIsAuditedWhenItHasNews(t *testing.T) {
 	t.Parallel()
 	var log exportLog
 	users, req := &securitytest.Users{}, ask()
-	d := describer{users, exporter{mirror.CredentialPolicy{Readers: []string{"User:replicator"}}, &log}}
+	d := describer{users, exporter{policy: mirror.CredentialPolicy{Readers: []string{"User:replicator"}}, audit: &log}}
 	call := handler.Call{MaxFrame: 1 << 20, Principal: security.User("replicator"), Peer: &handler.Peer{Loopback: true}}
 	describe := func() *kmsg.DescribeUserSCRAMCredentialsResponse {
 		resp, err := d.describe(t.Context(), call, req)

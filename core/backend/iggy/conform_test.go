@@ -1,6 +1,7 @@
 package iggy
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"testing"
@@ -33,6 +34,8 @@ type box struct {
 	dial func(context.Context, Config, Options) (driver.Driver, error)
 
 	crashes int
+	// checkpointInterval replaces the short default from the next start on.
+	checkpointInterval time.Duration
 }
 
 // configFor returns a configuration for a test server, with timeouts that a busy
@@ -69,7 +72,7 @@ func (b *box) open() backend.Backend {
 		ahead := b.ahead
 		s := New(b.cfg, catalog, Options{
 			Now: func() time.Time { return time.Now().Add(ahead) },
-			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), checkpointInterval: 50 * time.Millisecond,
+			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), checkpointInterval: cmp.Or(b.checkpointInterval, 50*time.Millisecond),
 			commitTimeout: soon, journalPatience: soon, skipCleanup: true, dial: b.dial,
 		})
 		err := s.Start(ctx)

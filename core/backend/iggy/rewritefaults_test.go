@@ -428,6 +428,7 @@ func TestEmptyLogIsAnchoredBeforeItsNextRecord(t *testing.T) {
 	b.put(p, []byte("v"), "first")
 	b.churn(p)
 	b.rewrite(p)
+	b.checkpointInterval = time.Hour // a checkpoint would record the padding
 	loseLog := func() {
 		b.drop()
 		server.PowerFail(func(_, topic string, sends int) int { return map[string]int{"t": sends}[topic] })
