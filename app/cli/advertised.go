@@ -41,15 +41,23 @@ func (a *advertisedTracker) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Du
 	}
 }
 
-// explain adds the unreachable addresses, if there are any, to the error of a command.
+// explain adds the hint, if there is one, to the error of a command.
 func (a *advertisedTracker) explain(err error) error {
+	if hint := a.hint(); err != nil && hint != nil {
+		return errors.Join(err, hint)
+	}
+	return err
+}
+
+// hint names the unreachable addresses and the remedy. It returns nil if there are none.
+func (a *advertisedTracker) hint() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	failed := slices.DeleteFunc(slices.Sorted(maps.Keys(a.reached)), func(address string) bool { return a.reached[address] })
 	if len(failed) == 0 {
-		return err
+		return nil
 	}
-	return fmt.Errorf("%w\n%s responds, but sends clients to %s, where the connection fails; "+
+	return fmt.Errorf("%s responds, but sends clients to %s, where the connection fails; "+
 		"if that broker is running, set its key advertise (advertised.listeners in Kafka) to an address that this machine can reach",
-		err, a.bootstrap, strings.Join(failed, ", "))
+		a.bootstrap, strings.Join(failed, ", "))
 }

@@ -104,6 +104,7 @@ type side struct {
 	flag, name string // "from" and "source", or "to" and "target"
 	addresses  []string
 	connection Connection
+	advertised advertisedTracker
 }
 
 // addFlags adds the flags of a Connection with the side's prefix, as in --from-ca.
@@ -128,6 +129,10 @@ func (s *side) reword(text string) string {
 
 const migrateClientID = "kafka-gateway-migrate"
 
+func (s *side) clientOptions() []kgo.Opt {
+	return []kgo.Opt{kgo.ClientID(migrateClientID), kgo.WithHooks(&s.advertised)}
+}
+
 // connectTimeout limits the first connection to a side. It is shorter than the default --timeout,
 // because a failure at the start is more likely a wrong address than an outage.
 const connectTimeout = 30 * time.Second
@@ -135,7 +140,7 @@ const connectTimeout = 30 * time.Second
 func (s *side) connect(ctx context.Context, timeout time.Duration) (*kgo.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, connectTimeout))
 	defer cancel()
-	client, err := connect(ctx, s.addresses, s.connection, nil, kgo.ClientID(migrateClientID))
+	client, err := connect(ctx, s.addresses, s.connection, nil, s.clientOptions()...)
 	if err == nil || errors.Is(err, errInterrupted) {
 		return client, err
 	}
@@ -215,6 +220,8 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 		err = errInterrupted
 	case denied(err):
 		err = fmt.Errorf("%w; %s needs %s", err, nameOf(c), requiredPermissions[nameOf(c)])
+	default:
+		err = o.to.advertised.explain(o.from.advertised.explain(err))
 	}
 	if output != nil {
 		err = errors.Join((&options{json: o.json}).print(c.OutOrStdout(), output), err)
@@ -267,7 +274,7 @@ func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d displ
 	if err != nil {
 		return nil, err
 	}
-	return attempt.newClient(o.from.addresses, nil, kgo.ClientID(migrateClientID))
+	return attempt.newClient(o.from.addresses, nil, o.from.clientOptions()...)
 }
 
 // hasReplica reports whether the target is known to have mirrors from an earlier run with --offsets

@@ -18,13 +18,16 @@ import (
 // silently, so a lost broker would otherwise look like an idle topic. A closed connection is
 // not an outage: brokers close idle ones, and the client reconnects.
 type outageTracker struct {
+	advertised advertisedTracker // tells a wrong address from an outage
+
 	mu       sync.Mutex
 	down     map[string]bool // by address
 	messages []string        // queued until report prints them
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (o *outageTracker) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+func (o *outageTracker) OnBrokerConnect(broker kgo.BrokerMetadata, took time.Duration, conn net.Conn, err error) {
+	o.advertised.OnBrokerConnect(broker, took, conn, err)
 	if !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
 		o.observe(broker, err)
 	}
@@ -52,6 +55,9 @@ func (o *outageTracker) observe(broker kgo.BrokerMetadata, err error) {
 		}
 		o.down[address] = true
 		o.messages = append(o.messages, fmt.Sprintf("warning: lost the broker at %s: %v; retrying", address, simplifyError(err)))
+		if hint := o.advertised.hint(); hint != nil {
+			o.messages = append(o.messages, "note: "+hint.Error())
+		}
 	case err == nil && o.down[address]:
 		delete(o.down, address)
 		o.messages = append(o.messages, "note: reconnected to the broker at "+address)
