@@ -122,6 +122,9 @@ func (l *listener) learn(r *http.Request) (status int, text string) {
 			return http.StatusForbidden, "a browser cannot set the advertised address"
 		}
 	}
+	if strings.ContainsFunc(r.Host, func(c rune) bool { return c <= ' ' || c > '~' }) { // http.ReadRequest does not check it
+		return http.StatusBadRequest, "the Host header is not printable ASCII"
+	}
 	host, port, err := parseAdvertise(r.Host)
 	if err != nil {
 		return http.StatusBadRequest, "the Host header: " + err.Error()

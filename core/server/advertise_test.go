@@ -85,6 +85,8 @@ func TestAdvertiseFromHTTP(t *testing.T) {
 			{http.StatusBadRequest, []string{getAdvertise, "Host: 0.0.0.0:1"}},
 			{http.StatusBadRequest, []string{getAdvertise, "Host: a:65536"}},
 			{http.StatusBadRequest, []string{getAdvertise, "Host: a:1", "X: " + strings.Repeat("x", maxHTTPRequest)}},
+			{http.StatusBadRequest, []string{getAdvertise, "Host: a\xff:1"}},
+			{http.StatusBadRequest, []string{getAdvertise, "Host: a\tb:1"}},
 			{http.StatusBadRequest, []string{"HELLO"}},
 		} {
 			require.Equal(t, c.want, httpStatus(t, r, c.lines...), c.lines)
@@ -103,6 +105,32 @@ func TestAdvertiseFromHTTP(t *testing.T) {
 		require.Equal(t, "laptop:32768", <-addresses)
 		require.Equal(t, "laptop", r.node.Listeners()[0].Host)
 		require.EqualValues(t, 32768, r.Bound()[0].Port)
+	})
+}
+
+// FuzzHTTPRequest checks that any input that starts like HTTP gets a well-formed response, and that
+// exactly those with the status 200 teach the listener an address, which is a valid one.
+func FuzzHTTPRequest(f *testing.F) {
+	for _, rest := range []string{"Host: Laptop:1", "Host: [::1]", "Host: a\r\nOrigin: b", "Host: a\r\nHost: b", "Host: \xff", "Content-Length: 9"} {
+		f.Add(getAdvertise + "\r\n" + rest)
+	}
+	f.Add("GET http://a:1/advertise?b HTTP/1.0")
+	f.Fuzz(func(t *testing.T, request string) {
+		if request == "" || request[0] < 'A' || request[0] > 'Z' {
+			t.Skip("a Kafka frame")
+		}
+		synctest.Test(t, func(t *testing.T) {
+			r := pipes(t, learning)
+			status, at := httpStatus(t, r, request), r.Bound()[0]
+			if status != http.StatusOK {
+				require.Contains(t, []int{http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound}, status)
+				require.Empty(t, at.Host)
+				return
+			}
+			require.Regexp(t, "^[!-~]+$", at.Host)
+			address := net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
+			require.Equal(t, http.StatusOK, httpStatus(t, r, getAdvertise, "Host: "+address))
+		})
 	})
 }
 
