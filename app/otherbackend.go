@@ -27,10 +27,7 @@ func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
 // otherBackendSettings returns a warning for each backend whose keys are set although it is not
 // selected. That usually means that the user forgot to set storage.backend.
 func (l loaded) otherBackendSettings() (findings doctor.Report) {
-	defaults := map[string]string{}
-	for _, k := range (&loaded{Config: DefaultConfig()}).keyTree().Keys() {
-		defaults[k.Name] = k.String()
-	}
+	defaults := defaultValues()
 	_, explicit := l.origin["storage.backend"] // l.origin has an entry for each key that is set
 	keys := map[chosen.Choice][]string{}
 	for _, k := range l.keyTree().Keys() {

@@ -11,7 +11,7 @@ func (l loader) nameDottedEntries(section string, settings []setting) (named []s
 	spellings := map[string]string{} // by the entry that they become
 	for _, s := range settings {
 		if rest, inSection := strings.CutPrefix(s.key, section+"."); inSection {
-			name := l.entryName(section, rest, s.empty)
+			name := l.entryName(section, rest, s)
 			entry := strings.ReplaceAll(name, ".", "_")
 			s.key = section + "." + entry + rest[len(name):]
 			nameKey := section + "." + entry + ".name"
@@ -30,18 +30,30 @@ func (l loader) nameDottedEntries(section string, settings []setting) (named []s
 	return named
 }
 
-// entryName returns the part of path, a key without its section, that names the entry. A path
+// entryName returns the part of path, the key of s without its section, that names the entry. A path
 // without a value may name nothing but an entry.
-func (l loader) entryName(section, path string, empty bool) string {
+func (l loader) entryName(section, path string, s setting) string {
+	isKey := func(name string, needsPairs bool) bool {
+		return slices.ContainsFunc(l.reference, func(k Key) bool {
+			return k.Pattern == section+"."+AnyName+"."+name && (k.Pairs || !needsPairs)
+		})
+	}
+	// The name of a key can be part of an entry's, as in app.configs.v1, and then only the nesting tells.
+	// But a.configs: {} is the entry a without configs.
+	if len(s.written) > 2 && s.written[0] == section {
+		entry := s.written[1]
+		below, _, _ := strings.Cut(s.written[2], ".")
+		if isKey(below, false) || below == "" && !isKey(entry[strings.LastIndex(entry, ".")+1:], true) {
+			return entry
+		}
+	}
 	parts := strings.Split(path, ".")
 	for i := 1; i < len(parts); i++ {
-		if slices.ContainsFunc(l.reference, func(k Key) bool {
-			return k.Pattern == section+"."+AnyName+"."+parts[i] && (k.Pairs || i == len(parts)-1)
-		}) {
+		if isKey(parts[i], i < len(parts)-1) {
 			return strings.Join(parts[:i], ".")
 		}
 	}
-	if empty {
+	if s.empty {
 		return path
 	}
 	return strings.Join(parts[:max(len(parts)-1, 1)], ".") // the last part is an unknown key

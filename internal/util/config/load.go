@@ -20,7 +20,8 @@ type Sources struct {
 // setting is the value that one source gives to one key.
 type setting struct {
 	key, origin string
-	line        int // in the file
+	line        int      // in the file
+	written     []string // key as the file divides it; "" at the end stands for the inside of {}
 	text        string
 	items       []string // not nil for a YAML list
 	empty       bool     // YAML's null or {}

@@ -111,6 +111,7 @@ func explain(err error, content []byte) error {
 type flattener struct {
 	isSecret func(key string) bool
 	settings []setting
+	written  []string // the keys that lead to the current value
 	seen     map[string]bool
 	values   int
 }
@@ -133,11 +134,13 @@ func (f *flattener) section(prefix string, mapping *yaml.Node, depth int) error 
 			p.value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 && f.isSecret(key) {
 			return fmt.Errorf("line %d: a secret with a comma must be in quotes, or the key after it has no value", p.name.Line)
 		}
+		f.written = append(f.written, p.name.Value)
 		if p.value.Kind == yaml.MappingNode && len(p.value.Content) > 0 {
 			err = f.section(key+".", p.value, depth+1)
 		} else {
 			err = f.leaf(key, p)
 		}
+		f.written = f.written[:len(f.written)-1]
 		if err != nil {
 			return err
 		}
@@ -205,6 +208,10 @@ func (f *flattener) leaf(key string, p pair) (err error) {
 	}
 	f.seen[key] = true
 	s := setting{key: key, line: p.name.Line, inFile: true, empty: isNull(p.value) || p.value.Kind == yaml.MappingNode}
+	s.written = slices.Clone(f.written)
+	if p.value.Kind == yaml.MappingNode {
+		s.written = append(s.written, "")
+	}
 	if p.value.Kind == yaml.SequenceNode {
 		s.items, err = f.list(p.value)
 	} else if !s.empty {
