@@ -129,6 +129,7 @@ func ConformWithin(t *testing.T, open func(t testing.TB) Setup, run func(*testin
 		{"transactions and deleted records", transactionsAndDeleteRecords},
 		{"transactions and compaction", transactionsAndCompaction},
 		{"transactional writes race with markers", concurrentTransactions},
+		{"a conditional append needs the log end", conditionalAppends},
 		{"an import keeps offsets and timestamps", importKeepsOffsets},
 		{"an import needs the log end and the source", importIsConditional},
 		{"a mirror refuses other writes", mirrorRefusesOtherWrites},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/conditional"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
@@ -26,6 +27,7 @@ type Store interface {
 	backend.TopicDefaults
 	backend.OffsetLimit
 	backend.LossRecovery
+	conditional.Appender
 }
 
 // Backend is a Store with routing. It also has the capabilities backend.Gateways and roles.Roles.
@@ -45,6 +47,7 @@ func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *B
 		read, available, logBounds, findTime, findMaxTime, deleteRecords, describeProducers, epochAt, epochEnd, pendingLoss, acceptLoss,
 		guardAppend, stable, transactionalProducers, createTopic, deleteTopic, growTopic, swapOverrides, swapDefaults, entries,
 		newProducerID, commitOffsets, admitOffsets, fetchOffsets, offsetGroups, deleteOffsets, expireOffsets, saveGroup, listGroups,
+		appendIfEnd,
 	} {
 		m.serve(b)
 	}

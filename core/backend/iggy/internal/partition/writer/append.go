@@ -48,6 +48,8 @@ type pending struct {
 	marker    *backend.Marker // set if the batch is a transaction marker
 	imported  *importing      // set if it has its offsets already
 	displaced int             // how many of its sends were
+	// expectedEnd is set if the batch may be stored only at that offset.
+	expectedEnd *int64
 }
 
 // Lookup returns the writer of a partition.
