@@ -17,6 +17,9 @@ type avroType struct {
 	logical string // empty if the annotation is not valid
 	symbols []string
 	fields  []avroField
+	// otherNames are the full names of a named type's aliases.
+	otherNames    []string
+	defaultSymbol string
 	// children are the branches of a union, or the element of an array or map.
 	children               []*avroType
 	size, precision, scale int
@@ -108,7 +111,10 @@ func (p *avroParser) define(t *avroType, n jsonNode, namespace string) {
 	if t.kind == "error" {
 		t.kind = "record"
 	}
-	namespace = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)]
+	namespace, t.defaultSymbol = namespaceOf(t.name), n.get("default").text()
+	for _, alias := range n.get("aliases").texts() {
+		t.otherNames = append(t.otherNames, fullName(alias, namespace))
+	}
 	for _, f := range n.get("fields").children {
 		field := avroField{avroType: p.parse(f.get("type"), namespace), label: f.get("name").text(), aliases: f.get("aliases").texts()}
 		if fallback, ok := f.lookup("default"); ok {

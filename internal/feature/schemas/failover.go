@@ -21,7 +21,7 @@ const (
 )
 
 // failover sends a request to the servers of a registry in turn, beginning with the one that
-// last responded. All requests only read, so they may be repeated.
+// last responded. It asks the next one while it still waits, unless the request is a PUT or a DELETE.
 type failover struct {
 	transport http.RoundTripper
 	urls      []*url.URL
@@ -65,7 +65,9 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 				resp, body, err := f.send(req.Clone(ctx), f.urls[server])
 				results <- attempt{server, resp, body, err}
 			}()
-			started, hedge = started+1, time.After(hedgeAfter)
+			if started++; req.Method == http.MethodGet || req.Method == http.MethodPost {
+				hedge = time.After(hedgeAfter)
+			}
 		}
 		select {
 		case <-hedge:

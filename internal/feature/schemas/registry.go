@@ -32,6 +32,10 @@ type Registry struct {
 
 // Open returns a client without connecting. Its errors are of type *SettingError.
 func Open(s Settings) (*Registry, error) {
+	local := s.Local != nil && s == Settings{Local: s.Local, Timeout: s.Timeout, Wait: s.Wait}
+	if local {
+		s.URL = anyRegistry
+	}
 	urls, err := s.urls()
 	if err != nil {
 		return nil, err
@@ -44,8 +48,12 @@ func Open(s Settings) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
+	servers := &failover{transport: transport, urls: urls}
+	if local {
+		servers.transport = s.Local
+	}
 	r, client := &Registry{transport: transport}, &http.Client{
-		Transport: &failover{transport: transport, urls: urls}, Timeout: s.Timeout,
+		Transport: servers, Timeout: s.Timeout,
 		// A redirect could take the credentials to another port, or to plain HTTP.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

@@ -1,6 +1,7 @@
 // Package schemas converts between JSON and the Avro, Protobuf and JSON Schema records of
 // Confluent's serializers, with the schemas of a Confluent-compatible registry. It also validates
-// such records. It only reads from the registry.
+// such records, and manages a registry's subjects. For the gateway's own registry, [Parse] identifies
+// and compares schemas.
 //
 // # Wire format
 //

@@ -23,6 +23,9 @@ type Settings struct {
 	// CA, Certificate and Key are PEM files. Key may be empty if Certificate contains the key.
 	CA, Certificate, Key string
 
+	// Local is used if no other setting names a registry. It may be nil.
+	Local *Local
+
 	// Timeout bounds one request, and Wait how long Decode waits for one schema.
 	Timeout, Wait time.Duration
 }

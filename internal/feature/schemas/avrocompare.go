@@ -1,0 +1,121 @@
+package schemas
+
+import (
+	"slices"
+	"strings"
+)
+
+// avroPromotions has the types as which each type can also be read.
+var avroPromotions = map[string][]string{
+	"int": {"long", "float", "double"}, "long": {"float", "double"}, "float": {"double"}, "string": {"bytes"}, "bytes": {"string"},
+}
+
+// avroComparison applies the section "Schema Resolution" of Avro's specification. Like the Java
+// library, it ignores logical types.
+type avroComparison struct {
+	*budget
+	records verdicts[[2]string]
+}
+
+func (c *avroComparison) reads(r, w *avroType) *conflict {
+	defer c.leave()
+	switch {
+	case !c.enter():
+		return errTooComplex
+	case w.kind == "union":
+		for _, branch := range w.children {
+			if found := c.reads(r, branch); found != nil {
+				return found
+			}
+		}
+		return nil
+	case r.kind == "union":
+		return c.readsInUnion(r, w)
+	case slices.Contains(avroPromotions[w.kind], r.kind):
+		return nil
+	case r.kind != w.kind:
+		return conflictf("the reader's type %.100s cannot read the writer's type %.100s", r.name, w.name)
+	case !c.sameName(r, w):
+		return conflictf("the reader's type is named %.100s and the writer's %.100s; give the reader's an alias", r.name, w.name)
+	}
+	switch r.kind {
+	case "array", "map":
+		return c.reads(r.children[0], w.children[0]).in("[]")
+	case "fixed":
+		if r.size != w.size {
+			return conflictf("the size of %.100s is %d for the reader and %d for the writer", r.name, r.size, w.size)
+		}
+	case "enum":
+		return c.readsSymbols(r, w)
+	case "record":
+		return c.records.of([2]string{r.name, w.name}, func() *conflict { return c.readsFields(r, w) })
+	}
+	return nil
+}
+
+func (c *avroComparison) sameName(r, w *avroType) bool {
+	short := func(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
+	return short(r.name) == short(w.name) || c.spend(len(r.otherNames)) && slices.Contains(r.otherNames, w.name)
+}
+
+func (c *avroComparison) readsInUnion(r, w *avroType) (closest *conflict) {
+	c.spend(len(r.children))
+	for _, branch := range r.children {
+		if branch.kind == w.kind && c.sameName(branch, w) || branch.kind == "union" || slices.Contains(avroPromotions[w.kind], branch.kind) {
+			if closest = c.reads(branch, w); closest == nil {
+				return nil
+			}
+		}
+	}
+	if closest == nil {
+		return conflictf("the reader's union lacks the writer's type %.100s", w.name)
+	}
+	return closest
+}
+
+func (c *avroComparison) readsSymbols(r, w *avroType) *conflict {
+	if !c.spend(len(r.symbols) + len(w.symbols)) {
+		return errTooComplex
+	}
+	known := setOf(r.symbols)
+	for _, symbol := range w.symbols {
+		if !known[symbol] && !known[r.defaultSymbol] {
+			return conflictf("the reader's enum %.100s lacks the symbol %.100s, and has no default", r.name, symbol)
+		}
+	}
+	return nil
+}
+
+func (c *avroComparison) readsFields(r, w *avroType) *conflict {
+	written := make(map[string]*avroType, len(w.fields))
+	for _, f := range w.fields {
+		written[f.label] = f.avroType
+	}
+	c.spend(len(w.fields))
+	for _, f := range r.fields {
+		if !c.spend(1 + len(f.aliases)) {
+			return errTooComplex
+		}
+		match := written[f.label]
+		for i := 0; match == nil && i < len(f.aliases); i++ {
+			match = written[f.aliases[i]]
+		}
+		if match == nil && f.fallback == nil {
+			return conflictf("the writer lacks it, and the reader has no default for it").in(f.label)
+		}
+		if match != nil {
+			if found := c.reads(f.avroType, match); found != nil {
+				return found.in(f.label)
+			}
+		}
+	}
+	return nil
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}

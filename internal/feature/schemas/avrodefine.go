@@ -1,0 +1,172 @@
+package schemas
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+func defineAvro(text string, references []source) (*Definition, error) {
+	compact, err := compactJSON([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	node, err := parseJSON(compact)
+	if err == nil {
+		err = checkAvroLimits(node, 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	root, err := newAvro(text, references)
+	if err != nil {
+		return nil, err
+	}
+	n := avroNormalizer{defined: map[string]bool{}}
+	normal, err := json.Marshal(n.schema(node, ""))
+	return &Definition{Type: sr.TypeAvro, Text: string(compact), Fingerprint: sha256.Sum256(normal), Flaw: n.flaw, avro: root.(*avroType)}, err
+}
+
+func checkAvroLimits(n jsonNode, depth int) error {
+	if depth > maxSchemaDepth {
+		return errSchemaTooDeep
+	}
+	if len(n.get("name").text())+len(n.get("namespace").text()) > maxNameBytes {
+		return errLongName
+	}
+	for _, child := range n.children {
+		if err := checkAvroLimits(child, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// avroNormalizer rewrites a schema with full names, and notes its first flaw. Unlike the
+// specification's Parsing Canonical Form, it keeps defaults and all other attributes. Like other
+// registries, it accepts any characters in a name, and any default.
+type avroNormalizer struct {
+	defined map[string]bool
+	flaw    error
+}
+
+func (a *avroNormalizer) require(ok bool, format string, args ...any) {
+	if !ok && a.flaw == nil {
+		a.flaw = fmt.Errorf(format, args...)
+	}
+}
+
+// schema returns a value for json.Marshal, which sorts the attributes.
+func (a *avroNormalizer) schema(n jsonNode, namespace string) any {
+	switch {
+	case n.token == jsonArray:
+		return a.union(n, namespace)
+	case n.token != jsonObject && slices.Contains(avroPrimitives, n.text()):
+		return n.text()
+	case n.token != jsonObject:
+		return fullName(n.text(), namespace)
+	}
+	out := n.value().(map[string]any)
+	switch kind := n.get("type").text(); kind {
+	case "array":
+		out["items"] = a.schema(n.get("items"), namespace)
+	case "map":
+		out["values"] = a.schema(n.get("values"), namespace)
+	case "record", "error", "enum", "fixed":
+		a.named(n, namespace, out)
+	default:
+		if kind == "" {
+			a.flaw = cmp.Or(a.flaw, errors.New(`the attribute "type" of a schema must be a name`))
+		}
+		if out["type"] = a.schema(n.get("type"), namespace); len(out) == 1 {
+			return out["type"]
+		}
+	}
+	return out
+}
+
+func (a *avroNormalizer) union(n jsonNode, namespace string) []any {
+	branches, seen := []any{}, map[string]bool{}
+	for _, child := range n.children {
+		a.require(child.token != jsonArray, "a union contains a union")
+		branch := a.schema(child, namespace)
+		name, _ := branch.(string)
+		if object, ok := branch.(map[string]any); ok {
+			name, _ = object["type"].(string)
+			if own, ok := object["name"].(string); ok && a.defined[own] {
+				name = own
+			}
+		}
+		a.require(!seen[name], "a union has the type %.100q twice", name)
+		branches, seen[name] = append(branches, branch), true
+	}
+	return branches
+}
+
+func (a *avroNormalizer) named(n jsonNode, namespace string, out map[string]any) {
+	if own, ok := n.get("namespace").token.(string); ok {
+		namespace = own
+	}
+	kind, name := n.get("type").text(), fullName(n.get("name").text(), namespace)
+	a.require(n.get("name").text() != "", "a type of kind %s has no name", kind)
+	a.require(!a.defined[name] && !slices.Contains(avroPrimitives, name), "the type %.100q is defined twice", name)
+	a.defined[name], out["name"] = true, name
+	delete(out, "namespace")
+	switch kind {
+	case "fixed":
+		a.require(n.get("size").token != nil && attribute(n, "size") >= 0, "the fixed type %.100q has no valid size", name)
+	case "enum":
+		symbols, fallback := n.get("symbols"), n.get("default")
+		a.require(symbols.token == jsonArray, "the enum %.100q has no list of symbols", name)
+		a.distinct(symbols.texts(), "symbol", name)
+		a.require(fallback.token == nil || slices.Contains(symbols.texts(), fallback.text()), "the default of the enum %.100q is not one of its symbols", name)
+	default:
+		a.require(n.get("fields").token == jsonArray, "the record %.100q has no list of fields", name)
+		fields, labels := []any{}, []string{}
+		for _, f := range n.get("fields").children {
+			if field, ok := f.value().(map[string]any); ok {
+				field["type"] = a.schema(f.get("type"), namespaceOf(name))
+				fields = append(fields, field)
+			}
+			labels = append(labels, f.get("name").text())
+		}
+		a.distinct(labels, "field", name)
+		out["fields"] = fields
+	}
+}
+
+func (a *avroNormalizer) distinct(names []string, what, owner string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		a.require(name != "", "a %s of %.100q has no name", what, owner)
+		a.require(!seen[name], "%.100q has the %s %.100q twice", owner, what, name)
+		seen[name] = true
+	}
+}
+
+func namespaceOf(name string) string { return name[:max(strings.LastIndexByte(name, '.'), 0)] }
+
+// value returns a value that json.Marshal encodes like the node, with sorted members. It converts
+// only the top level at once.
+func (n jsonNode) value() any {
+	switch n.token {
+	case jsonObject:
+		members := make(map[string]any, len(n.keys))
+		for i, key := range n.keys {
+			members[key] = n.children[i]
+		}
+		return members
+	case jsonArray:
+		return append([]jsonNode{}, n.children...)
+	}
+	return n.token
+}
+
+// MarshalJSON implements json.Marshaler.
+func (n jsonNode) MarshalJSON() ([]byte, error) { return json.Marshal(n.value()) }

@@ -1,0 +1,249 @@
+package schemas
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"golang.org/x/sync/errgroup"
+)
+
+// This file has what the commands and the console ask of any registry.
+
+// ErrNotFound matches the error for a subject, version, ID or config that a registry does not have.
+var ErrNotFound = errors.New("not found")
+
+type notFound struct{ error }
+
+func (notFound) Is(target error) bool { return target == ErrNotFound }
+
+// explainFully is explain for a person, who needs the registry's whole message.
+func explainFully(err error) error {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	switch {
+	case err == nil:
+		return nil
+	case !ok || response.ErrorCode == 0 || response.ErrorCode == http.StatusNotFound || response.StatusCode == http.StatusUnauthorized:
+		return explain(err)
+	case response.StatusCode == http.StatusNotFound:
+		return notFound{fmt.Errorf("%.4000s", response.Message)}
+	}
+	return fmt.Errorf("%.4000s", response.Message)
+}
+
+// Version is one version of a subject.
+type Version struct {
+	Subject    string               `json:"subject,omitempty"`
+	Version    int                  `json:"version,omitempty"`
+	ID         int                  `json:"id,omitempty"`
+	Type       sr.SchemaType        `json:"schemaType"`
+	References []sr.SchemaReference `json:"references,omitempty"`
+	Metadata   json.RawMessage      `json:"metadata,omitempty"`
+	RuleSet    json.RawMessage      `json:"ruleSet,omitempty"`
+	Text       string               `json:"schema"`
+	Deleted    bool                 `json:"deleted,omitempty"`
+}
+
+// Lines returns the text for display, with JSON indented.
+func (v Version) Lines() []string {
+	const maxIndented = 256 << 10 // the indentation grows with the product of size and depth
+	var indented bytes.Buffer
+	if v.Type == sr.TypeProtobuf || len(v.Text) > maxIndented || checkNesting(v.Text) != nil || json.Indent(&indented, []byte(v.Text), "", "  ") != nil {
+		indented.WriteString(v.Text)
+	}
+	return strings.Split(strings.TrimSpace(strings.NewReplacer("\r\n", "\n", "\t", "  ").Replace(indented.String())), "\n")
+}
+
+func (v Version) schema() sr.Schema {
+	return sr.Schema{Schema: v.Text, Type: v.Type, References: v.References}
+}
+
+func withDeleted(ctx context.Context, deleted bool) context.Context {
+	if deleted {
+		return sr.WithParams(ctx, sr.ShowDeleted)
+	}
+	return ctx
+}
+
+// Subjects returns the names of the subjects, sorted. deleted includes the soft-deleted ones.
+func (r *Registry) Subjects(ctx context.Context, deleted bool) ([]string, error) {
+	subjects, err := r.client.Subjects(withDeleted(ctx, deleted))
+	slices.Sort(subjects)
+	return subjects, explainFully(err)
+}
+
+// Numbers returns the numbers of a subject's versions in order, and which of them are not soft-deleted.
+func (r *Registry) Numbers(ctx context.Context, subject string) (all, live []int, err error) {
+	if all, err = r.client.SubjectVersions(withDeleted(ctx, true), subject); err == nil {
+		if live, err = r.client.SubjectVersions(ctx, subject); hasCode(err, sr.ErrSubjectNotFound) {
+			err = nil
+		}
+	}
+	slices.Sort(all)
+	return all, live, explainFully(err)
+}
+
+// Version returns a version of a subject, which may be Latest. deleted includes the soft-deleted ones.
+func (r *Registry) Version(ctx context.Context, subject string, number int, deleted bool) (v Version, err error) {
+	if strings.Trim(subject, ".") == "" { // it would change the path
+		return v, notFound{fmt.Errorf("%q is not a valid subject", subject)}
+	}
+	path := "/subjects/" + url.PathEscape(subject) + "/versions/" + strings.Replace(strconv.Itoa(number), "-1", "latest", 1)
+	return v, explainFully(r.client.Do(withDeleted(ctx, deleted), http.MethodGet, path, nil, &v))
+}
+
+// ByID returns the schema with an ID, without a subject.
+func (r *Registry) ByID(ctx context.Context, id int) (Version, error) {
+	s, err := r.client.SchemaByID(ctx, id)
+	return Version{ID: id, Type: s.Type, References: s.References, Text: s.Schema}, explainFully(err)
+}
+
+// Versions returns the versions of a subject in order. deleted includes the soft-deleted ones.
+func (r *Registry) Versions(ctx context.Context, subject string, deleted bool) ([]Version, error) {
+	all, live, err := r.Numbers(ctx, subject)
+	if err != nil {
+		return nil, err
+	}
+	if !deleted {
+		all = slices.DeleteFunc(all, func(number int) bool { return !slices.Contains(live, number) })
+	}
+	return fetchEach(ctx, all, func(ctx context.Context, number int) (Version, error) {
+		v, err := r.Version(ctx, subject, number, true)
+		v.Deleted = !slices.Contains(live, number)
+		return v, err
+	})
+}
+
+// Newest returns the latest version of each subject.
+func (r *Registry) Newest(ctx context.Context, subjects []string) ([]Version, error) {
+	return fetchEach(ctx, subjects, func(ctx context.Context, subject string) (Version, error) {
+		v, err := r.Version(ctx, subject, Latest, false)
+		if errors.Is(err, ErrNotFound) {
+			v, err = r.Version(ctx, subject, Latest, true)
+			v.Deleted = true
+		}
+		return v, err
+	})
+}
+
+func fetchEach[Key any](ctx context.Context, keys []Key, fetch func(context.Context, Key) (Version, error)) ([]Version, error) {
+	versions := make([]Version, len(keys))
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(8)
+	for i, key := range keys {
+		requests.Go(func() (err error) {
+			versions[i], err = fetch(ctx, key)
+			return err
+		})
+	}
+	return versions, requests.Wait()
+}
+
+// Level returns the compatibility level that applies to a subject.
+func (r *Registry) Level(ctx context.Context, subject string) (string, error) {
+	config := r.client.Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), subject)[0]
+	if statusOf(config.Err) == http.StatusNotFound {
+		config = r.client.Compatibility(ctx)[0]
+	}
+	return config.Level.String(), explainFully(config.Err)
+}
+
+// SetLevel sets the compatibility level of a subject, or of the registry for "".
+func (r *Registry) SetLevel(ctx context.Context, subject string, level sr.CompatibilityLevel) error {
+	return explainFully(r.client.SetCompatibility(ctx, sr.SetCompatibility{Level: level}, subject)[0].Err)
+}
+
+// Register adds v's schema to its subject, unless the subject has it. It returns the version.
+func (r *Registry) Register(ctx context.Context, v Version) (Version, error) {
+	id, err := r.client.RegisterSchema(ctx, v.Subject, v.schema(), -1, -1)
+	if err != nil {
+		return v, explainFully(err)
+	}
+	found, err := r.client.LookupSchema(ctx, v.Subject, v.schema())
+	v.ID, v.Version = id, found.Version
+	return v, explainFully(err)
+}
+
+// Conflicts returns why Register would refuse v's schema as incompatible.
+func (r *Registry) Conflicts(ctx context.Context, v Version) ([]string, error) {
+	const allVersions = -2
+	ctx = sr.WithParams(ctx, sr.Verbose)
+	result, err := r.client.CheckCompatibility(ctx, v.Subject, allVersions, v.schema())
+	if status := statusOf(err); status == http.StatusNotFound || status == http.StatusMethodNotAllowed { // not every registry has that route
+		result, err = r.client.CheckCompatibility(ctx, v.Subject, Latest, v.schema())
+	}
+	switch {
+	case hasCode(err, sr.ErrSubjectNotFound, sr.ErrVersionNotFound), err == nil && result.Is:
+		return nil, nil
+	case err == nil && len(result.Messages) == 0:
+		return []string{"the registry gives no reason"}, nil
+	}
+	return result.Messages, explainFully(err)
+}
+
+// Delete deletes one version of a subject, or all for 0. With permanent, it deletes softly first.
+func (r *Registry) Delete(ctx context.Context, subject string, number int, permanent bool) error {
+	remove := func(how sr.DeleteHow) error {
+		if number != 0 {
+			return r.client.DeleteSchema(ctx, subject, number, how)
+		}
+		_, err := r.client.DeleteSubject(ctx, subject, how)
+		return err
+	}
+	err := remove(sr.SoftDelete)
+	if permanent && (err == nil || statusOf(err) == http.StatusNotFound) { // it may be soft-deleted already
+		err = remove(sr.HardDelete)
+	}
+	return explainFully(err)
+}
+
+// SkipIDs makes a gateway's registry leave out IDs, and returns the next one. Other registries
+// return errors.ErrUnsupported.
+func (r *Registry) SkipIDs(ctx context.Context, count int) (int, error) {
+	var skipped struct {
+		NextID int `json:"nextId"`
+	}
+	err := r.client.Do(ctx, http.MethodPost, "/schemas/skip-ids", map[string]int{"count": count}, &skipped)
+	if status := statusOf(err); status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
+		return 0, fmt.Errorf("%w: only the gateway's own registry can skip IDs", errors.ErrUnsupported)
+	}
+	return skipped.NextID, explainFully(err)
+}
+
+// IsSet reports whether a JSON value has any content. Clients and registries send null or empty
+// objects for the features that they do not use.
+func IsSet(value json.RawMessage) bool {
+	var decoded any
+	_ = json.Unmarshal(value, &decoded) // an absent value stays nil
+	return hasContent(decoded)
+}
+
+func hasContent(value any) bool {
+	switch value := value.(type) {
+	case map[string]any:
+		for _, member := range value {
+			if hasContent(member) {
+				return true
+			}
+		}
+		return false
+	case []any:
+		return len(value) > 0
+	}
+	return value != nil && value != false && value != ""
+}
+
+// UnsupportedConfigs has the fields of a config that the gateway's registry does not support.
+var UnsupportedConfigs = []struct{ Field, Feature string }{
+	{"alias", "aliases"}, {"aliasForDeks", "aliases"}, {"compatibilityGroup", "compatibility groups"},
+	{"defaultMetadata", "metadata"}, {"overrideMetadata", "metadata"}, {"validateFields", "metadata, which validateFields checks"},
+	{"defaultRuleSet", "rule sets"}, {"overrideRuleSet", "rule sets"}, {"compatibilityPolicy", "compatibility policies"},
+}

@@ -1,0 +1,161 @@
+package schemas
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/walk"
+	"github.com/jhump/protoreflect/v2/protoprint"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// confluentOptions defines the options with which Confluent's serializers tag fields. Without it, a
+// descriptor would lose them when it is printed.
+var confluentOptions = source{"confluent/meta.proto", `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
+	message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+	extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+	extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+	extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+	extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+	extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`}
+
+type protobufDefinition struct {
+	file       protoreflect.FileDescriptor
+	descriptor []byte
+}
+
+// Serialized returns a Protobuf schema as a descriptor in base64, and any other as its text.
+func (d *Definition) Serialized() string {
+	if d.protobuf == nil {
+		return d.Text
+	}
+	return base64.StdEncoding.EncodeToString(d.protobuf.descriptor)
+}
+
+func defineProtobuf(text string, references []source) (*Definition, error) {
+	if err := checkNesting(text); err != nil {
+		return nil, err
+	}
+	l := protobufLoader{
+		sources: slices.Concat([]source{{rootFile, text}}, references, confluentProtos, []source{confluentOptions}),
+		files:   new(protoregistry.Files), started: map[string]bool{}, kinds: map[string]descriptorpb.FieldDescriptorProto_Type{},
+	}
+	// The loader drops services and alters JSON names, so it only provides the imports for this copy.
+	root, err := l.parse(l.sources[0])
+	if err == nil {
+		err = walk.DescriptorProtos(root, func(name protoreflect.FullName, _ proto.Message) error {
+			if len(name) > maxNameBytes {
+				return errLongName
+			}
+			return nil
+		})
+	}
+	if err == nil {
+		err = l.load(rootFile)
+	}
+	var flaw error
+	if len(l.missing) > 0 {
+		flaw = fmt.Errorf("the schema has no reference for the import %s", strings.Join(l.missing, ", "))
+	}
+	if err != nil {
+		return nil, cmp.Or(flaw, err)
+	}
+	root.Name, root.SourceCodeInfo = new("default"), nil
+	eachElement(root, l.resolve)
+	file, err := protodesc.NewFile(root, l.files)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := base64.StdEncoding.DecodeString(text); err == nil {
+		return defineFromDescriptor(file, l.files, references)
+	}
+	root = protodesc.ToFileDescriptorProto(file) // with full names
+	eachElement(root, func(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
+		if f.GetJsonName() == camelCase(f.GetName()) {
+			f.JsonName = nil
+		}
+		if proto.Size(f.GetOptions()) == 0 {
+			f.Options = nil
+		}
+	})
+	descriptor, err := proto.MarshalOptions{Deterministic: true}.Marshal(root)
+	return &Definition{
+		Type: sr.TypeProtobuf, Text: text, Fingerprint: sha256.Sum256(descriptor), Flaw: flaw, protobuf: &protobufDefinition{file, descriptor},
+	}, err
+}
+
+// defineFromDescriptor prints a descriptor as source code, which every client can parse.
+//
+// Records name their message by its position, and a map field takes one for its entry. If the
+// printed maps move a message, their entries are written out instead.
+func defineFromDescriptor(file protoreflect.FileDescriptor, imports *protoregistry.Files, references []source) (*Definition, error) {
+	order := messageOrder(file)
+	for range 2 {
+		text, err := (&protoprint.Printer{Compact: true}).PrintProtoToString(file)
+		if err != nil {
+			return nil, err
+		}
+		if d, err := defineProtobuf(text, references); err != nil || slices.Equal(order, messageOrder(d.protobuf.file)) {
+			return d, err
+		}
+		explicit := protodesc.ToFileDescriptorProto(file)
+		eachElement(explicit, func(_ protoreflect.FullName, m *descriptorpb.DescriptorProto) {
+			if m.GetOptions().GetMapEntry() {
+				m.Options = &descriptorpb.MessageOptions{UninterpretedOption: []*descriptorpb.UninterpretedOption{{
+					Name: []*descriptorpb.UninterpretedOption_NamePart{{NamePart: new("map_entry"), IsExtension: new(false)}}, IdentifierValue: new("true"),
+				}}}
+			}
+		})
+		if file, err = protodesc.NewFile(explicit, imports); err != nil {
+			return nil, err
+		}
+	}
+	return nil, errors.New("the descriptor cannot be printed with its messages in order; register its source code")
+}
+
+// messageOrder lists the messages that a record can have, with their positions.
+func messageOrder(file protoreflect.FileDescriptor) (order []string) {
+	eachMessage(file.Messages(), func(m protoreflect.MessageDescriptor) {
+		order = append(order, fmt.Sprint(m.FullName(), " ", m.Index()))
+	})
+	return order
+}
+
+// eachMessage visits messages and those inside them, except for the entries of maps.
+func eachMessage(messages protoreflect.MessageDescriptors, visit func(protoreflect.MessageDescriptor)) {
+	for i := range messages.Len() {
+		if m := messages.Get(i); !m.IsMapEntry() {
+			visit(m)
+			eachMessage(m.Messages(), visit)
+		}
+	}
+}
+
+// brackets matches those of Protobuf and JSON, and the comments and strings in which they do not count.
+var brackets = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?(?:\*/|$)|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|[{}<>\[\]]`)
+
+func checkNesting(text string) error {
+	depth := 0
+	for _, token := range brackets.FindAllString(text, -1) {
+		switch token {
+		case "{", "<", "[":
+			if depth++; depth > maxSchemaDepth {
+				return errSchemaTooDeep
+			}
+		case "}", ">", "]":
+			depth = max(depth-1, 0)
+		}
+	}
+	return nil
+}
