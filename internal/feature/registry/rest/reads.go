@@ -1,0 +1,290 @@
+package rest
+
+import (
+	"encoding/json"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/util/lists"
+)
+
+func (r *request) catalog() (*catalog.Catalog, error) { return r.store.Current(r.ctx) }
+
+func (r *request) cluster() (_ response, err error) {
+	id := ""
+	if r.ClusterID != nil {
+		id, err = r.ClusterID(r.ctx)
+	}
+	clusters := map[string]string{"kafka-cluster": id, "schema-registry-cluster": "schema-registry"}
+	return map[string]response{"id": id, "scope": map[string]response{"path": []string{}, "clusters": clusters}}, err
+}
+
+// formatted applies the parameter format, with which clients ask for a Protobuf descriptor.
+func (r *request) formatted(c *catalog.Catalog, v *catalog.Version) (*catalog.Version, error) {
+	if v.Type != sr.TypeProtobuf || !strings.EqualFold(r.query.Get("format"), "serialized") {
+		return v, nil
+	}
+	serialized := *v
+	return &serialized, r.parse(func() error {
+		d, err := c.Define(v.Schema)
+		if err == nil {
+			serialized.Text = d.Serialized()
+		}
+		return err
+	})
+}
+
+// identified returns the versions with the ID or GUID in the path.
+func (r *request) identified(c *catalog.Catalog) iter.Seq[*catalog.Version] {
+	if guid := r.http.PathValue("guid"); guid != "" {
+		return c.WithGUID(strings.ToLower(guid))
+	}
+	id, err := strconv.Atoi(r.http.PathValue("id"))
+	if err != nil {
+		id = -1
+	}
+	return c.WithID(id)
+}
+
+func (r *request) noSuchSchema() error {
+	return catalog.Errorf(catalog.SchemaNotFound, "Schema %.100s not found.", r.http.PathValue("id")+r.http.PathValue("guid"))
+}
+
+// byID serves a known ID without reading the log, and so even during an outage: its schema never changes.
+func (r *request) byID() (_ *catalog.Version, err error) {
+	c := r.store.Cached()
+	v := catalog.First(r.identified(c))
+	if v == nil {
+		if c, err = r.catalog(); err != nil {
+			return nil, err
+		}
+		if v = catalog.First(r.identified(c)); v == nil {
+			return nil, r.noSuchSchema()
+		}
+	}
+	return r.formatted(c, v)
+}
+
+func (r *request) schema() (response, error) {
+	v, err := r.byID()
+	if err != nil {
+		return nil, err
+	}
+	body := struct {
+		GUID string `json:"guid"`
+		catalog.Schema
+		MaxID int `json:"maxId,omitempty"`
+	}{GUID: v.GUID, Schema: v.Schema}
+	if r.flag("fetchMaxId") {
+		body.MaxID = r.store.Cached().HighestID()
+	}
+	return body, nil
+}
+
+func (r *request) schemaText() (response, error) { return textOf(r.byID()) }
+
+func textOf(v *catalog.Version, err error) (response, error) {
+	if err != nil {
+		return nil, err
+	}
+	return rawText(v.Text), nil
+}
+
+// listed applies the parameters deleted and deletedOnly.
+func (r *request) listed(all iter.Seq[*catalog.Version]) (versions []*catalog.Version) {
+	deleted, only := r.flag("deleted"), r.flag("deletedOnly")
+	for v := range all {
+		if v.Deleted && (deleted || only) || !v.Deleted && !only {
+			versions = append(versions, v)
+		}
+	}
+	return versions
+}
+
+func (r *request) usesOfID() ([]*catalog.Version, error) {
+	c, err := r.catalog()
+	if err != nil {
+		return nil, err
+	}
+	if catalog.First(r.identified(c)) == nil {
+		return nil, r.noSuchSchema()
+	}
+	return r.listed(r.identified(c)), nil
+}
+
+func subjectsOf(versions []*catalog.Version) []string {
+	return slices.Compact(lists.Map(versions, func(v *catalog.Version) string { return v.Subject }))
+}
+
+func numbersOf(versions []*catalog.Version) []int {
+	return lists.Map(versions, func(v *catalog.Version) int { return v.Version })
+}
+
+func (r *request) subjectsOfID() (response, error) {
+	versions, err := r.usesOfID()
+	return page(r, subjectsOf(versions)), err
+}
+
+func (r *request) versionsOfID() (response, error) {
+	versions, err := r.usesOfID()
+	return page(r, lists.Map(versions, func(v *catalog.Version) sr.SubjectVersion {
+		return sr.SubjectVersion{Subject: v.Subject, Version: v.Version}
+	})), err
+}
+
+// prefix returns the parameter subjectPrefix. ":*:" stands for all contexts.
+func (r *request) prefix() string {
+	return strings.TrimPrefix(strings.TrimPrefix(r.query.Get("subjectPrefix"), ":*:"), ":.:")
+}
+
+func (r *request) listSchemas() (response, error) {
+	c, err := r.catalog()
+	if err != nil {
+		return nil, err
+	}
+	versions := r.listed(c.All(r.prefix()))
+	if r.flag("latestOnly") {
+		slices.Reverse(versions)
+		versions = slices.CompactFunc(versions, func(a, b *catalog.Version) bool { return a.Subject == b.Subject })
+		slices.Reverse(versions)
+	}
+	return page(r, versions), nil
+}
+
+func (r *request) listSubjects() (response, error) {
+	c, err := r.catalog()
+	if err != nil {
+		return nil, err
+	}
+	subjects := subjectsOf(r.listed(c.All(r.prefix())))
+	if r.flag("deletedOnly") {
+		subjects = slices.DeleteFunc(subjects, func(subject string) bool { _, err := c.Versions(subject, false); return err == nil })
+	}
+	return page(r, subjects), nil
+}
+
+func (r *request) listVersions() (response, error) {
+	c, err := r.catalog()
+	if err != nil {
+		return nil, err
+	}
+	versions, err := c.Versions(r.subject, r.flag("deleted") || r.flag("deletedOnly"))
+	return page(r, numbersOf(r.listed(slices.Values(versions)))), err
+}
+
+// addressed returns the version that the path names.
+func (r *request) addressed(deleted bool) (*catalog.Catalog, *catalog.Version, error) {
+	number, err := r.version()
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := r.catalog()
+	if err != nil {
+		return nil, nil, err
+	}
+	v, err := c.Version(r.subject, number, deleted)
+	return c, v, err
+}
+
+func (r *request) formattedVersion() (*catalog.Version, error) {
+	c, v, err := r.addressed(r.flag("deleted"))
+	if err != nil {
+		return nil, err
+	}
+	return r.formatted(c, v)
+}
+
+func (r *request) subjectVersion() (response, error) { return r.formattedVersion() }
+
+func (r *request) versionText() (response, error) { return textOf(r.formattedVersion()) }
+
+func (r *request) referrers() (response, error) {
+	c, v, err := r.addressed(true)
+	if err != nil {
+		return nil, err
+	}
+	return page(r, lists.Set(lists.Map(r.listed(c.Referrers(v)), func(v *catalog.Version) int { return v.ID }))), nil
+}
+
+// posted returns the schema in the body, and the catalog in which to look for it.
+func (r *request) posted() (catalog.Registration, *catalog.Catalog, error) {
+	var body struct {
+		catalog.Registration
+		Type      string          `json:"schemaType"`
+		TagsAdded json.RawMessage `json:"schemaTagsToAdd"`
+		TagsGone  json.RawMessage `json:"schemaTagsToRemove"`
+	}
+	if err := r.decode(&body); err != nil {
+		return body.Registration, nil, err
+	}
+	format, ok := map[string]sr.SchemaType{"": sr.TypeAvro, "AVRO": sr.TypeAvro, "PROTOBUF": sr.TypeProtobuf, "JSON": sr.TypeJSON}[body.Type]
+	if body.Registration.Type = format; !ok {
+		return body.Registration, nil, catalog.Errorf(catalog.InvalidSchema, "Invalid schema type %.100q. Valid values are AVRO, PROTOBUF and JSON.", body.Type)
+	}
+	if schemas.IsSet(body.TagsAdded) || schemas.IsSet(body.TagsGone) {
+		return body.Registration, nil, catalog.Unsupported("metadata such as schema tags")
+	}
+	c, err := r.catalog()
+	return body.Registration, c, err
+}
+
+func (r *request) lookup() (response, error) {
+	posted, c, err := r.posted()
+	var v *catalog.Version
+	if err == nil {
+		err = r.parse(func() (err error) {
+			v, err = c.Lookup(r.ctx, r.subject, posted.Schema, r.flag("deleted"))
+			return err
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.formatted(c, v)
+}
+
+func (r *request) check() (response, error) {
+	posted, c, err := r.posted()
+	version := 0
+	if err == nil && r.http.PathValue("version") != "" {
+		version, err = r.version()
+	}
+	var body struct {
+		Compatible bool     `json:"is_compatible"`
+		Messages   []string `json:"messages,omitzero"`
+	}
+	if err == nil {
+		err = r.parse(func() (err error) {
+			body.Messages, err = c.Check(r.ctx, r.subject, version, posted.Schema)
+			return err
+		})
+	}
+	if body.Compatible = body.Messages == nil; !r.flag("verbose") {
+		body.Messages = nil
+	} else if body.Compatible {
+		body.Messages = []string{}
+	}
+	return body, err
+}
+
+func (r *request) config() (response, error) {
+	c, err := r.catalog()
+	if err != nil {
+		return nil, err
+	}
+	return c.Config(r.subject, r.flag("defaultToGlobal"))
+}
+
+func (r *request) mode() (response, error) {
+	c, err := r.catalog()
+	if err != nil {
+		return nil, err
+	}
+	return c.Mode(r.subject, r.flag("defaultToGlobal"))
+}

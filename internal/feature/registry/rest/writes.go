@@ -1,0 +1,136 @@
+package rest
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
+)
+
+// update makes a change that has a result.
+func update[T any](r *request, change func(*catalog.Catalog) (T, []catalog.Record, error)) (result T, err error) {
+	err = r.store.Update(r.ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
+		result, records, err = change(c)
+		return records, err
+	})
+	return result, err
+}
+
+func (r *request) describe(format string, args ...any) {
+	r.details = append(r.details, fmt.Sprintf(format, args...))
+}
+
+func (r *request) register() (response, error) {
+	r.describe("register")
+	posted, c, err := r.posted()
+	var v *catalog.Version
+	if err == nil { // most requests repeat a registration, and need not wait for other writes
+		err = r.parse(func() error { v = c.Registered(r.ctx, r.subject, posted); return nil })
+	}
+	if r.unchanged = v != nil; err == nil && v == nil {
+		v, err = update(r, func(c *catalog.Catalog) (*catalog.Version, []catalog.Record, error) {
+			return c.Register(r.ctx, r.subject, posted)
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.describe("version=%d id=%d", v.Version, v.ID)
+	return v, nil
+}
+
+func (r *request) deleteSubject() (response, error) {
+	r.describe("delete permanent=%t", r.flag("permanent"))
+	versions, err := update(r, func(c *catalog.Catalog) ([]*catalog.Version, []catalog.Record, error) {
+		return c.DeleteSubject(r.subject, r.flag("permanent"))
+	})
+	return numbersOf(versions), err
+}
+
+func (r *request) deleteVersion() (response, error) {
+	r.describe("delete permanent=%t", r.flag("permanent"))
+	number, err := r.version()
+	if err != nil {
+		return nil, err
+	}
+	// "latest" is resolved once. A second attempt, after an unknown outcome, would delete another version.
+	_, err = update(r, func(c *catalog.Catalog) (*catalog.Version, []catalog.Record, error) {
+		v, records, err := c.DeleteVersion(r.subject, number, r.flag("permanent"))
+		if err == nil {
+			number = v.Version
+		}
+		return v, records, err
+	})
+	r.describe("version=%d", number)
+	return number, err
+}
+
+func (r *request) setConfig() (response, error) {
+	var fields catalog.Fields
+	if err := r.decode(&fields); err != nil {
+		return nil, err
+	}
+	r.describe("compatibility=%.100s", fields.Text("compatibility"))
+	return update(r, func(c *catalog.Catalog) (map[string]response, []catalog.Record, error) {
+		echo := map[string]response{}
+		if level := fields.Text("compatibility"); level != "" {
+			echo["compatibility"] = strings.ToUpper(level)
+		}
+		if normalize, ok := fields["normalize"]; ok {
+			echo["normalize"] = normalize
+		}
+		records, err := c.SetConfig(r.subject, fields)
+		return echo, records, err
+	})
+}
+
+func (r *request) deleteConfig() (response, error) {
+	r.describe("delete config")
+	return update(r, func(c *catalog.Catalog) (catalog.Fields, []catalog.Record, error) { return c.DeleteConfig(r.subject) })
+}
+
+func (r *request) setMode() (response, error) {
+	var body struct {
+		Mode string `json:"mode"`
+	}
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	body.Mode = strings.ToUpper(body.Mode)
+	r.describe("mode=%.100s", body.Mode)
+	if body.Mode == "IMPORT" { // imports choose their IDs, which all subjects share
+		if err := r.authorize(toConfigure, ""); err != nil {
+			return nil, err
+		}
+	}
+	return body, r.store.Update(r.ctx, func(c *catalog.Catalog) ([]catalog.Record, error) {
+		return c.SetMode(r.subject, body.Mode, r.flag("force"))
+	})
+}
+
+func (r *request) deleteMode() (response, error) {
+	r.describe("delete mode")
+	return update(r, func(c *catalog.Catalog) (catalog.Fields, []catalog.Record, error) { return c.DeleteMode(r.subject) })
+}
+
+// skip is the body of a request to skip IDs, and of its response.
+type skip struct {
+	Count  int `json:"count,omitempty"`
+	NextID int `json:"nextId,omitempty"`
+}
+
+func (r *request) skipIDs() (response, error) {
+	var body skip
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	r.describe("skip ids=%d", body.Count)
+	return update(r, func(c *catalog.Catalog) (skip, []catalog.Record, error) {
+		if most := (math.MaxInt32 - c.HighestID()) / 2; body.Count < 1 || body.Count > most { // a skip cannot be undone
+			return skip{}, nil, catalog.Errorf(catalog.Unprocessable, "The count must be between 1 and %d, which is half of the remaining IDs.", most)
+		}
+		highest := c.HighestID() + body.Count
+		return skip{NextID: highest + 1}, []catalog.Record{catalog.SkipTo(highest)}, nil
+	})
+}

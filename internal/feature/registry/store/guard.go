@@ -1,0 +1,125 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+)
+
+var errOwned = fmt.Errorf("%w: %s belongs to the gateway's schema registry", backend.ErrInternalTopic, TopicName)
+
+// guard keeps clients from changing the topic while the registry may write to it. Another registry
+// would not honor the condition of its appends, and would assign the same IDs.
+type guard struct {
+	backend.Backend
+	log      *zap.Logger
+	warnings rate.Sometimes
+}
+
+// Guard returns a backend that protects the topic. It is no Produce middleware, because that would
+// turn off imports into every mirror.
+func Guard(inner backend.Backend, log *zap.Logger) backend.Backend {
+	return &guard{inner, log, rate.Sometimes{Interval: time.Minute}}
+}
+
+// Unwrap implements backend.Wrapper.
+func (g *guard) Unwrap() backend.Backend { return g.Backend }
+
+// Concurrency implements backend.Concurrent.
+func (g *guard) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*guard); own != g {
+		return backend.Concurrency{}
+	}
+	return backend.ConcurrencyOf(g.Backend)
+}
+
+// RangeReader implements rangelog.Provider.
+func (g *guard) RangeReader(self backend.Logs) rangelog.Reader {
+	if own, _ := self.(*guard); own != g {
+		return nil
+	}
+	return rangelog.Of(g.Backend)
+}
+
+// owns leaves the errors of an unknown topic or a failed store to the call that follows.
+func (g *guard) owns(ctx context.Context, id uuid.UUID) bool {
+	t, err := g.TopicByID(ctx, id)
+	return err == nil && t.Name == TopicName && whyForeign(g.Backend, t) == ""
+}
+
+// refusal also logs the reason, which Kafka's error code does not convey.
+func (g *guard) refusal() error {
+	g.warnings.Do(func() {
+		g.log.Warn("a client may not change " + TopicName + ", because the gateway's schema registry writes to it; " +
+			"set registry.read_only to leave the topic to another registry")
+	})
+	return errOwned
+}
+
+// Append implements backend.Logs.
+func (g *guard) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	var own uuid.UUID
+	for i, a := range batches {
+		if topic := a.Partition.Topic; (i == 0 || topic != batches[i-1].Partition.Topic) && g.owns(ctx, topic) {
+			own = topic
+		}
+	}
+	if own == uuid.Nil {
+		return g.Backend.Append(ctx, batches)
+	}
+	refused := func(a backend.Append) bool { return a.Partition.Topic == own }
+	results := g.Backend.Append(ctx, slices.DeleteFunc(slices.Clone(batches), refused))
+	for i, a := range batches {
+		if refused(a) {
+			results = slices.Insert(results, i, backend.Appended{Err: g.refusal(), BaseOffset: -1, LogStart: -1, AppendTime: -1})
+		}
+	}
+	return results
+}
+
+// DeleteRecords implements backend.Logs.
+func (g *guard) DeleteRecords(ctx context.Context, p backend.Partition, before int64) (int64, error) {
+	if g.owns(ctx, p.Topic) {
+		return -1, g.refusal()
+	}
+	return g.Backend.DeleteRecords(ctx, p, before)
+}
+
+// DeleteTopic implements backend.Topics.
+func (g *guard) DeleteTopic(ctx context.Context, id uuid.UUID) error {
+	if g.owns(ctx, id) {
+		return g.refusal()
+	}
+	return g.Backend.DeleteTopic(ctx, id)
+}
+
+// GrowTopic implements backend.Topics.
+func (g *guard) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
+	if g.owns(ctx, id) {
+		return g.refusal()
+	}
+	return g.Backend.GrowTopic(ctx, id, total)
+}
+
+// AlterTopic implements backend.Topics.
+func (g *guard) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	if !g.owns(ctx, id) {
+		return g.Backend.AlterTopic(ctx, id, change)
+	}
+	return g.Backend.AlterTopic(ctx, id, func(present map[string]string) (map[string]string, error) {
+		changed, err := change(present)
+		if policy := changed[cleanupPolicy]; err == nil && policy != present[cleanupPolicy] && strings.TrimSpace(policy) != "compact" {
+			return nil, &backend.ConfigError{Name: cleanupPolicy, Reason: "must stay compact while the gateway's schema registry writes to the topic"}
+		}
+		return changed, err
+	})
+}
