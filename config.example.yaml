@@ -627,7 +627,8 @@ admin:
   schema_registry:
     # The address of a Confluent-compatible schema registry, or several with
     # commas between them. The console uses it to show Avro, Protobuf and JSON
-    # Schema records as JSON (default "": records are not decoded).
+    # Schema records as JSON (default "": the built-in registry, if
+    # registry.listen is set).
     url: ""
 
     # The user name for basic authentication at the registry (default "": none).
@@ -957,6 +958,26 @@ audit:
   # suppressed.
   rate: 120
 
+registry:
+  # The host:port of the built-in schema registry, such as 127.0.0.1:8081
+  # (default "": disabled). Port 0 picks a free port. If the gateway
+  # authenticates clients, the registry asks for the password of a Kafka user.
+  listen: ""
+
+  # The PEM file with the certificate chain of the registry (default "":
+  # tls.certificate). With either, the registry serves HTTPS. It is reloaded
+  # when it changes.
+  certificate: ""
+
+  # The PEM file with the private key of registry.certificate (default "": the
+  # key is in the certificate's file).
+  key: ""
+
+  # Makes the registry serve the topic _schemas without ever writing to it, so
+  # that another registry can (default false: Kafka clients may not change that
+  # topic).
+  read_only: false
+
 mirror:
   # Lists the plugins that "migrate --offsets same" may bypass (default "":
   # none). Its records pass no Produce filter or middleware, so they are refused
@@ -1067,7 +1088,8 @@ plugins:
     subject_strategies: topic_name
 
     # The address of a Confluent-compatible schema registry, or several with
-    # commas between them (default "").
+    # commas between them. Without one, the built-in registry is used (default
+    # "").
     url: ""
 
     # The user name for basic authentication at the registry (default "").

@@ -106,6 +106,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
 	"github.com/iggykafka/gateway/internal/feature/coordinators"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/registry"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/startuptopics"
@@ -128,7 +129,7 @@ import (
 
 // Plugins is the whole gateway.
 func Plugins(opts ...Option) fx.Option {
-	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend(), jsonschema.Module, schemaregistry.Module)
+	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend(), Registry(), jsonschema.Module, schemaregistry.Module)
 }
 
 // Admin is the listener for those who run the gateway, and what it serves. It
@@ -259,6 +260,10 @@ func Coordinator() fx.Option {
 //
 // It adds the read-only topic __consumer_offsets to whichever backend is chosen.
 func Backend() fx.Option { return fx.Options(chosen.Module, offsetsview.Module) }
+
+// Registry is the schema registry, which is off until registry.listen is set. It
+// comes after the backend and the users, so that it starts after them.
+func Registry() fx.Option { return registry.Module }
 
 // Option changes the list of handlers.
 type Option func(*choice)

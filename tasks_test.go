@@ -21,12 +21,12 @@ import (
 
 // These tests follow the steps of the manual's pages, and compare the output with the page's.
 
-var clientCommand = regexp.MustCompile(`^ *(kafka-gateway|echo) `)
+var clientCommand = regexp.MustCompile(`^ *(kafka-gateway|echo|sed) `)
 
 // terminal is a reader's shell, whose commands connect to the gateway at addr.
 type terminal struct {
-	t                 *testing.T
-	binary, dir, addr string
+	t                           *testing.T
+	binary, dir, addr, registry string
 }
 
 func (s terminal) shell(script string) *exec.Cmd {
@@ -57,6 +57,10 @@ func checkTasks(t *testing.T, binary string) {
 			s.serve()
 			s.run(payments + "; kafka-gateway groups reset billing --topic payments --to-offset 2 --execute")
 		},
+		"schema-registry": func(s terminal, page pagetest.Page) {
+			page.Save(s.t, s.dir, "order.avsc")
+			s.serve("--registry.listen=" + s.registry)
+		},
 		"transactions": func(s terminal, _ pagetest.Page) {
 			s.serve()
 			s.run(payments)
@@ -72,9 +76,9 @@ func checkTasks(t *testing.T, binary string) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			page, s := pagetest.Read(t, "docs/tasks/"+name+".md"), terminal{t, binary, t.TempDir(), porttest.Address(t)}
+			page, s := pagetest.Read(t, "docs/tasks/"+name+".md"), terminal{t, binary, t.TempDir(), porttest.Address(t), porttest.Address(t)}
 			prepare(s, page)
-			page.Follow(t, clientCommand, s.shell)
+			pagetest.Page(strings.ReplaceAll(string(page), "127.0.0.1:8081", s.registry)).Follow(t, clientCommand, s.shell)
 		})
 	}
 }
@@ -85,7 +89,7 @@ func TestFirstPlugin(t *testing.T) {
 	t.Parallel()
 	page, dir := pagetest.Read(t, "docs/start/first-plugin.md"), t.TempDir()
 	program, test := page.Save(t, dir, "main.go"), page.Save(t, dir, "main_test.go")
-	s := terminal{t, filepath.Join(dir, "mygateway"), dir, porttest.Address(t)}
+	s := terminal{t, filepath.Join(dir, "mygateway"), dir, porttest.Address(t), ""}
 	goCommand := func(args ...string) string {
 		out, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput() // #nosec G204 -- the test's own arguments
 		require.NoError(t, err, "%s", out)

@@ -3,28 +3,22 @@ package admin
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/security/plain"
-	"github.com/iggykafka/gateway/security/scram"
+	"github.com/iggykafka/gateway/internal/common/httpserver"
 )
 
 var errNoPasswords = errors.New("admin.basic_auth: the gateway accepts no passwords; offer PLAIN or a SCRAM mechanism in sasl.mechanisms, and on a SASL listener if there is one")
 
-// basicAuth authenticates requests by HTTP Basic. It checks each password as a SASL exchange, so
-// failures count toward the same limits as those of Kafka clients.
+// basicAuth authenticates requests by HTTP Basic.
 type basicAuth struct {
 	sasl      *sasl.Sasl
-	passwords passwords
+	passwords httpserver.Passwords
 	policy    viewer.Policy
 }
 
@@ -51,66 +45,10 @@ func (a *basicAuth) guard(audience Audience, next http.Handler) http.Handler {
 }
 
 // authenticate returns the request's context with its user.
-func (a *basicAuth) authenticate(r *http.Request) (_ context.Context, err error) {
-	user, password, ok := r.BasicAuth()
-	if !ok {
-		return nil, &sasl.Refused{} // a browser's first request, which is not a failure
-	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	host, _, _ = strings.Cut(host, "%")
-	who := security.Requester{Principal: security.Anonymous, Host: host, Listener: viewer.Listener, ClientID: viewer.Listener}
-	if who.Principal, err = a.sasl.Verify(r.Context(), who, a.passwords, []byte("\x00"+user+"\x00"+password)); err != nil {
+func (a *basicAuth) authenticate(r *http.Request) (context.Context, error) {
+	who, err := a.passwords.Authenticate(r, a.sasl, viewer.Listener)
+	if err != nil {
 		return nil, err
 	}
 	return a.policy.With(r.Context(), who), nil
-}
-
-// passwords is a sasl.Mechanism that accepts a PLAIN token if one of its mechanisms does.
-type passwords []sasl.Mechanism
-
-// offeredPasswords returns the sources of passwords that Kafka clients can use, and no others: an
-// Iggy user must not gain access here if the listeners offer only SCRAM.
-func offeredPasswords(s *sasl.Sasl, listeners []server.NamedListener, all []sasl.Mechanism, users *scram.Passwords) (p passwords) {
-	listeners = slices.DeleteFunc(listeners, func(l server.NamedListener) bool { return !strings.HasPrefix(l.Protocol, "SASL") })
-	if len(listeners) == 0 {
-		listeners = []server.NamedListener{{}}
-	}
-	var offered []string
-	for _, l := range listeners {
-		offered = append(offered, s.Offered(l.Mechanisms)...)
-	}
-	if users != nil && slices.ContainsFunc(offered, func(name string) bool { return strings.HasPrefix(name, "SCRAM-") }) {
-		p = append(p, plain.New(plain.Checked(users)))
-	}
-	for _, m := range all {
-		if m.Name() == plain.Name && slices.Contains(offered, plain.Name) {
-			p = append(p, m)
-		}
-	}
-	return p
-}
-
-func (passwords) Name() string { return "HTTP-BASIC" }
-
-func (passwords) User(token []byte) string { return plain.New(nil).User(token) }
-
-func (p passwords) Begin(who security.Requester) sasl.Exchange { return passwordCheck{p, who} }
-
-type passwordCheck struct {
-	passwords passwords
-	who       security.Requester
-}
-
-func (c passwordCheck) Next(ctx context.Context, token []byte) (response []byte, login *sasl.Login, err error) {
-	for i, m := range c.passwords {
-		response, login, err = m.Begin(c.who).Next(ctx, token)
-		switch {
-		case i > 0 && errors.Is(err, sasl.ErrUnavailable):
-			// The client has learned that the first source rejects the password, so this was a guess.
-			return nil, nil, errors.Join(err, sasl.ErrCacheMismatch)
-		case !errors.As(err, new(*sasl.Refused)):
-			return response, login, err
-		}
-	}
-	return response, login, err
 }

@@ -54,7 +54,7 @@ type Config struct {
 type SchemaRegistry struct {
 	// URL is the address of a Confluent-compatible schema registry, or several with commas
 	// between them. The console uses it to show Avro, Protobuf and JSON Schema records as
-	// JSON (default "": records are not decoded).
+	// JSON (default "": the built-in registry, if registry.listen is set).
 	URL string `koanf:"url"`
 	// User is the user name for basic authentication at the registry (default "": none).
 	User string `koanf:"user"`

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/common/httpserver"
 )
 
 // Endpoint is the socket and the HTTP server behind a [Listener]. A program that replaces its fx
@@ -39,7 +41,7 @@ func (e *Endpoint) serve(ln net.Listener, log *zap.Logger, httpLog *stdlog.Logge
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		ConnState:         newCrowd(MaxConnections).changed,
+		ConnState:         httpserver.LimitConnections(MaxConnections),
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ErrorLog:          httpLog,
 	}

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin/internal/gate"
+	"github.com/iggykafka/gateway/internal/common/httpserver"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
@@ -132,9 +133,7 @@ func (l *Listener) Start(ctx context.Context) error {
 		return explain(l.cfg.Listen, err)
 	}
 	addr := ln.Addr().(*net.TCPAddr)
-	if len(l.proxies) > 0 {
-		ln = proxiedListener{ln, l.proxies}
-	}
+	ln = httpserver.SkipProxyHeaders(ln, l.proxies)
 	switch {
 	case addr.IP.IsLoopback():
 	case !l.cfg.BasicAuth:

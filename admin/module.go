@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/devmode"
+	"github.com/iggykafka/gateway/internal/common/httpserver"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/security/scram"
 	"github.com/iggykafka/gateway/security/ssl"
@@ -38,7 +39,7 @@ func provide(
 	if shared != nil {
 		l.endpoint, l.shared = shared, true
 	}
-	l.network, l.proxies, l.dev = on, trustedProxies(kafka), dev.On
+	l.network, l.proxies, l.dev = on, httpserver.TrustedProxies(kafka), dev.On
 	if c.Listen != "" && c.Certificate != "" && protocols != nil {
 		var files io.Closer
 		lc.Append(fx.StartStopHook(func() (err error) {
@@ -69,7 +70,7 @@ type routes struct {
 // after theirs and stops before them.
 func mount(lc fx.Lifecycle, l *Listener, in routes) error {
 	if l.cfg.BasicAuth && in.Sasl != nil {
-		if p := offeredPasswords(in.Sasl, in.Server.All(), in.Mechanisms, in.Users); len(p) > 0 {
+		if p := httpserver.OfferedPasswords(in.Sasl, in.Server.All(), in.Mechanisms, in.Users); len(p) > 0 {
 			l.auth = &basicAuth{in.Sasl, p, viewer.Policy{Authorizer: in.Authorizer, Audit: in.Audit}}
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/internal/feature/importguard"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/registry"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/feature/startuptopics"
 	"github.com/iggykafka/gateway/security/audit"
@@ -82,6 +83,8 @@ type Config struct {
 	Quotas quotas.Config `koanf:"quotas"`
 	// Audit configures the audit log.
 	Audit audit.Config `koanf:"audit"`
+	// Registry configures the built-in schema registry.
+	Registry Registry `koanf:"registry"`
 	// Mirror configures imports into mirror topics.
 	Mirror importguard.Config `koanf:"mirror"`
 	// Replica makes the gateway a replica of another cluster.
@@ -93,6 +96,9 @@ type (
 	StartupTopics = startuptopics.Config
 	StartupTopic  = startuptopics.Topic
 )
+
+// Registry is the section "registry".
+type Registry = registry.Config
 
 // Storage is the section "storage".
 type Storage struct {

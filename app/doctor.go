@@ -250,6 +250,8 @@ func (l loaded) files() (all []doctor.File) {
 	// Without a separate key file, a certificate file contains the private key, and so is secret.
 	add("admin.certificate", l.Admin.Certificate, l.Admin.Key == "")
 	add("admin.key", l.Admin.Key, true)
+	add("registry.certificate", l.Registry.Certificate, l.Registry.Key == "")
+	add("registry.key", l.Registry.Key, true)
 	registry := l.Admin.SchemaRegistry
 	add("admin.schema_registry.password_file", registry.PasswordFile, true)
 	add("admin.schema_registry.token_file", registry.TokenFile, true)

@@ -61,7 +61,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			log,
 			c.Server, c.Admin, c.Metrics, c.Tracing, c.Telemetry, c.Groups, c.Transactions, chosen.Choice(c.Storage.Backend), c.Storage.Config, c.Iggy,
 			c.Topics, c.Fetch, c.Offsets, c.Authorization, c.Quotas, settings.Producer(c.Producer),
-			c.TLS, c.Audit, c.Mirror, l.devMode(),
+			c.TLS, c.Audit, c.Mirror, c.Registry, l.devMode(),
 			c.SASL.Logins, c.SASL.Users, c.SASL.Plain, c.SASL.Iggy, c.SASL.OAuthBearer,
 			settings.Describe{PartitionsMax: c.DescribePartitionsMax},
 			&settings.Node{ID: c.NodeID, Rack: c.Rack},

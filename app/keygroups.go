@@ -12,7 +12,7 @@ var commonKeys = []string{
 	"listen", "advertise", "protocol", "dev", "storage.backend", "storage.dir", "storage.sync",
 	"iggy.address", "iggy.token", "iggy.username", "iggy.password", "iggy.durability",
 	"groups.coordinator", "topics.auto_create", "topics.default_partitions",
-	"tls.certificate", "tls.key", "authorization.authorizer", "authorization.super_users", "admin.listen", "log.level",
+	"tls.certificate", "tls.key", "authorization.authorizer", "authorization.super_users", "admin.listen", "registry.listen", "log.level",
 }
 
 // advancedKeys are path.Match patterns for the keys that rarely need a change: those that tune

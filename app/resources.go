@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/internal/feature/registry"
 )
 
 // This file fits the loaded configuration to the process's limits on open files and memory, which
@@ -30,6 +31,9 @@ func (c Config) wantedDescriptors() descriptors {
 	d := descriptors{connections: c.Server.MaxConnections, reserved: processFiles + len(c.Server.All())}
 	if c.Admin.Listen != "" {
 		d.reserved += admin.MaxConnections
+	}
+	if c.Registry.Listen != "" {
+		d.reserved += registry.MaxConnections
 	}
 	switch chosen.Choice(c.Storage.Backend) {
 	case chosen.Embedded:

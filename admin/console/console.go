@@ -149,6 +149,11 @@ func New(s Sources) (*Console, error) {
 	handle("acls", "acls", slots, c.sensitive("ACLs", requires(kmsg.DescribeACLs, describe, cluster, c.acls)))
 	handle("users", "users", slots, c.sensitive("Users", requires(kmsg.DescribeUserSCRAMCredentials, describe, cluster, c.users)))
 	handle("quotas", "quotas", slots, c.sensitive("Quotas", requires(kmsg.DescribeClientQuotas, describeConfigs, cluster, c.quotas)))
+	ofRegistry := func(build builder) builder {
+		return c.sensitive("Schemas", requires(kmsg.Fetch, read, schemaTopic, build))
+	}
+	handle("subjects", "subjects", slots, ofRegistry(c.subjects))
+	handle("subject", "subject", slots, ofRegistry(c.subject))
 	handle("replica", "replica", slots, ofGateway(c.replica))
 	handle("apis", "apis", nil, ofGateway(c.apis))
 	sameOrigin := new(http.CrossOriginProtection)
@@ -267,6 +272,7 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 		topic = r.URL.Query().Get("name")
 	}
 	links := openableBy(r.Context(), topic)
+	links.schemas = c.registry != nil && viewer.May(r.Context(), read, schemaTopic(""))
 	links.actions = len(c.Actions.reasonsOff()) == 0
 	err := c.views.render(&out, shown, view, viewer.From(r.Context()), links, data)
 	return response{status, http.Header{"Content-Type": {"text/html; charset=utf-8"}}, out.Bytes()}, err

@@ -13,7 +13,7 @@ import (
 )
 
 // openable has the permissions that decide which links a page shows.
-type openable struct{ cluster, quotas, messages, actions bool }
+type openable struct{ cluster, quotas, messages, schemas, actions bool }
 
 // openableBy takes the topic that a page is about, if any.
 func openableBy(ctx context.Context, topic string) openable {
@@ -28,6 +28,8 @@ func (o openable) may(view string) bool {
 	switch view {
 	case "live", "security", "acls", "users", "apis":
 		return o.cluster
+	case "subjects":
+		return o.schemas
 	case "quotas":
 		return o.quotas
 	case "action":

@@ -32,6 +32,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 	"github.com/iggykafka/gateway/internal/feature/traffic"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -56,7 +57,7 @@ var Module = fx.Module("console", fx.Provide(
 		lc fx.Lifecycle, b backend.Backend, g coordinator.Coordinator, c *topicconfig.Catalog, n *settings.Node,
 		t *dispatch.Table, d *dispatch.Dispatcher, s secured, opt optional,
 	) (*Console, error) {
-		registry, err := openRegistry(s.Admin)
+		registry, err := openRegistry(s.Admin, opt.Registry)
 		if err != nil {
 			return nil, err
 		} else if registry != nil {
@@ -91,6 +92,7 @@ type optional struct {
 	Traffic      *traffic.Meter              `optional:"true"`
 	Budget       *guard.Budget               `optional:"true"`
 	Peers        *peer.Node                  `optional:"true"`
+	Registry     *schemas.Local              `optional:"true"`
 	Replica      replicastatus.Reporter      `optional:"true"`
 	Log          *zap.Logger                 `optional:"true"`
 }

@@ -22,15 +22,15 @@ const (
 
 var errDecodeTimeout = errors.New("the page had no time left to decode it")
 
-// openRegistry returns nil if no registry is configured, or if the console is not served.
-func openRegistry(config admin.Config) (*schemas.Registry, error) {
+// openRegistry returns nil if no registry is configured or built in, or if the console is not served.
+func openRegistry(config admin.Config, builtin *schemas.Local) (*schemas.Registry, error) {
 	c := config.SchemaRegistry
-	if c == (admin.SchemaRegistry{}) || config.Listen == "" {
+	if c == (admin.SchemaRegistry{}) && builtin == nil || config.Listen == "" {
 		return nil, nil
 	}
 	registry, err := schemas.Open(schemas.Settings{
 		URL: c.URL, User: c.User, PasswordFile: c.PasswordFile, TokenFile: c.TokenFile, CA: c.CA, Certificate: c.Certificate, Key: c.Key,
-		Timeout: registryTimeout, Wait: schemaWait,
+		Local: builtin, Timeout: registryTimeout, Wait: schemaWait,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("admin.schema_registry.%w", err)

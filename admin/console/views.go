@@ -66,7 +66,7 @@ func parseViews(now func() time.Time, links openable) (map[string]*template.Temp
 	for _, name := range []string{
 		"overview", "topics", "topic", "groups", "group", "transactions", "live",
 		"messages", "message", "security", "acls", "users", "quotas", "apis", "action", "failure", "off", "elsewhere",
-		"replica",
+		"replica", "subjects", "subject",
 	} {
 		t, err := frame.Clone()
 		if err == nil {

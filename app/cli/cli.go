@@ -1,5 +1,5 @@
 // Package cli is the part of the command line that talks to a running cluster: records,
-// topics, groups, offsets, transactions, ACLs, users and quotas. Its commands are ordinary
+// topics, groups, offsets, transactions, ACLs, users, quotas and schemas. Its commands are ordinary
 // Kafka clients, so they work against the gateway and against any Kafka broker.
 //
 // Each command prints a table, or one JSON document with --json. If the cluster rejects a request,
@@ -73,7 +73,7 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), rehearse(o), migration(), profiles(o)}
+	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), schemasFamily(o), rehearse(o), migration(), profiles(o)}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes
@@ -159,6 +159,7 @@ type options struct {
 	fromEnv        []string       // the bootstrap addresses from the environment
 	runningCommand *cobra.Command // the command being run; nil during shell completion
 	connection     Connection
+	attempt        *connectionAttempt // set by the first connection
 	json           bool
 	timeout        time.Duration
 	advertised     advertisedTracker
@@ -210,16 +211,9 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	// An attempt holds the TLS and SASL settings and the --command-config properties, and records
-	// what is needed to explain a failure to connect.
-	attempt, err := o.connection.newAttempt(ctx)
+	attempt, err := o.prepare(ctx)
 	if err != nil {
 		return adminClient{}, err
-	}
-	// Warn about --command-config properties that are ignored in favor of a flag, such as group.id.
-	// Only top-level commands, such as produce and consume, have such flags.
-	if o.runningCommand != nil && o.runningCommand.Parent() == o.runningCommand.Root() {
-		attempt.properties.warnAboutIgnored(o.runningCommand)
 	}
 	client, err := attempt.connect(ctx, o.addresses(attempt.properties), o.wrapConn, append(opts, kgo.WithHooks(&o.advertised))...)
 	if err != nil {
@@ -228,6 +222,23 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 	admin := adminClient{kadm.NewClient(client), client}
 	admin.SetTimeoutMillis(int32(min(o.timeout, time.Hour).Milliseconds()))
 	return admin, nil
+}
+
+// prepare returns the TLS and SASL settings and the --command-config properties. It reads them only
+// once, because their files may be pipes.
+func (o *options) prepare(ctx context.Context) (_ *connectionAttempt, err error) {
+	if o.attempt != nil {
+		return o.attempt, nil
+	}
+	if o.attempt, err = o.connection.newAttempt(ctx); err != nil {
+		return nil, err
+	}
+	// Warn about --command-config properties that are ignored in favor of a flag, such as group.id.
+	// Only top-level commands, such as produce and consume, have such flags.
+	if o.runningCommand != nil && o.runningCommand.Parent() == o.runningCommand.Root() {
+		o.attempt.properties.warnAboutIgnored(o.runningCommand)
+	}
+	return o.attempt, nil
 }
 
 // explainError rewrites an error of the Kafka client as a message for the user. It covers

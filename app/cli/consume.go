@@ -49,7 +49,7 @@ func consume(o *options) *cobra.Command {
 	f.Int32SliceVarP(&cons.partitions, "partitions", "p", nil, "partitions to read (default: all)")
 	f.VarP(command.Value(&cons.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
 	f.BoolVar(&cons.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
-	cons.registry.addFlags(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
+	cons.registry.addFlags(f, "`URL` of a schema registry, or builtin; Avro, Protobuf and JSON Schema records are printed as JSON")
 	o.addRegex(c)
 	c.MarkFlagsMutuallyExclusive("group", "partitions")
 	return c
@@ -72,12 +72,11 @@ func (cons *consumer) run(c *cobra.Command, topics []string) error {
 	if err != nil {
 		return UsageError{fmt.Errorf("--format: %w", err)}
 	}
-	registry, err := cons.registry.open(cons.timeout)
+	registry, closeRegistry, err := cons.registry.open(c.Context(), cons.options)
 	if err != nil {
 		return err
-	} else if registry != nil {
-		defer registry.Close()
 	}
+	defer closeRegistry()
 	// By default, a closed pipe kills the process before it can commit and leave its group.
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)

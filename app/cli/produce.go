@@ -73,7 +73,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err != nil {
 		return UsageError{fmt.Errorf("--format: %w", err)}
 	}
-	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.timeout); err != nil {
+	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.options); err != nil {
 		return err
 	}
 	// franz-go drops the broker's error messages, so d.rejections reads them from the connections.

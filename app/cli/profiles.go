@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -52,18 +53,20 @@ func changeProfiles(names []string, outcome string, apply func(name string) erro
 }
 
 func profilesCreate(o *options, store profile.Store) *cobra.Command {
+	var registry registryFlags
 	c := &cobra.Command{Use: "create PROFILE", Short: "Save the connection flags as a profile", Args: requireOneName("profile"),
 		Long:    "Save the connection flags as a profile. It holds the paths of their files, and no secret.",
 		Example: "  kafka-gateway profiles create prod -b kafka:9093 --tls --user admin --password-file pw",
 		RunE: o.runLocally(func(c *cobra.Command, args []string) (result, error) {
 			p, err := o.newProfile(c)
-			if err != nil {
+			if err = cmp.Or(err, registry.check()); err != nil {
 				return nil, UsageError{err}
 			}
 			return changeProfiles(args, "created", func(name string) error { return store.Create(name, p) })
 		})}
 	c.Flags().StringSliceVarP(&o.bootstrap, "bootstrap", "b", nil, "broker addresses (default: bootstrap.servers in --command-config)")
 	o.connection.AddFlags(c.Flags())
+	registry.addFlags(c.Flags(), "`URL` of the schema registry for produce, consume and schemas, or builtin")
 	return c
 }
 
@@ -186,7 +189,7 @@ func (o *options) addProfiles(c *cobra.Command, flags *pflag.FlagSet, sides ...s
 }
 
 // readOnly lists the subcommands that change nothing. Any other says which profile it uses.
-var readOnly = []string{"list", "describe", "configs", "health", "plan", "status", "verify", "translate", "save"}
+var readOnly = []string{"list", "get", "check", "describe", "configs", "health", "plan", "status", "verify", "translate", "save"}
 
 // useProfiles makes c and its subcommands apply a profile before they run, to each of the sides. A
 // command that changes nothing names the profiles only if it fails.

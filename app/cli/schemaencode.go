@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,7 +29,7 @@ type fieldEncoder struct {
 }
 
 func (e *schemaEncoder) addFlags(f *pflag.FlagSet) {
-	e.registry.addFlags(f, "`URL` of a schema registry; values are read as JSON and encoded with --value-subject")
+	e.registry.addFlags(f, "`URL` of a schema registry, or builtin; values are read as JSON and encoded with --value-subject")
 	e.key = fieldEncoder{name: "key", header: schemas.KeyHeader}
 	e.value = fieldEncoder{name: "value", header: schemas.ValueHeader}
 	f.StringVar(&e.key.subject, "key-subject", "", "registry `subject` with the schema of keys (default: keys are not encoded)")
@@ -42,15 +41,22 @@ func (e *schemaEncoder) addFlags(f *pflag.FlagSet) {
 }
 
 // load fetches the schemas. The registry is not needed afterwards.
-func (e *schemaEncoder) load(ctx context.Context, flags *pflag.FlagSet, topic string, timeout time.Duration) error {
-	registry, err := e.registry.open(timeout)
+func (e *schemaEncoder) load(ctx context.Context, flags *pflag.FlagSet, topic string, o *options) error {
+	named := flags.Changed("registry")
+	if e.registry == (registryFlags{}) && !named && e.key.subject+e.value.subject != "" {
+		e.registry.URL = builtinRegistry
+	}
+	registry, closeRegistry, err := e.registry.open(ctx, o)
 	if err != nil {
 		return err
 	}
-	if registry != nil {
-		defer registry.Close()
-		if !flags.Changed("value-subject") {
-			e.value.subject = topic + "-value"
+	defer closeRegistry()
+	if registry != nil && !flags.Changed("value-subject") {
+		e.value.subject = topic + "-value"
+		if !named { // a profile's registry is for all topics, also those without a schema
+			if _, err := registry.Version(ctx, e.value.subject, schemas.Latest, false); errors.Is(err, schemas.ErrNotFound) {
+				e.value.subject = ""
+			}
 		}
 	}
 	if err := e.key.load(ctx, registry); err != nil {

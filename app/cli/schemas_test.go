@@ -77,7 +77,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 	for line, want := range map[string]string{
 		"produce json REGISTRY":                        "the value does not match subject json-value: JSON Schema, schema 9: at '': missing property 'id'",
 		"produce copy REGISTRY":                        "--value-subject copy-value: the schema registry responded with 404",
-		"produce json --value-subject a":               "needs --registry",
+		"produce json --value-version 1":               "needs --registry",
 		"produce json REGISTRY --key-version 1":        "need --key-subject",
 		"consume json --registry-user a":               "--registry: is required",
 		"consume json --registry http://a:b@127.0.0.1": "--registry: must not contain credentials",

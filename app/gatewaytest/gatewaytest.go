@@ -142,7 +142,7 @@ func Coordinator(c coordinator.Coordinator) fx.Option {
 			return chain.Decorate(c, decorators.Links)
 		}))
 	// Use the standard modules, with the module above in place of the built-in coordinators.
-	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module, schemaregistry.Module)
+	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), gateway.Registry(), jsonschema.Module, schemaregistry.Module)
 }
 
 // Admin enables the admin listener, which is off by default in tests, and stores its address in

@@ -8,17 +8,23 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/pluginconfig"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )
 
+type builtinRegistry struct {
+	fx.In
+	Local *schemas.Local `optional:"true"`
+}
+
 // Module is the plugin. gateway.Plugins includes it.
 var Module = plugin.New("schemaregistry", plugin.Concurrent, pluginconfig.Section("schemaregistry", Settings{SubjectStrategies: []string{"topic_name"}}),
-	func(s Settings, lifecycle fx.Lifecycle, log *zap.Logger) (plugin.Filter, error) {
+	func(s Settings, lifecycle fx.Lifecycle, log *zap.Logger, builtin builtinRegistry) (plugin.Filter, error) {
 		if len(s.Topics) == 0 {
 			return plugin.Filter{}, nil
 		}
-		registry, err := s.open()
+		registry, err := s.open(builtin.Local)
 		if err != nil {
 			return plugin.Filter{}, err
 		}

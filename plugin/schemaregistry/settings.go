@@ -24,7 +24,7 @@ type Settings struct {
 	Topics            []string `config:"topics" help:"The topics whose record values must match a schema in the registry. In a name, * matches any characters and ? matches one."`
 	ExcludeTopics     []string `config:"exclude_topics" help:"Topics that are not validated even if they match, with the same wildcards. _schemas and __kafka_gateway_* never are."`
 	SubjectStrategies []string `config:"subject_strategies" help:"The subjects that may hold a value's schema: topic_name (TOPIC-value), record_name (RECORD) or topic_record_name (TOPIC-RECORD). One match is enough."`
-	URL               string   `config:"url" help:"The address of a Confluent-compatible schema registry, or several with commas between them."`
+	URL               string   `config:"url" help:"The address of a Confluent-compatible schema registry, or several with commas between them. Without one, the built-in registry is used."`
 	User              string   `config:"user" help:"The user name for basic authentication at the registry."`
 	PasswordFile      string   `config:"password_file,path" help:"A file that contains only the user's password. It is reread for each request."`
 	TokenFile         string   `config:"token_file,path" help:"A file that contains a bearer token for the registry. It is reread for each request."`
@@ -38,8 +38,6 @@ func (s Settings) Validate() error {
 	switch {
 	case strings.Contains(s.URL, "@"):
 		return errors.New("url: must not contain credentials; set a user and a password file")
-	case s.URL == "" && len(s.Topics) > 0:
-		return errors.New("url: is required with topics")
 	case s.URL != "" && len(s.Topics) == 0:
 		return errors.New("topics: is required with url")
 	}
@@ -70,7 +68,7 @@ func (s Settings) Diagnose(ctx context.Context) (warnings []string, err error) {
 	if warnings, err = schemas.Diagnose(ctx, s.client()); err != nil || !slices.Equal(s.strategies(), []schemas.Strategy{schemas.TopicName}) {
 		return warnings, err
 	}
-	registry, err := s.open()
+	registry, err := s.open(nil)
 	if err != nil {
 		return warnings, err
 	}
@@ -100,8 +98,14 @@ func (s Settings) client() schemas.Settings {
 	}
 }
 
-func (s Settings) open() (*schemas.Registry, error) {
-	registry, err := schemas.Open(s.client())
+// open returns a client for the URL, or else for the built-in registry, which may be nil.
+func (s Settings) open(builtin *schemas.Local) (*schemas.Registry, error) {
+	if s.URL == "" && builtin == nil {
+		return nil, errors.New("plugins.schemaregistry.url: is required with topics, unless registry.listen turns on the built-in registry")
+	}
+	client := s.client()
+	client.Local = builtin
+	registry, err := schemas.Open(client)
 	if err != nil {
 		return nil, fmt.Errorf("plugins.schemaregistry.%w", err)
 	}

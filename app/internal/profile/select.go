@@ -65,7 +65,18 @@ func (s Selector) Apply(flags *pflag.FlagSet) (note string, err error) {
 	}
 	overridden := s.overridden(flags)
 	for flag, value := range p {
-		if !slices.Contains(overridden, flag) && flags.Set(s.flag(flag), value) != nil {
+		switch own := flags.Lookup(s.flag(flag)); {
+		case slices.Contains(overridden, flag):
+		case strings.HasPrefix(flag, registry):
+			// The profile's credentials are only for its own registry. Its flags do not count as
+			// changed, so that a command can tell whether the user has asked for a registry.
+			if own != nil && !flags.Changed(registry) {
+				err = own.Value.Set(value)
+			}
+		default:
+			err = flags.Set(s.flag(flag), value)
+		}
+		if err != nil {
 			return "", fmt.Errorf("profile %s: the value of %s is invalid", name, flag)
 		}
 	}
@@ -104,11 +115,14 @@ func (s Selector) choose(flags *pflag.FlagSet) (name, origin string, err error) 
 
 // alternatives lists, for a flag on the command line, the other flags of a profile that it replaces.
 var alternatives = map[string][]string{
-	"user":           {"token-file"},
-	"password-file":  {"token-file"},
-	"token-file":     {"user", "password-file", "mechanism"},
-	"cert":           {"key"},
-	"command-config": {"tls", "ca", "cert", "key", "user", "password-file", "token-file", "mechanism"},
+	"user":                {"token-file"},
+	"password-file":       {"token-file"},
+	"token-file":          {"user", "password-file", "mechanism"},
+	"cert":                {"key"},
+	"registry-user":       {"registry-token-file"},
+	"registry-token-file": {"registry-user", "registry-password-file"},
+	"registry-cert":       {"registry-key"},
+	"command-config":      {"tls", "ca", "cert", "key", "user", "password-file", "token-file", "mechanism"},
 }
 
 // overridden returns the flags of a profile that the command line overrides.

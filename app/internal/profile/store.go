@@ -27,10 +27,14 @@ type Profile map[string]string
 // Address is the flag that has the broker addresses.
 const Address = "bootstrap"
 
+// registry is the flag with the address of a schema registry, and the prefix of its other flags.
+const registry = "registry"
+
 // Files are the flags that name files, and Flags all the flags that a profile can set.
 var (
-	Files = []string{"ca", "cert", "key", "password-file", "token-file", "command-config"}
-	Flags = append([]string{Address, "tls", "user", "mechanism"}, Files...)
+	Files = []string{"ca", "cert", "key", "password-file", "token-file", "command-config",
+		"registry-password-file", "registry-token-file", "registry-ca", "registry-cert", "registry-key"}
+	Flags = append([]string{Address, "tls", "user", "mechanism", registry, "registry-user"}, Files...)
 )
 
 // Store is a directory with a YAML file for each profile, and a file with the name of the current

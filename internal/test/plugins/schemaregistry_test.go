@@ -14,7 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
@@ -33,7 +36,8 @@ func TestSchemaRegistryIsOffByDefault(t *testing.T) {
 }
 
 func TestSettings(t *testing.T) {
-	require.ErrorContains(t, schemaregistry.Settings{Topics: []string{"a"}}.Validate(), "url: is required")
+	withoutURL := pluginconfig.Override(func(s *schemaregistry.Settings) { s.Topics = []string{"a"} })
+	require.ErrorContains(t, fx.New(app.Options(app.DefaultConfig(), zap.NewNop()), gateway.Plugins(), withoutURL).Err(), "url: is required")
 	require.ErrorContains(t, schemaregistry.Settings{URL: "http://127.0.0.1"}.Validate(), "topics: is required")
 	require.ErrorContains(t, schemaregistry.Settings{URL: "http://a:b@127.0.0.1"}.Validate(), "url: must not contain credentials")
 }

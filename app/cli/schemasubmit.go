@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
+)
+
+// This file has the subcommands of "schemas" that send a schema file to the registry.
+
+// schemaFile holds the flags that describe such a file.
+type schemaFile struct {
+	format     string
+	references []string
+}
+
+func (f *schemaFile) addTo(c *cobra.Command) {
+	c.Flags().StringVar(&f.format, "type", "", "avro, protobuf or json (default: by the file's extension, .avsc, .proto or .schema.json)")
+	c.Flags().StringArrayVar(&f.references, "reference", nil, "a schema that this one refers to, as `NAME=SUBJECT:VERSION`; repeatable")
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) != 2 || args[0] == "" {
+			return UsageError{fmt.Errorf("%s needs a subject and a file, or - for standard input", nameOf(c))}
+		}
+		return nil
+	}
+}
+
+var referenceFlag = regexp.MustCompile(`^([^=]+)=(.+):([0-9]{1,9})$`)
+
+// read returns the schema for the arguments SUBJECT and FILE.
+func (f *schemaFile) read(c *cobra.Command, args []string) (v schemas.Version, err error) {
+	v.Subject = args[0]
+	name, format := args[1], f.format
+	if format == "" && strings.HasSuffix(strings.ToLower(name), ".schema.json") { // Avro schemas are in .json files too
+		format = "json"
+	} else if format == "" {
+		format = map[string]string{".avsc": "avro", ".proto": "protobuf"}[strings.ToLower(filepath.Ext(name))]
+	}
+	if format == "" || v.Type.UnmarshalText([]byte(format)) != nil {
+		return v, UsageError{errors.New("--type must be avro, protobuf or json")}
+	}
+	for _, text := range f.references {
+		parts := referenceFlag.FindStringSubmatch(text)
+		if parts == nil {
+			return v, UsageError{fmt.Errorf("--reference: %q is not NAME=SUBJECT:VERSION", text)}
+		}
+		version, _ := strconv.Atoi(parts[3]) // it has at most nine digits
+		v.References = append(v.References, sr.SchemaReference{Name: parts[1], Subject: parts[2], Version: version})
+	}
+	var content []byte
+	if name != "-" {
+		content, err = smallfile.ReadStream(name, schemas.MaxBytes)
+	} else if content, err = io.ReadAll(io.LimitReader(c.InOrStdin(), schemas.MaxBytes+1)); len(content) > schemas.MaxBytes {
+		err = fmt.Errorf("is larger than %d MiB", schemas.MaxBytes>>20)
+	}
+	if v.Text = string(smallfile.Text(content)); err == nil && !utf8.ValidString(v.Text) {
+		err = errors.New("is not UTF-8")
+	}
+	if err != nil {
+		return v, fmt.Errorf("%s %w", name, err)
+	}
+	return v, nil
+}
+
+func (s *schemaCommands) create() *cobra.Command {
+	c := &cobra.Command{Use: "create SUBJECT FILE", Short: "Register a schema as a subject's next version, unless the subject has it",
+		Example: "  kafka-gateway schemas create orders-value order.avsc\n" +
+			"  kafka-gateway schemas create bills-value bill.proto --reference money.proto=money:1"}
+	var file schemaFile
+	file.addTo(c)
+	compatibility := c.Flags().String("compatibility", "", "set the subject's compatibility `level` first, such as FULL or NONE")
+	c.RunE = s.writing(func(ctx context.Context, c *cobra.Command, registry *schemas.Registry, args []string) (result, error) {
+		v, err := file.read(c, args)
+		if err == nil && *compatibility != "" {
+			var level sr.CompatibilityLevel
+			if level.UnmarshalText([]byte(strings.ToUpper(*compatibility))) != nil {
+				return nil, UsageError{errors.New("--compatibility must be NONE, or BACKWARD, FORWARD or FULL with an optional _TRANSITIVE")}
+			}
+			err = registry.SetLevel(ctx, v.Subject, level)
+		}
+		if err == nil {
+			v, err = registry.Register(ctx, v)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return rowsOfVersions(v), nil
+	})
+	return c
+}
+
+type schemaVerdict struct {
+	Compatible bool     `json:"compatible"`
+	Conflicts  []string `json:"conflicts,omitempty"`
+}
+
+func (v schemaVerdict) table(t *table) {
+	if v.Compatible {
+		t.row("compatible")
+	}
+	for _, conflict := range v.Conflicts {
+		t.row(conflict)
+	}
+}
+
+func (s *schemaCommands) check() *cobra.Command {
+	c := &cobra.Command{Use: "check SUBJECT FILE", Short: "Fail unless a schema is compatible with a subject's versions",
+		Example: "  kafka-gateway schemas check orders-value order.avsc"}
+	var file schemaFile
+	file.addTo(c)
+	c.RunE = s.reading(func(ctx context.Context, c *cobra.Command, registry *schemas.Registry, args []string) (result, error) {
+		v, err := file.read(c, args)
+		if err != nil {
+			return nil, err
+		}
+		switch conflicts, err := registry.Conflicts(ctx, v); {
+		case err != nil:
+			return nil, err
+		case conflicts != nil:
+			return schemaVerdict{Conflicts: conflicts}, fmt.Errorf("%s is not compatible with subject %s", args[1], v.Subject)
+		}
+		return schemaVerdict{Compatible: true}, nil
+	})
+	return c
+}

@@ -1,0 +1,187 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/sasl"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/devmode"
+	"github.com/iggykafka/gateway/internal/common/httpserver"
+	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/feature/registry/rest"
+	"github.com/iggykafka/gateway/internal/feature/registry/store"
+	"github.com/iggykafka/gateway/internal/feature/replica"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/util/network"
+	"github.com/iggykafka/gateway/internal/util/tasks"
+	"github.com/iggykafka/gateway/security/scram"
+	"github.com/iggykafka/gateway/security/ssl"
+)
+
+// Module serves the registry if a Config has an address. It provides *Listener, and a *schemas.Local
+// that is nil while the registry is off. List it after the backend and the users, so that it starts
+// after them: a standby serves nothing.
+var Module = fx.Module("registry",
+	fx.Provide(
+		provide,
+		fx.Annotate(guardTopic, fx.ParamTags("", "", `optional:"true"`), fx.ResultTags(chain.Tag)),
+		func() devmode.DefaultOut {
+			return devmode.DefaultOut{Default: devmode.Default{Key: listenKey, Value: "127.0.0.1:8081"}}
+		},
+		func(l *Listener) devmode.AddressOut {
+			return devmode.AddressOut{Address: devmode.Address{Name: "registry", Get: l.URL}}
+		},
+	),
+	fx.Invoke(attach),
+)
+
+const (
+	listenKey = "registry.listen"
+	// refreshInterval is how often the topic is read without a request.
+	refreshInterval = 10 * time.Second
+)
+
+type settings struct {
+	fx.In
+	Config  Config          `optional:"true"`
+	Server  server.Config   `optional:"true"`
+	Admin   admin.Config    `optional:"true"`
+	Dev     devmode.Mode    `optional:"true"`
+	Network network.Network `optional:"true"`
+	Log     *zap.Logger
+}
+
+// provide decides whether the registry is on. It must not depend on the backend, because plugins
+// that use the registry may decorate that.
+func provide(s settings) (*Listener, *schemas.Local) {
+	l := &Listener{address: s.Config.Listen, log: s.Log.Named("registry"), network: s.Network, proxies: httpserver.TrustedProxies(s.Server)}
+	l.dev, l.devHosts = s.Dev.On, strings.Split(s.Admin.ActionHosts, ",")
+	if l.address == "" {
+		return l, nil
+	}
+	if s.Dev.Changed(listenKey) { // whoever has the port may be a registry that needs the topic
+		ln, err := l.listen(context.Background())
+		if err != nil {
+			l.log.Warn("the schema registry stays off, because its port is not available", zap.Error(err))
+			return l, nil
+		}
+		_ = ln.Close() // it has accepted nothing
+	}
+	return l, new(schemas.Local)
+}
+
+func guardTopic(l *Listener, local *schemas.Local, c Config) chain.Link[backend.Backend] {
+	return chain.NewLink("registry", func(next backend.Backend) backend.Backend {
+		if local == nil || c.ReadOnly {
+			return next
+		}
+		return store.Guard(next, l.log)
+	})
+}
+
+type params struct {
+	fx.In
+	Settings  settings
+	Lifecycle fx.Lifecycle
+	Listener  *Listener
+	Local     *schemas.Local
+	Backend   backend.Backend
+
+	Replica    *replica.Service    `optional:"true"`
+	StateTopic mirror.StateTopic   `optional:"true"` // set if there is a replica.source
+	TLS        ssl.Config          `optional:"true"`
+	Protocols  *ssl.Protocols      `optional:"true"`
+	Sasl       *sasl.Sasl          `optional:"true"`
+	Mechanisms []sasl.Mechanism    `group:"gateway.mechanisms"`
+	Users      *scram.Passwords    `optional:"true"`
+	Authorizer security.Authorizer `optional:"true"`
+	Audit      security.Audit      `optional:"true"`
+}
+
+func attach(p params) error {
+	if p.Local == nil {
+		return nil
+	}
+	access, err := p.policy()
+	if err != nil {
+		return err
+	}
+	topic := store.Topic{Backend: p.Backend, ReadOnly: p.Settings.Config.ReadOnly}
+	if p.StateTopic != "" {
+		topic.Following = p.Replica.Following
+	}
+	l := p.Listener
+	state := store.New(topic, topic, l.log)
+	api := rest.New(state, l.log)
+	api.ClusterID = p.Backend.ClusterID
+
+	var secure *tls.Config
+	if c := p.Settings.Config; cmp.Or(c.Certificate, p.TLS.Certificate) != "" {
+		if p.Protocols == nil {
+			return errors.New("registry.certificate: this gateway was built without TLS")
+		}
+		var files io.Closer
+		p.Lifecycle.Append(fx.StartStopHook(func() (err error) {
+			secure, files, err = p.Protocols.ServerConfig(server.NamedListener{
+				Name: "registry", Section: "registry.", ListenerConfig: server.ListenerConfig{Certificate: c.Certificate, Key: c.Key, ClientAuth: "none"},
+			})
+			return err
+		}, func() error { return files.Close() }))
+	}
+	p.Lifecycle.Append(fx.StartStopHook(func(ctx context.Context) error {
+		if err := l.start(ctx, api, access, secure); err != nil {
+			return err
+		}
+		p.Local.Serve(api)
+		l.running.Go(func(ctx context.Context) { keepCurrent(ctx, state, l.log) })
+		return nil
+	}, func(ctx context.Context) {
+		p.Local.Serve(nil)
+		l.stop(ctx)
+	}))
+	return nil
+}
+
+// keepCurrent reads the topic in the background, so that known IDs can be served during an outage.
+func keepCurrent(ctx context.Context, state *store.Store, log *zap.Logger) {
+	refresh := func() bool {
+		if err := state.Claim(ctx); err != nil { // a request that fails for the same reason logs a warning
+			log.Debug("the schema registry cannot read its topic", zap.Error(err))
+		}
+		return true
+	}
+	refresh()
+	tasks.Every(ctx, refreshInterval, refresh)
+}
+
+// policy requires a password if any listener can authenticate its clients.
+func (p params) policy() (policy, error) {
+	access, listeners := policy{sasl: p.Sasl, authorizer: p.Authorizer, audit: p.Audit}, p.Settings.Server.All()
+	if !slices.ContainsFunc(listeners, func(l server.NamedListener) bool {
+		return l.Protocol != server.Plaintext && (l.Protocol != "SSL" || cmp.Or(l.ClientAuth, p.TLS.ClientAuth, "none") != "none")
+	}) {
+		return access, nil
+	}
+	if p.Sasl != nil {
+		access.passwords = httpserver.OfferedPasswords(p.Sasl, listeners, p.Mechanisms, p.Users)
+	}
+	if access.passwords == nil {
+		return access, errors.New("registry.listen: the gateway authenticates clients, but accepts no passwords, which the schema registry needs; " +
+			"offer PLAIN or a SCRAM mechanism in sasl.mechanisms, and on a SASL listener if there is one, or set registry.listen to \"\"")
+	}
+	return access, nil
+}

@@ -1,0 +1,241 @@
+// Package registry_test tests the schema registry in a whole gateway.
+package registry_test
+
+import (
+	"bytes"
+	"crypto/pbkdf2"
+	"crypto/sha512"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/pluginconfig"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/feature/registry"
+	"github.com/iggykafka/gateway/plugin/schemaregistry"
+	"github.com/iggykafka/gateway/security/ssl/ssltest"
+	"github.com/iggykafka/gateway/security/users"
+)
+
+func TestMain(m *testing.M) { iggytest.Main(m) }
+
+// request returns the status and the body, which it also decodes into result unless that is nil.
+func request(client *http.Client, method, url, body string, result any) (int, string) {
+	req, err := http.NewRequest(method, url, strings.NewReader(body))
+	if err != nil {
+		return 0, err.Error()
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := client.Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err == nil && result != nil {
+		err = json.Unmarshal(text, result)
+	}
+	if err != nil {
+		return 0, err.Error()
+	}
+	return resp.StatusCode, string(text)
+}
+
+// gateway is a gateway with a registry, and a user's terminal.
+type gateway struct {
+	t              *testing.T
+	addr, url, dir string
+	http           *http.Client
+}
+
+func start(t *testing.T, opts ...fx.Option) *gateway {
+	var l *registry.Listener
+	on := gatewaytest.Config(func(c *app.Config) { c.Registry.Listen = "127.0.0.1:0" })
+	addr := gatewaytest.Start(t, append([]fx.Option{on, fx.Populate(&l)}, opts...)...)
+	return &gateway{t, addr, l.URL(), t.TempDir(), &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+}
+
+// run returns a command's output and error, with single spaces. $URL, $ADDR and $DIR are the gateway's.
+func (g *gateway) run(line string) string {
+	var out bytes.Buffer
+	args := strings.Fields(strings.NewReplacer("$URL", g.url, "$ADDR", g.addr, "$DIR", g.dir).Replace(line))
+	if err := cli.Run(g.t.Context(), args, []string{"HOME=" + g.dir}, &out, io.Discard); err != nil {
+		fmt.Fprint(&out, "error: ", err)
+	}
+	return strings.Join(strings.Fields(out.String()), " ")
+}
+
+func (g *gateway) save(name, text string) string {
+	require.NoError(g.t, os.WriteFile(filepath.Join(g.dir, name), []byte(text), 0o600))
+	return filepath.Join(g.dir, name)
+}
+
+func (g *gateway) produce(topic string, value []byte) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(g.addr), kgo.AllowAutoTopicCreation())
+	require.NoError(g.t, err)
+	defer client.Close()
+	return client.ProduceSync(g.t.Context(), &kgo.Record{Topic: topic, Key: []byte("k"), Value: value}).FirstErr()
+}
+
+const (
+	order      = `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}`
+	laterOrder = `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"},{"name":"note","type":"string"}]}`
+)
+
+func TestCommandsValidationAndConsole(t *testing.T) {
+	var console string
+	g := start(t, gatewaytest.Admin(&console), pluginconfig.Override(func(s *schemaregistry.Settings) { s.Topics = []string{"orders"} }))
+	g.save("order.avsc", order)
+	g.save("later.avsc", laterOrder)
+	require.Equal(t, "SUBJECT VERSION ID TYPE", g.run("schemas list -b $ADDR"))
+	require.Contains(t, g.run("schemas create orders-value $DIR/order.avsc -b $ADDR"), "needs the registry's URL")
+	require.Equal(t, "p created", g.run("profiles create p -b $ADDR --registry $URL"))
+	require.Equal(t, "SUBJECT VERSION ID TYPE orders-value 1 1 AVRO", g.run("schemas create orders-value $DIR/order.avsc --profile p"))
+
+	require.NoError(t, g.produce("orders", []byte{0, 0, 0, 0, 1, 14}))
+	require.ErrorIs(t, g.produce("orders", []byte{0, 0, 0, 0, 2, 14}), kerr.InvalidRecord)
+	require.ErrorIs(t, g.produce("_schemas", []byte("{}")), kerr.InvalidTopicException)
+	for _, how := range []string{"-b $ADDR", "--registry $URL", "--profile p"} {
+		require.Equal(t, "SUBJECT VERSION ID TYPE orders-value 1 1 AVRO", g.run("schemas list "+how))
+		require.JSONEq(t, order, g.run("schemas get --id 1 "+how))
+		require.Equal(t, "compatible", g.run("schemas check orders-value $DIR/order.avsc "+how))
+		require.Regexp(t, "field note: .* error: .*later.avsc is not compatible", g.run("schemas check orders-value $DIR/later.avsc "+how))
+	}
+	for _, how := range []string{"-b $ADDR --registry builtin", "--profile p"} {
+		require.Equal(t, `{"id":7}`, g.run("consume orders --offset start --num 1 "+how))
+	}
+	require.Contains(t, g.run("schemas create orders-value $DIR/later.avsc --profile p --compatibility forward"), "orders-value 2 2")
+	require.Equal(t, "orders-value version 2 deleted", g.run("schemas delete orders-value --version 2 --profile p"))
+	require.Contains(t, g.run("schemas list orders-value --deleted --profile p"), "orders-value 2 (deleted) 2")
+
+	for path, want := range map[string]string{
+		"subjects":                            `href="/console/subject?name=orders-value"`,
+		"subject?name=orders-value":           "FORWARD",
+		"subject?name=orders-value&version=2": "note",
+		"subject?name=nothing":                "does not exist",
+		"messages?name=orders":                "Avro Order",
+	} {
+		_, page := request(g.http, "GET", console+"/console/"+path, "", nil)
+		require.Contains(t, page, want, path)
+	}
+	require.Equal(t, "orders-value deleted", g.run("schemas delete orders-value --permanent --profile p"))
+	require.Equal(t, "error: Schema 1 not found.", g.run("schemas get --id 1 -b $ADDR"))
+}
+
+func TestCopyKeepsIDs(t *testing.T) {
+	source, target := start(t), start(t)
+	source.save("money.proto", `syntax = "proto3"; message Money {}`)
+	source.save("bill.proto", `syntax = "proto3"; import "money.proto"; message Bill { Money sum = 1; }`)
+	source.save("order.avsc", order)
+	for _, line := range []string{
+		"skip-ids --count 40", "create money $DIR/money.proto", "create a/bill $DIR/bill.proto --reference money.proto=money:1",
+		"create orders-value $DIR/order.avsc --compatibility full", "delete a/bill", "delete money",
+	} {
+		require.NotContains(t, source.run("schemas "+line+" --registry $URL"), "error")
+	}
+	for range 2 {
+		require.Equal(t, "copied 3 versions", target.run("schemas copy --registry $URL --source "+source.url))
+		for _, path := range []string{"/schemas?deleted=true", "/config/orders-value", "/mode"} {
+			_, want := request(source.http, "GET", source.url+path, "", nil)
+			_, got := request(target.http, "GET", target.url+path, "", nil)
+			require.JSONEq(t, want, got)
+		}
+	}
+	source.save("later.avsc", laterOrder)
+	source.run("schemas create other $DIR/later.avsc --registry $URL")
+	require.Contains(t, target.run("schemas create other "+source.dir+"/later.avsc --registry $URL"), "other 1 2044")
+	require.Contains(t, target.run("schemas copy --registry $URL --source "+source.url), "Version 1 of subject 'other' exists")
+}
+
+func TestOffAndReadOnlyLeaveTheTopicToAnotherRegistry(t *testing.T) {
+	for _, c := range []app.Registry{{}, {Listen: "127.0.0.1:0", ReadOnly: true}} {
+		g := start(t, gatewaytest.Config(func(config *app.Config) { config.Registry = c }))
+		require.NotContains(t, g.run("topics create _schemas --set cleanup.policy=compact -b $ADDR"), "error")
+		require.NoError(t, g.produce("_schemas", []byte("{}")))
+		if require.Equal(t, c.ReadOnly, g.url != ""); c.ReadOnly {
+			g.save("order.avsc", order)
+			require.Contains(t, g.run("schemas create s $DIR/order.avsc --registry $URL"), "registry.read_only is set")
+		}
+	}
+}
+
+func TestOnIggy(t *testing.T) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, startIggy iggytest.Start) {
+		g := start(t, gatewaytest.Iggy(startIggy(t).Address(), "kafka"))
+		g.save("order.avsc", order)
+		want := "s 1 1 AVRO"
+		if strings.Contains(t.Name(), string(iggytest.V08)) {
+			want = "The registry is read-only, because _schemas cannot be created"
+		}
+		require.Contains(t, g.run("schemas create s $DIR/order.avsc --registry $URL"), want)
+	})
+}
+
+func TestSecurity(t *testing.T) {
+	dir, authority, salt := t.TempDir(), ssltest.NewAuthority(t), []byte("1kq9wx1kq9wx1kq9wx1kq9wx1k")
+	salted, err := pbkdf2.Key(sha512.New, "secret", salt, 4096, sha512.Size)
+	require.NoError(t, err)
+	usersFile := filepath.Join(dir, "users")
+	require.NoError(t, os.WriteFile(usersFile, []byte(users.FormatLine("alice", security.ScramSHA512, security.NewScramCredential(security.ScramSHA512, salted, salt, 4096))), 0o600))
+	files := authority.Issue(t, ssltest.Server()).Write(t, dir)
+	core, logs := observer.New(zap.InfoLevel)
+	g := start(t, gatewaytest.ACLs(), gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_SSL"}, new(string)),
+		fx.Decorate(func(*zap.Logger) *zap.Logger { return zap.New(core) }),
+		gatewaytest.Config(func(c *app.Config) {
+			c.SASL.Users.UsersFile, c.SASL.Logins.Mechanisms, c.SASL.Logins.FailureDelay = usersFile, []string{"SCRAM-SHA-512"}, 0
+			c.TLS.Certificate, c.TLS.Key = files.Certificate, files.Key
+		}))
+	g.http.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: authority.Pool(), MinVersion: tls.VersionTLS12}
+	require.Contains(t, g.url, "https://")
+	for _, acl := range []string{"--topic _schemas --operation read", "--topic orders --operation write --operation alter-configs"} {
+		require.NotContains(t, g.run("acls create --allow-principal User:alice -b $ADDR "+acl), "error")
+	}
+	const schema = `{"schema":"\"int\""}`
+	for _, c := range []struct {
+		user, method, path, body string
+		want                     int
+	}{
+		{"", "GET", "/subjects", "", 401},
+		{"alice:wrong@", "GET", "/subjects", "", 401},
+		{"alice:secret@", "GET", "/subjects", "", 200},
+		{"alice:secret@", "POST", "/subjects/orders-value/versions", schema, 200},
+		{"alice:secret@", "POST", "/subjects/bills-value/versions", schema, 403},
+		{"alice:secret@", "POST", "/subjects/orders/versions", schema, 403},
+		{"alice:secret@", "DELETE", "/subjects/orders-value", "", 403},
+		{"alice:secret@", "PUT", "/config/orders-key", `{"compatibility":"NONE"}`, 200},
+		{"alice:secret@", "PUT", "/config", `{"compatibility":"NONE"}`, 403},
+		{"alice:secret@", "PUT", "/mode/orders-key", `{"mode":"IMPORT"}`, 403},
+	} {
+		status, body := request(g.http, c.method, strings.Replace(g.url, "://", "://"+c.user, 1)+c.path, c.body, nil)
+		require.Equal(t, c.want, status, "%v: %s", c, body)
+	}
+	changes := logs.FilterField(zap.String("listener", "schema.registry")).FilterField(zap.String("outcome", "made")).All()
+	require.Len(t, changes, 2)
+	require.Contains(t, fmt.Sprint(changes[0].ContextMap()), "version=1 id=1")
+
+	foreign, err := http.NewRequest("GET", g.url+"/subjects", nil)
+	require.NoError(t, err)
+	foreign.Host = "example.invalid"
+	resp, err := g.http.Do(foreign)
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
+	require.Equal(t, http.StatusMisdirectedRequest, resp.StatusCode)
+}
