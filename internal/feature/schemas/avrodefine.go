@@ -73,7 +73,8 @@ func (a *avroNormalizer) schema(n jsonNode, namespace string) any {
 		return fullName(n.text(), namespace)
 	}
 	out := n.value().(map[string]any)
-	switch kind := n.get("type").text(); kind {
+	kind := n.get("type").text()
+	switch out["type"] = kind; kind {
 	case "array":
 		out["items"] = a.schema(n.get("items"), namespace)
 	case "map":

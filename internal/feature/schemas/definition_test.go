@@ -109,6 +109,7 @@ func TestInvalidSchemas(t *testing.T) {
 	}{
 		{sr.TypeAvro, `{"type":"record","name":"R"}`, "no list of fields"},
 		{sr.TypeAvro, `["int",{"type":"int"}]`, "twice"},
+		{sr.TypeAvro, `[{"type":"array","items":"int"},{"type":"map","values":"int"},{"type":"map","values":"long"}]`, `the type "map" twice`},
 		{sr.TypeAvro, `"Other"`, "not defined"},
 		{sr.TypeAvro, strings.Repeat(`{"type":"array","items":`, 300) + `"int"` + strings.Repeat("}", 300), "nested deeper"},
 		{sr.TypeAvro, `{"type":"fixed","size":1,"name":"` + strings.Repeat("n", 3000) + `"}`, "name is longer"},
