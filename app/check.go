@@ -54,6 +54,7 @@ func boundsOf(k config.Key) bounds {
 // groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys := l.keyTree().Keys()
+	l.checkValidationRegistry(keys, r)
 	choiceErrs := normalizeChoices(keys, choices) // the errors for invalid choices, by key name
 	normalizeAddresses(keys, r)
 	l.Groups = l.Groups.WithDefaults() // for the keys whose zero means the default
@@ -107,6 +108,18 @@ func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
 		if !r.Rejected("scale_out.listen") && server.AddressesConflict(l.ScaleOut.Listen, listener.Listen) {
 			r.Reject("scale_out.listen", "%q uses the same port as %slisten, %q; the listener for gateways needs its own port", l.ScaleOut.Listen, listener.Section, listener.Listen)
 		}
+	}
+}
+
+// checkValidationRegistry reports schema validation that has no registry. The plugin's own section
+// cannot tell, because the built-in registry is configured in another.
+func (l *loaded) checkValidationRegistry(keys []config.Key, r *config.Report) {
+	const url, topics = "plugins.schemaregistry.url", "plugins.schemaregistry.topics"
+	has := func(name string, values ...string) bool {
+		return slices.ContainsFunc(keys, func(k config.Key) bool { return k.Name == name && slices.Equal(k.Strings(), values) })
+	}
+	if l.Registry.Listen == "" && has(url, "") && !has(topics) {
+		r.Reject(url, "is required with topics, unless registry.listen turns on the built-in registry")
 	}
 }
 

@@ -26,8 +26,8 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	// loaded configuration.
 	root := flags.command(&cobra.Command{
 		Use: p.name,
-		Long: `kafka-gateway serves Kafka clients. See "help COMMAND" and "help keys".` + "\n" +
-			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version",
+		Long: "Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version\n" +
+			`kafka-gateway serves Kafka clients. See "help COMMAND" or "help keys". Commands:`,
 		Annotations: map[string]string{}, // no footer, so that the help fits on one screen
 	}, serve)
 	root.SetIn(p.in)

@@ -70,6 +70,17 @@ func TestListsInVariablesAndFlags(t *testing.T) {
 	require.Equal(t, "127.0.0.1:2", l.Server.Listeners["my-edge"].Listen)
 }
 
+func TestValidationNeedsARegistry(t *testing.T) {
+	t.Parallel()
+	const topics = "plugins.schemaregistry.topics"
+	_, err := load("", nil, map[string]string{topics: "orders"}, gateway.Plugins())
+	require.ErrorContains(t, err, "plugins.schemaregistry.url: is required with topics")
+	for key, value := range map[string]string{"plugins.schemaregistry.url": "http://127.0.0.1:1", "registry.listen": "127.0.0.1:0", "dev": "true"} {
+		_, err := load("", nil, map[string]string{topics: "orders", key: value}, gateway.Plugins())
+		require.NoError(t, err, key)
+	}
+}
+
 func TestDoctorChecksTheRegistry(t *testing.T) {
 	t.Parallel()
 	registry := schemastest.Connect(t)

@@ -15,8 +15,8 @@ const width = 90
 // Footer is the key of a cobra annotation whose value is printed at the end of the command's help.
 const Footer = "footer"
 
-// WriteHelp prints the help of a command. For the root command it omits the flags and a blank
-// line, so that the help fits on one screen.
+// WriteHelp prints the help of a command. For the root command it omits the flags and the
+// headings, so that the help fits on one screen.
 func WriteHelp(c *cobra.Command) {
 	var b strings.Builder
 	section := func(title, text string) {
@@ -34,7 +34,7 @@ func WriteHelp(c *cobra.Command) {
 	if c.HasParent() {
 		section("Available Commands:\n", subcommands(c))
 	} else {
-		b.WriteString("Available Commands:\n" + subcommands(c))
+		b.WriteString(subcommands(c))
 	}
 	section("Examples:\n", c.Example)
 	if c.HasParent() && c.Runnable() {
