@@ -619,9 +619,9 @@ admin:
   actions: false
 
   # Lists the host names under which browsers reach the console, with commas
-  # between them (default "": none). If admin.listen is not a loopback address,
-  # an action is accepted only for these, an IP address, localhost and the name
-  # in admin.listen.
+  # between them (default "": none). An action is accepted only for these, an IP
+  # address, localhost and the name in admin.listen. On a loopback address, that
+  # holds for every page.
   action_hosts: ""
 
   schema_registry:

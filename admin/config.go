@@ -43,8 +43,8 @@ type Config struct {
 	// loopback address and the gateway has neither authentication nor an authorizer.
 	Actions bool `koanf:"actions"`
 	// ActionHosts lists the host names under which browsers reach the console, with commas
-	// between them (default "": none). If admin.listen is not a loopback address, an action
-	// is accepted only for these, an IP address, localhost and the name in admin.listen.
+	// between them (default "": none). An action is accepted only for these, an IP address,
+	// localhost and the name in admin.listen. On a loopback address, that holds for every page.
 	ActionHosts string `koanf:"action_hosts"`
 	// SchemaRegistry configures how the console decodes records.
 	SchemaRegistry SchemaRegistry `koanf:"schema_registry"`
