@@ -103,12 +103,18 @@ func (p *actionPage) changedConfigs() (changes []kmsg.IncrementalAlterConfigsReq
 
 const unlimited = "unlimited"
 
-// noLimit returns the value for which a form has the word unlimited.
+// noLimit returns the value for which a form has the word unlimited. For a config that is not a limit,
+// that is the word itself, so that the refusal names what was typed.
 func (row configRow) noLimit() string {
-	if strings.HasPrefix(row.Name, "retention.") {
+	switch {
+	case strings.HasPrefix(row.Name, "retention."):
 		return "-1"
+	case row.kind == kmsg.ConfigTypeLong:
+		return strconv.FormatInt(math.MaxInt64, 10)
+	case row.kind == kmsg.ConfigTypeInt && path.Ext(row.Name) == ".bytes":
+		return strconv.Itoa(math.MaxInt32)
 	}
-	return strconv.FormatInt(math.MaxInt64, 10)
+	return unlimited
 }
 
 type unit struct {
@@ -119,7 +125,7 @@ type unit struct {
 // configUnits has the units of configs by the ends of their names, the largest first.
 var configUnits = map[string][]unit{
 	".ms":    {{"d", 86_400_000}, {"h", 3_600_000}, {"m", 60_000}, {"s", 1000}},
-	".bytes": {{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}},
+	".bytes": {{"TiB", 1 << 40}, {"TB", 1e12}, {"GiB", 1 << 30}, {"GB", 1e9}, {"MiB", 1 << 20}, {"MB", 1e6}, {"KiB", 1 << 10}},
 }
 
 // Readable returns the value as a user would type it, such as 7d. It never rounds.

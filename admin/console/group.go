@@ -194,8 +194,11 @@ func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, ro
 	p.Lag = sum(e, rows)
 	shown := c.Sensitive.Off != nil && len(c.Sensitive.Off()) == 0 && link("group", p.Name) != ""
 	for i, row := range p.Offsets {
-		if row.Known && row.Lag > 0 && row.Topic != "" && shown && viewer.May(ctx, read, viewer.Topic(row.Topic)) {
-			query := recordQuery(row.Topic, row.Partition.Index, max(row.Offset, 0))
+		// Lag counts deleted records too, so a partition with lag can be empty.
+		bounds := e.known[row.Partition]
+		hasNext := row.Lag > 0 && bounds != nil && bounds.Start < bounds.End
+		if hasNext && row.Topic != "" && shown && viewer.May(ctx, read, viewer.Topic(row.Topic)) {
+			query := recordQuery(row.Topic, row.Partition.Index, max(row.Offset, bounds.Start))
 			p.Offsets[i].Record = linkWith("message", query, "next", "1", "group", p.Name)
 		}
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -125,6 +126,9 @@ func (c *Console) makeEditable(ctx context.Context, s *sourceRecord) {
 	}
 	if isText(value, "\t\r\n") {
 		s.value = string(value)
+		if strings.Contains(s.value, "\r") {
+			s.ValueNote = cmp.Or(s.ValueNote, "The value has carriage returns, which a form cannot keep. Each line break is sent as a line feed.")
+		}
 	} else {
 		s.ValueNote = "The form cannot hold the record's value, so type a new one: " + failure
 	}

@@ -189,6 +189,7 @@ type partitionRow struct {
 type configRow struct {
 	Name, Value, Source, Documentation string
 	Own                                bool // set on the topic
+	kind                               kmsg.ConfigType
 }
 
 var (
@@ -288,7 +289,7 @@ func (c *Console) configs(t backend.Topic) []configRow {
 	for _, e := range c.Catalog.Entries(t.Overrides) {
 		rows = append(rows, configRow{
 			Name: e.Name, Value: e.Value, Source: source(e.Source), Documentation: e.Documentation,
-			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig,
+			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig, kind: e.Type,
 		})
 	}
 	slices.SortFunc(rows, configColumns["name"])

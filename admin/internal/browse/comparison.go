@@ -27,7 +27,10 @@ var (
 	// equality matches PATH=VALUE, also with == or ===, but not with an operator such as != or >=.
 	equality = regexp.MustCompile(`(?s)^([^=]*[^=!<>~])={1,3}(.*)$`)
 	// member matches PATH:VALUE, and "NAME": VALUE as it is copied from a document.
-	member = regexp.MustCompile(`(?s)^("[^"]+"|[\pL_$.][^\s:=]*)\s*:(.+?),?$`)
+	member = regexp.MustCompile(`(?s)^("[^"]+"|'[^']+'|[\pL_$.][^\s:=]*)\s*:(.+?),?$`)
+	// wrapped matches a comparison in an object's braces, in JSONPath's [?(@...)] or in jq's select(...).
+	// Its groups add up to the same comparison without them.
+	wrapped = regexp.MustCompile(`(?s)^(?:\{(.*)\}|([^=]*)\[\?\(@(.*)\)\]|([^=]*?)[\s|]*select\((\..*)\))$`)
 	// subscript matches [], [*], [0], ['name'] and ["name"], each with an optional dot before it.
 	subscript = regexp.MustCompile(`\.?\[\s*(?:\*|(\d+)|'([^']*)'|"([^"]*)")?\s*\]`)
 )
@@ -35,8 +38,11 @@ var (
 // parseComparison accepts the paths of JSONPath, jq and JavaScript. It returns nil for any other text.
 func parseComparison(text string) *comparison {
 	text = strings.TrimSpace(text)
+	if parts := wrapped.FindStringSubmatch(text); parts != nil {
+		text = strings.TrimSpace(strings.Join(parts[1:], ""))
+	}
 	parts := member.FindStringSubmatch(text)
-	if parts == nil || text[0] != '"' && strings.Contains(text, "=") { // as in dc:title=Dune
+	if parts == nil || text[0] != '"' && text[0] != '\'' && strings.Contains(text, "=") { // as in dc:title=Dune
 		if parts = equality.FindStringSubmatch(text); parts == nil {
 			return nil
 		}

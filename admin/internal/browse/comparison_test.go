@@ -24,15 +24,17 @@ func TestComparison(t *testing.T) {
 		"items[].sku=B2": true, ".items.[].sku=B2": true, "$.items[*].sku=B2": true, "items[1].sku=B2": true, "items[0].sku=B2": false,
 		"items[1].tags[0]=red": true, "items[1].tags[1]=red": false, "value.user.id==42": true, "key.user.id==42": false,
 		"$..id=7": true, "$..sku=B2": true, "$..user.id=42": true, "skipped..id=42": false, "$..id=8": false, "$user.id=42": false,
+		`{ "big": 9007199254740993 }`: true, `{"big": 1}`: false, `{'k8s.pod': 'a=b'}`: true, "$.items[?(@.sku == 'B2')]": true,
+		"$.items[?(@.sku == 'C3')]": false, "$[?(@.user.id==42)]": true, "select(.user.id == 42)": true, `.items[] | select(.sku == "B2")`: true,
 	} {
 		require.Equal(t, want, parseComparison(text).holdsIn(".value", []byte(document)), text)
 	}
-	for _, text := range []string{"", "user.id", "=42", "==42", "id!=42", "id >= 42", "id<42", "12:30", "id:"} {
+	for _, text := range []string{"", "user.id", "=42", "==42", "id!=42", "id >= 42", "id<42", "12:30", "id:", "{}", "{ }", "select(.id)"} {
 		require.Nil(t, parseComparison(text), text)
 	}
 	for text, document := range map[string]string{
 		"value == Plain": "plain", "value=1": `{"value":1}`, "dc:title=x": `{"dc:title":"x"}`, `"a": "b=c"`: `{"a":"b=c"}`,
-		"$ref=a": `{"$ref":"a"}`, "$[1].id=2": `[{},{"id":2}]`, "$=7": "7", "$..a=1": `{"a":{"a":1}}`,
+		"$ref=a": `{"$ref":"a"}`, "$[1].id=2": `[{},{"id":2}]`, "$=7": "7", "q=select(.a)": `{"q":"select(.a)"}`, "$..a=1": `{"a":{"a":1}}`,
 		strings.Repeat("..a", 30) + "=1": strings.Repeat(`{"a":`, 60) + "1" + strings.Repeat("}", 60),
 	} {
 		require.True(t, parseComparison(text).holdsIn(".value", []byte(document)), text)
