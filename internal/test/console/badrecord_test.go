@@ -127,6 +127,28 @@ func TestAGroupStandsAtARecordAndNotAtAMarker(t *testing.T) {
 	require.NotContains(t, g.page(t, "group?name=billing"), "/console/message")
 }
 
+func TestAGroupLinksToNoDeletedRecord(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.seedJobs(t)
+	var starts kadm.Offsets
+	starts.AddOffset("jobs", 0, 2, -1)
+	_, err := g.admin.DeleteRecords(t.Context(), starts)
+	require.NoError(t, err)
+	require.Contains(t, g.page(t, matches(`href="/console/(message\?[^"]*)"`, g.page(t, "group?name=billing"))[0]), "job-6")
+	g.submit(t, "empty-topic?name=jobs", "confirm=jobs", http.StatusOK, "was emptied")
+	require.NotContains(t, g.page(t, "group?name=billing"), "/console/message")
+}
+
+func TestEditingWarnsOfCarriageReturns(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.create(t, "lines", 1, kgo.StringRecord("a\r\nb"), kgo.StringRecord("a\nb"))
+	const edit = "produce?name=lines&source=lines&partition=0&offset="
+	require.Contains(t, g.page(t, edit+"0"), "carriage returns")
+	require.NotContains(t, g.page(t, edit+"1"), "carriage returns")
+}
+
 func TestChangesToOffsetsAreAudited(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zap.InfoLevel)
@@ -197,6 +219,7 @@ func TestSearchSaysHowItWasRead(t *testing.T) {
 		"id == 731":        "keys, values and headers for JSON in which $.id is 731 , and for the text id == 731 , ignoring case. 1 match in 1 offset.",
 		"$.items[].sku=88": "$.items.sku is 88 .* 1 match",
 		"value.id=='731'":  "$.value.id is the string 731 .* 0 matches",
+		"id=731 AND n=5":   "compares one field, and has no other operators. 0 matches",
 		"key == 'K1'":      "1 match",
 		"id>700":           "headers for the text id>700 , ignoring case. To compare a JSON field.* 0 matches",
 	} {
@@ -239,6 +262,11 @@ func TestTheFormForConfigsIsReadable(t *testing.T) {
 	require.Contains(t, inert, "set.preallocate")
 	require.NotContains(t, effective+g.page(t, "topic?name=orders"), "9223372036854775807")
 	g.submit(t, "edit-configs?name=orders", "was.retention.bytes=10GiB&set.retention.bytes=10GiB&set.preallocate=true", http.StatusOK, "1 config was changed")
+
+	g.submit(t, "edit-configs?name=orders", "set.retention.bytes=10GB&set.max.message.bytes=unlimited", http.StatusOK, "2 configs were changed")
+	require.Contains(t, g.state(t), "max.message.bytes=2147483647")
+	require.Equal(t, []string{"10GB", "unlimited"}, matches(`name="set\.[^"]*\.bytes" value="([^"]+)"`, g.page(t, "edit-configs?name=orders")))
+	g.submit(t, "edit-configs?name=orders", "set.cleanup.policy=unlimited", http.StatusBadRequest, "Invalid value unlimited")
 }
 
 func TestActionsBehindAProxy(t *testing.T) {
