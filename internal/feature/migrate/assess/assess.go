@@ -94,6 +94,8 @@ type assessor struct {
 	topics, previous map[string]*Topic
 	// problems are those of no topic or group.
 	problems []Problem
+	// unreliable has the topics that no group can depend on.
+	unreliable map[string]bool
 	// hidden are the topics that the source does not describe.
 	hidden []string
 	// recreated are the topics whose copy is that of a deleted topic.
@@ -140,6 +142,7 @@ func (a *assessor) withSource(v *Verdict) {
 	for _, t := range a.Topics {
 		a.topic(t, a.topics[t.Name])
 	}
+	a.unreliable = having(v.Topics, Recreated, Stopped, Stale, Unknown)
 	for _, g := range a.Groups {
 		v.Groups = append(v.Groups, a.group(g))
 	}

@@ -173,8 +173,8 @@ func (a *assessor) loss(g *observe.Group) string {
 		}
 	}
 	for _, name := range topics {
-		if t := a.topics[name]; t != nil && t.Has(Recreated, Stopped, Stale, Unknown) {
-			return fmt.Sprintf("the topic %s is %s", name, t.State)
+		if a.unreliable[name] {
+			return fmt.Sprintf("the topic %s is %s", name, a.topics[name].State)
 		}
 	}
 	return ""

@@ -66,7 +66,7 @@ func (a *assessor) recency(t *observe.Topic, v *Topic) {
 
 // commitsAsOf returns when the source had only the commits that the target has.
 func (a *assessor) commitsAsOf() time.Time {
-	asOf, previous := a.Listing.Since, a.Previous.Commits
+	asOf, previous, wasRecreated := a.Listing.Since, a.Previous.Commits, having(a.Previous.Topics, Recreated)
 	limit := func(to time.Time) {
 		if to.Before(asOf) {
 			asOf = to
@@ -81,10 +81,10 @@ func (a *assessor) commitsAsOf() time.Time {
 			limit(previous)
 		}
 		for _, o := range g.Offsets {
-			switched, last := g.Active() && o.Translated >= 0 && o.Target.At >= o.Translated, a.previous[o.Partition.Topic]
+			switched := g.Active() && o.Translated >= 0 && o.Target.At >= o.Translated
 			switch {
 			case o.Promoted, o.InSync(), switched, a.Topic(o.Partition.Topic).Recreated():
-			case o.Regressed && !g.Active(), last != nil && last.Has(Recreated): // the previous time did not cover that topic
+			case o.Regressed && !g.Active(), wasRecreated[o.Partition.Topic]: // the previous time did not cover that topic
 				return time.Time{}
 			case o.AsOf.After(previous):
 				limit(o.AsOf)

@@ -59,6 +59,16 @@ func (t *Topic) Has(kinds ...Kind) bool {
 	return found
 }
 
+// having says by name which topics have a problem of some kinds. A topic has a problem for each group that
+// is behind, so a call of Has for each group would take quadratic time, during which no record is copied.
+func having(topics []Topic, kinds ...Kind) map[string]bool {
+	has := make(map[string]bool, len(topics))
+	for i := range topics {
+		has[topics[i].Name] = topics[i].Has(kinds...)
+	}
+	return has
+}
+
 // first returns a problem of the first of some kinds that the topic has. It prefers errors.
 func (t *Topic) first(kinds []Kind) (first Problem, found bool) {
 	for _, kind := range kinds {
