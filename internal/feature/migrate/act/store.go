@@ -57,6 +57,17 @@ func leftAloneIn(s *observe.Snapshot) map[string][]string {
 			}
 		}
 	}
+	for _, c := range s.Commits.Value.Settings { // the source has deleted these, so promote would take the change for a loss
+		if c.Source != nil || c.Target.Copy {
+			continue
+		}
+		group, topic := c.Target.Group, c.Target.Partition.Topic
+		if copied := s.State.Partition(c.Target.Partition); copied != nil && !slices.Contains(groups[topic], group) {
+			if given, _ := copied.Given(group); given >= 0 {
+				groups[topic] = append(groups[topic], group)
+			}
+		}
+	}
 	return groups
 }
 
