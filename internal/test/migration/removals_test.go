@@ -302,7 +302,8 @@ func TestDeletedTopicExpiresUntilItIsDiscarded(t *testing.T) {
 		require.NoError(t, err)
 	}
 	stop := p.following()
-	p.awaitDifferences(4) // the last is the retention of orders
+	p.awaitDifferences(4)
+	require.Contains(t, p.warnings(), "retention.ms=3600000 of the topic orders")
 	require.Len(t, p.target.Read(t, "expiring")[0], 4, "migrate run only adds")
 	stop()
 

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/plugin"
 )
 
@@ -123,18 +124,71 @@ func TestRestoredSourceRollsNothingBackUntilThatIsAccepted(t *testing.T) {
 	})
 }
 
-func TestPositionsWaitForTheRecords(t *testing.T) {
+// refuseImports returns a switch that gives the imports of a topic a temporary error. The gateway must not have started.
+func refuseImports(g *sim.Gateway, topic string) *atomic.Bool {
+	refusing := new(atomic.Bool)
+	intercept(g, func(ctx context.Context, _ handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+		imports, is := req.(*mirror.ImportRequest)
+		for i := 0; is && refusing.Load() && i < len(imports.Partitions); i++ {
+			if p := &imports.Partitions[i]; strings.Contains(p.Source, "/"+topic+"/") {
+				p.TopicID = [16]byte{1}
+			}
+		}
+		return next(ctx)
+	})
+	return refusing
+}
+
+func TestSeparateRunCopiesAccessBeforeItHasCaughtUp(t *testing.T) {
 	embedded(t, func(t *testing.T, s *scene) {
-		var refusing atomic.Bool
-		intercept(s.replica, func(ctx context.Context, _ handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
-			imports, is := req.(*mirror.ImportRequest)
-			for i := 0; is && refusing.Load() && i < len(imports.Partitions); i++ {
-				if p := &imports.Partitions[i]; strings.Contains(p.Source, "/orders/") {
-					p.TopicID = [16]byte{1} // so that the import gets a temporary error
-				}
+		s.replica.Config.Replica.Source = nil
+		refuseImports(s.replica, "orders").Store(true)
+		s.authorize()
+		s.produce(s.source, "orders", "stuck")
+		s.background("migrate run --offsets same --follow" + s.sides())
+		for _, user := range []string{"alice", "bob"} {
+			s.must(s.source, "quotas alter --name user="+user+" --add producer_byte_rate=1MiB")
+			s.must(s.source, "acls create --allow-principal "+user+" --operation read --topic secrets")
+			time.Sleep(time.Minute)
+			require.Contains(t, s.must(s.replica, "quotas list"), user)
+			require.Contains(t, s.must(s.replica, "acls list"), user)
+		}
+		require.Empty(t, s.records(s.replica, "orders"))
+	})
+}
+
+func TestPromotionEndsARunWhoseSourceWasLostAtItsStart(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		var hanging, asked atomic.Bool
+		s.source.Stop()
+		intercept(s.source, func(ctx context.Context, _ handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+			if m, is := req.(*kmsg.MetadataRequest); is && m.Topics == nil && hanging.Load() {
+				asked.Store(true)
+				<-ctx.Done()
 			}
 			return next(ctx)
 		})
+		s.start(s.source)
+		s.replica.Config.Replica.Source = nil
+		s.start(s.replica)
+		s.migrate("run --offsets same")
+		hanging.Store(true)
+		exited, stop := s.background("migrate run --follow" + s.sides())
+		s.Await("the list of topics", asked.Load)
+		s.source.Kill()
+		s.migrate("promote")
+		select {
+		case <-exited:
+		case <-time.After(time.Hour):
+			require.Fail(t, "the run still waits for its source")
+		}
+		require.NoError(t, stop())
+	})
+}
+
+func TestPositionsWaitForTheRecords(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		refusing := refuseImports(s.replica, "orders")
 		s.must(s.source, "topics create any-name _schemas table --set cleanup.policy=compact")
 		s.replica.Config.Replica.PositionTopics = []string{"drill", "_*"}
 		s.start(s.replica)

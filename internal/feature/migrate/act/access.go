@@ -40,16 +40,20 @@ func (r *Run) mayAdd(ctx context.Context, s *observe.Snapshot, subject string, m
 
 // copyAccess copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
 func (r *Run) copyAccess(ctx context.Context, s *observe.Snapshot, caughtUp bool) error {
-	if r.pair.Options.Replica != nil || r.targetIsIndependent(s) {
+	// With Follow, some consumers may switch long before all topics have caught up.
+	if r.pair.Options.Replica != nil || r.targetIsIndependent(s) || !caughtUp && !r.Follow {
 		return nil
 	}
-	if caughtUp && !r.Finishing && !r.quotasCopied {
+	if caughtUp != r.caughtUp {
+		r.aclsCopied, r.quotasCopied = false, false
+	}
+	// A replica can be promoted at any time, and a failing topic may keep it from ever catching up.
+	if (caughtUp || r.reconciles()) && !r.Finishing && !r.quotasCopied {
 		if err := r.addQuotas(ctx, s); err != nil {
 			return err
 		}
 	}
-	// With Follow, some consumers may switch long before all topics have caught up.
-	if r.aclsCopied && r.caughtUp == caughtUp || !caughtUp && !r.Follow {
+	if r.aclsCopied {
 		return nil
 	}
 	acls, err := r.Observer.ACLs(ctx, r.scope)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
@@ -16,20 +17,16 @@ import (
 // summary is nil if the run could not start.
 func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	r := New(p, o)
-	if r.Follow {
-		if ended, err := r.awaitSource(ctx); err != nil {
-			return nil, err
-		} else if ended {
-			r.reportEnd()
-			return r.summary(), nil
-		}
-	} else if _, err := p.ReadTarget(ctx); err != nil {
+	source, target, ended, err := r.open(ctx)
+	if err != nil {
+		return nil, err
+	} else if ended {
+		r.reportEnd()
+		return r.summary(), nil
+	}
+	if err := r.start(ctx, source, target, p.GivenScope(), p.Options.Selection); err != nil {
 		return nil, err
 	}
-	if err := r.Start(ctx, p.GivenScope(), p.Options.Selection); err != nil {
-		return nil, err
-	}
-	var err error
 	if r.Follow && p.Same() {
 		err = r.untilSuperseded(ctx, r.CatchUp)
 	} else {
@@ -78,17 +75,20 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 	return r.pair.Log.Refresh(ctx)
 }
 
-// awaitSource returns once the source responds, or the run has ended: because finish or promote was
-// started meanwhile, or because the source is unreachable and no mirror is left.
-func (r *Run) awaitSource(ctx context.Context) (ended bool, err error) {
-	if _, err := r.pair.ReadTarget(ctx); err != nil {
-		return false, err
+// open opens the pair. With Follow, it waits until the source responds, or the run has ended: because finish
+// or promote was started meanwhile, or because the source is unreachable and no mirror is left.
+func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended bool, err error) {
+	if _, err = r.pair.ReadTarget(ctx); err != nil {
+		return source, target, false, err
+	}
+	if !r.Follow {
+		source, target, err = r.pair.Open(ctx)
+		return source, target, false, err
 	}
 	began := r.pair.State().Generation()
 	var failed error // of the target
-	err = r.pair.Source.Retry(ctx, func() error {
-		unreachable := r.pair.Source.Client.Ping(ctx)
-		var target cluster.Metadata
+	err = r.pair.Source.Retry(ctx, func() (unreachable error) {
+		source, unreachable = r.probeSource(ctx)
 		target, failed = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
 		ended = failed == nil && r.pair.AllPromoted(target) && unreachable != nil || s.Generation() > began && s.Claim.Same && s.Claim.Finishing
@@ -97,5 +97,22 @@ func (r *Run) awaitSource(ctx context.Context) (ended bool, err error) {
 		}
 		return unreachable
 	})
-	return ended, cmp.Or(err, failed)
+	if err = cmp.Or(err, failed); err == nil && !ended {
+		err = r.pair.Join(ctx, source, target)
+	}
+	return source, target, ended, err
+}
+
+// probeSource reads the source's metadata, but does not wait for ever if the source is lost just then.
+func (r *Run) probeSource(ctx context.Context) (cluster.Metadata, error) {
+	if err := r.pair.Source.Client.Ping(ctx); err != nil {
+		return cluster.Metadata{}, err
+	}
+	limited, cancel := context.WithTimeout(ctx, assess.MaxLag)
+	defer cancel()
+	source, err := r.pair.ReadSource(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("its metadata cannot be read: %w", cluster.ErrAgain)
+	}
+	return source, err
 }

@@ -131,6 +131,11 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 	if err != nil {
 		return err
 	}
+	return r.start(ctx, source, target, scope, selection)
+}
+
+// start is Start for a pair that is open. It does not wait for the source.
+func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection) (err error) {
 	if r.Profile, err = r.Target.Profile(ctx, target, &r.Findings); err != nil {
 		return err
 	}

@@ -136,34 +136,45 @@ func (p *Pair) State() *state.State {
 	return &p.Log.State
 }
 
-// Open reads the state, and checks that the two sides belong together.
+// Open reads the metadata of both sides, and calls Join.
 func (p *Pair) Open(ctx context.Context) (source, target cluster.Metadata, err error) {
 	if target, err = p.Target.Metadata(ctx); err != nil {
 		return source, target, err
 	}
-	if err := p.Source.Retry(ctx, func() (err error) {
+	if source, err = p.ReadSource(ctx); err != nil {
+		return source, target, err
+	}
+	return source, target, p.Join(ctx, source, target)
+}
+
+// ReadSource reads the source's metadata. It retries.
+func (p *Pair) ReadSource(ctx context.Context) (source cluster.Metadata, err error) {
+	err = p.Source.Retry(ctx, func() (err error) {
 		if source, err = p.Source.Metadata(ctx); err == nil && source.ID == "" && p.State().Claim.Source != "" {
 			return fmt.Errorf("the metadata lacks the cluster ID: %w", cluster.ErrAgain)
 		}
 		return err
-	}); err != nil {
-		return source, target, err
-	}
+	})
+	return source, err
+}
+
+// Join reads the state, and checks that the two sides belong together. It needs only the target to respond.
+func (p *Pair) Join(ctx context.Context, source, target cluster.Metadata) error {
 	if sameCluster(source, target) {
-		return source, target, fmt.Errorf("the source and the target are the same cluster, %s", source.ID)
+		return fmt.Errorf("the source and the target are the same cluster, %s", source.ID)
 	}
 	if err := p.ReadState(ctx, target); err != nil {
-		return source, target, err
+		return err
 	}
 	if s := p.State(); s.Started() && s.Claim.Source != source.ID {
-		return source, target, fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
+		return fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
 			"choose another --state-topic for another source", p.Options.StateTopic, s.Claim.Source, source.ID)
 	}
 	if given := p.Options.Offsets; given != "" && given != p.Offsets() {
-		return source, target, fmt.Errorf("the migration in the state topic %s was started with --offsets %s, which cannot be changed; "+
+		return fmt.Errorf("the migration in the state topic %s was started with --offsets %s, which cannot be changed; "+
 			"to start over, delete that topic and the copies on the target", p.Options.StateTopic, p.Offsets())
 	}
-	return source, target, nil
+	return nil
 }
 
 // ReadTarget reads the target's metadata and the state.
