@@ -75,7 +75,6 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 		for _, c := range parent.Commands() {
 			switch {
 			case !c.IsAvailableCommand() || c.Name() == "completion": // its help explains the installation
-			case c.Name() == "migrate":
 			case c.HasSubCommands():
 				visit(c)
 			default:
