@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -42,3 +43,6 @@ func Leaves() (leaves []string) {
 
 // RunWithInput is Run with another standard input.
 var RunWithInput = run
+
+// AddRegistryFlags adds the flags with which a command reaches a schema registry.
+func AddRegistryFlags(flags *pflag.FlagSet) { new(registryFlags).addFlags(flags, "") }

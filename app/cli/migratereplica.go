@@ -14,10 +14,10 @@ import (
 // from a backup, so its replica does not let it roll anything back until the operator agrees.
 func migrateAccept(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
-		Use: "accept", Short: "Let a replica follow the access and commits of a source that has lost records", Args: none,
-		Long: "After the source has lost records, as a restored backup has, a replica changes no ACL, quota\n" +
-			"or user, and moves no commit back. This lets it make those changes, which \"doctor\" lists.\n" +
-			"If the replica is the better copy, promote it instead. This needs only --to.",
+		Use: "accept", Short: "Let a replica follow access and commits after its source has lost records", Args: none,
+		Long: "After the source has lost records, as a restored backup has, a replica changes no ACL,\n" +
+			"quota or user, and moves no commit back. This lets it make those changes, which \"doctor\"\n" +
+			"lists. If the replica is the better copy, promote it instead. This needs only --to.",
 		Example: "  kafka-gateway migrate accept --to replica:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "accepting", func(ctx context.Context, m *migrate.Migration, d display) (result, error) {

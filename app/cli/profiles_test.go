@@ -236,6 +236,7 @@ func TestProfilesSaveEveryConnectionFlag(t *testing.T) {
 	t.Parallel()
 	var flags pflag.FlagSet
 	new(cli.Connection).AddFlags(&flags)
+	cli.AddRegistryFlags(&flags)
 	names := []string{profile.Address}
 	flags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	require.ElementsMatch(t, names, profile.Flags)

@@ -71,7 +71,20 @@ var requiredPermissions = map[string]string{
 	"transactions list":     "DESCRIBE on each transactional ID to show",
 	"transactions describe": "DESCRIBE on the transactional ID",
 	"transactions abort":    "WRITE on the transactional ID",
+
+	"schemas list":     schemasReads,
+	"schemas get":      schemasReads,
+	"schemas check":    schemasReads,
+	"schemas create":   "WRITE on " + topicOfSubject,
+	"schemas delete":   "DELETE on " + topicOfSubject,
+	"schemas copy":     "READ, WRITE, DELETE and ALTER_CONFIGS on the topic _schemas and on the subjects' topics",
+	"schemas skip-ids": "ALTER_CONFIGS on the topic _schemas",
 }
+
+const (
+	schemasReads   = "READ on the topic _schemas"
+	topicOfSubject = "the topic T for the subjects T-key and T-value, and otherwise on the topic _schemas"
+)
 
 // permissionsHint returns a hint that points the user to the command that lists each API's permissions.
 func (o *options) permissionsHint() string { return "(see " + o.program + " apis --acl)" }

@@ -28,8 +28,8 @@ func schemasFamily(o *options) *cobra.Command {
 	c := family("schemas", "List, register, check and delete schemas in a schema registry",
 		s.list(), s.get(), s.create(), s.check(), s.delete(), s.copy(), s.skipIDs())
 	c.Long = c.Short + ".\n\n" +
-		"Without a registry in --registry or the profile, list, get and check read the topic _schemas\n" +
-		"of the cluster. The others then use " + defaultRegistry + ", unless a cluster is named."
+		"Without a registry in --registry or the profile, list, get and check read the cluster's\n" +
+		"topic _schemas. The others then use " + defaultRegistry + ", unless a cluster is named."
 	c.Example = "  kafka-gateway schemas create orders-value order.avsc\n  kafka-gateway schemas list --registry https://registry.example.com"
 	s.registry.addFlags(c.PersistentFlags(), "`URL` of the schema registry")
 	return c
@@ -210,7 +210,7 @@ func (s *schemaCommands) copy() *cobra.Command {
 	c := &cobra.Command{Use: "copy", Short: "Copy another registry through its API, with all IDs and versions", Args: none,
 		Long: "Copy another registry through its API, with all IDs and versions.\n" +
 			"It can be repeated, and never changes what an ID names. --timeout applies to each request.",
-		Example: "  kafka-gateway schemas copy --source https://old.example.com --registry http://127.0.0.1:8081"}
+		Example: "  kafka-gateway schemas copy --source https://old:8081 --registry http://127.0.0.1:8081"}
 	from := registryFlags{prefix: "source"}
 	from.addFlags(c.Flags(), "`URL` of the registry to copy")
 	c.RunE = s.writing(func(ctx context.Context, _ *cobra.Command, target *schemas.Registry, _ []string) (result, error) {
