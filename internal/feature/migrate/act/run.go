@@ -106,7 +106,7 @@ type Run struct {
 	caughtUp                 bool
 	acls, quotas             int // that the run has added or changed
 	aclsCopied, quotasCopied bool
-	settingsAt               time.Time // of the snapshot with which the settings were last compared
+	settingsAt               time.Time // when the oldest of the settings that were last compared was read
 	settingsDue              bool      // in this review
 	// overlapped is how long the workers have copied during this review.
 	overlapped time.Duration
@@ -319,7 +319,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot) error {
 		return t.Mirrored() && t.Configs.Known() && t.State.Notes[state.ConfigsOwned] == ""
 	})
 	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (r.settingsDue || created || caughtUp != r.caughtUp) {
-		r.settingsAt, err = s.Began, r.compareSettings(ctx, s)
+		r.settingsAt, err = s.ConfigsAsOf(), r.compareSettings(ctx, s)
 	}
 	r.Findings.Put(r.settings.failures...)
 	if r.caughtUp = caughtUp; err != nil || !waiting || copying || r.Follow {

@@ -15,6 +15,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// A comparison that reuses configs must neither pass for a fresh one nor put the next one off.
+func TestSnapshotIsAsOldAsItsOldestConfigs(t *testing.T) {
+	now := time.Now()
+	readAgo := func(age time.Duration) *Topic { return &Topic{Configs: Found(cluster.Description{}, now.Add(-age))} }
+	s := &Snapshot{Began: now, Topics: []*Topic{readAgo(0), {Name: "with unknown configs"}}}
+	require.Equal(t, now, s.ConfigsAsOf())
+	s.Topics = append(s.Topics, readAgo(7*time.Second), readAgo(time.Second))
+	require.Equal(t, now.Add(-7*time.Second), s.ConfigsAsOf())
+}
+
 func TestTimestampsTellPendingBatchesApart(t *testing.T) {
 	batch := func(offset, timestamp int64) (b state.Batch) {
 		b.Add(&cluster.Record{Offset: offset, Timestamp: timestamp, Value: []byte("same")})

@@ -43,6 +43,17 @@ type Snapshot struct {
 	ConnectTopics []string
 }
 
+// ConfigsAsOf returns when the oldest of the source's topic configs were read. An earlier snapshot may have done that.
+func (s *Snapshot) ConfigsAsOf() time.Time {
+	oldest := s.Began
+	for _, t := range s.Topics {
+		if t.Configs.Present() && t.Configs.Since.Before(oldest) {
+			oldest = t.Configs.Since
+		}
+	}
+	return oldest
+}
+
 // Topic returns a selected topic, or nil.
 func (s *Snapshot) Topic(name string) *Topic {
 	if i, found := slices.BinarySearchFunc(s.Topics, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) }); found {
