@@ -177,8 +177,9 @@ func indentedLines(text string) []string {
 
 var (
 	commandLine = regexp.MustCompile("(?m)(?:`|^ *\\$ |^ {4,}|\\| )kafka-gateway (-*[a-z]+)(?: ([a-z][a-z-]*))?")
-	// configBlock is an indented or fenced block that begins with a section.
-	configBlock = regexp.MustCompile(`(?m)^( *)(?:storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit|plugins|startup_topics):\n(?:(?:[ ]+[^\n]*|)\n)+`)
+	// configBlock is an indented or fenced block that begins with a section. It includes the section after
+	// that of the registry, on which plugins depend.
+	configBlock = regexp.MustCompile(`(?m)^( *)(?:registry:\n(?: +[^\n]*\n)+)?(?:registry|storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit|plugins|startup_topics):\n(?:(?:[ ]+[^\n]*|)\n)+`)
 )
 
 // operatorPages are those that tell what to type and what to configure.

@@ -129,7 +129,7 @@ func (s *schemaCommands) check() *cobra.Command {
 		case err != nil:
 			return nil, err
 		case conflicts != nil:
-			return schemaVerdict{Conflicts: conflicts}, fmt.Errorf("%s is not compatible with subject %s", args[1], v.Subject)
+			return schemaVerdict{Conflicts: conflicts}, fmt.Errorf("the schema is not compatible with subject %s", v.Subject)
 		}
 		return schemaVerdict{Compatible: true}, nil
 	})
