@@ -117,7 +117,7 @@ func TestCommandsValidationAndConsole(t *testing.T) {
 		require.Equal(t, "SUBJECT VERSION ID TYPE orders-value 1 1 AVRO", g.run("schemas list "+how))
 		require.JSONEq(t, order, g.run("schemas get --id 1 "+how))
 		require.Equal(t, "compatible", g.run("schemas check orders-value $DIR/order.avsc "+how))
-		require.Regexp(t, "field note: .* error: .*later.avsc is not compatible", g.run("schemas check orders-value $DIR/later.avsc "+how))
+		require.Regexp(t, "field note: .* error: the schema is not compatible with subject orders-value", g.run("schemas check orders-value $DIR/later.avsc "+how))
 	}
 	for _, how := range []string{"-b $ADDR --registry builtin", "--profile p"} {
 		require.Equal(t, `{"id":7}`, g.run("consume orders --offset start --num 1 "+how))
