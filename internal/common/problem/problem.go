@@ -1,0 +1,111 @@
+// Package problem is the one list of what keeps clients from producing, fetching or committing.
+//
+// A backend reports what it knows as a [Source]. Package watchdog adds the calls that keep failing
+// for any other reason, and is the [Lister]. `cluster health`, doctor, the console and the metric
+// kafka_gateway_problem_seconds only present that list, so a new kind of problem needs no change there.
+package problem
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Kind is a class of problems. It is a label of the metric, so a released one keeps its name.
+type Kind string
+
+// The kinds.
+const (
+	DiskFull          Kind = "disk_full"
+	StorageFailed     Kind = "storage_failed" // it has failed a write, or cannot be reached
+	LostRecords       Kind = "lost_records"
+	UnreadableRecords Kind = "unreadable_records"
+	NoLeader          Kind = "no_leader" // a partition has none, or the gateways have no controller
+	GatewayDown       Kind = "gateway_down"
+	FailingWrites     Kind = "failing_writes" // for a reason that the backend does not report
+	FailingReads      Kind = "failing_reads"
+	// Unknown is a gateway whose problems could not be listed. Only ClusterProblems returns it.
+	Unknown Kind = "unknown"
+)
+
+// Cause says what is wrong, and what to do about it.
+type Cause struct {
+	Kind Kind `json:"kind"`
+	// Message continues a sentence that begins with one subject, as in "takes no records, because …".
+	Message string `json:"message"`
+	Remedy  string `json:"remedy"`
+}
+
+// Problem is a cause with its subject.
+type Problem struct {
+	Cause
+	// Partitions are the subject, sorted. Without any, the subject is the gateway.
+	Partitions []Partition `json:"partitions,omitempty"`
+	// Gateway is the node ID of the gateway that has the problem.
+	Gateway int32 `json:"gateway"`
+	// Since is when the problem was first seen, in any of its partitions. A restart resets it.
+	Since time.Time `json:"since"`
+}
+
+// Partition names a partition.
+type Partition struct {
+	Topic string `json:"topic"`
+	Index int32  `json:"partition"`
+}
+
+func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Index) }
+
+// shownPartitions is the number of partitions that Subject names.
+const shownPartitions = 5
+
+// Subject names the first partitions, or the gateway.
+func (p Problem) Subject() string {
+	if len(p.Partitions) == 0 {
+		return fmt.Sprint("gateway ", p.Gateway)
+	}
+	var names []string
+	for _, partition := range p.Partitions[:min(len(p.Partitions), shownPartitions)] {
+		names = append(names, partition.String())
+	}
+	if more := len(p.Partitions) - len(names); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+// Lister is a capability of the backend that the gateway's parts get; see [Of]. Its lists begin
+// with the oldest problem. They name topics, so a reader needs DESCRIBE on the cluster.
+type Lister interface {
+	// Problems returns those of this gateway. It does not wait for the storage.
+	Problems(context.Context) []Problem
+	// ClusterProblems also asks the other active gateways.
+	ClusterProblems(context.Context) []Problem
+}
+
+// Of returns the list of a backend, or nil if a program has built the backend itself.
+func Of(b backend.Backend) Lister {
+	l, _ := backend.As[Lister](b)
+	return l
+}
+
+// Source is the capability of a backend to report the partitions that cannot take or serve
+// records. Its methods do no I/O and wait for none, because the storage may hang.
+type Source interface {
+	// Outages leaves out what ends by itself within seconds, such as a failover.
+	Outages() []Outage
+	// KnownTopics returns the topics as they were last seen.
+	KnownTopics() []backend.Topic
+}
+
+// Outage is a problem as a backend knows it.
+type Outage struct {
+	Cause
+	// Partition is AllPartitions for all that the gateway leads.
+	Partition backend.Partition
+}
+
+// AllPartitions is the subject of an outage of the whole store. No topic has its ID.
+var AllPartitions backend.Partition
