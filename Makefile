@@ -63,9 +63,9 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 .cache/examples/go.work: go.mod $(EXAMPLES:=/go.mod)
 	@mkdir -p $(@D) && rm -f $@ && cd $(@D) && $(GO) work init ../.. $(EXAMPLES:%=../../%)
 
-# The root package has the smoke test, and the checks of the layout and the manual.
+# The checks of the layout and the manual are among the unit tests, in internal/test/repository.
 test: ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
-	$(TEST) -short . $(call select,unit)
+	$(TEST) -short . ./internal/test/smoke $(call select,unit)
 	$(TEST) -run '^Test(Seeds|Disaster|Replica|MutantsApply)$$' ./clienttest/simulation -seeds 2
 
 test-system: .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go

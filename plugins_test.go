@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
@@ -26,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/test/pagetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -75,7 +77,7 @@ func TestEveryHandlerConforms(t *testing.T) {
 func TestListIsInKeyOrder(t *testing.T) {
 	table, _, err := compose(t, gateway.Plugins())
 	require.NoError(t, err)
-	list := read(t, "plugins.go")
+	list := string(pagetest.Read(t, "plugins.go"))
 	last := 0
 	for _, spec := range table.Specs() {
 		line := fmt.Sprintf("api{%d, %s.Module},", spec.Key, strings.ToLower(apikey.Name(spec.Key)))
@@ -99,8 +101,36 @@ func TestCompatibilityListsEveryAPI(t *testing.T) {
 		name := apikey.Name(spec.Key)
 		fmt.Fprintf(&want, "| %d | [%s](../handlers/%s) | %s |\n", spec.Key, name, strings.ToLower(name), versions)
 	}
-	rows := regexp.MustCompile(`(?m)^\| \d+ \|.*\n`).FindAllString(section(t, "docs/compatibility.md", "APIs"), -1)
+	rows := regexp.MustCompile(`(?m)^\| \d+ \|.*\n`).FindAllString(pagetest.Read(t, "docs/compatibility.md").Section(t, "APIs"), -1)
 	require.Equal(t, want.String(), strings.Join(rows, ""))
+}
+
+// notAudited lists the APIs whose requests the dispatcher does not audit, by reason.
+var notAudited = map[string]string{
+	"only reads": `Fetch ListOffsets OffsetFetch FindCoordinator DescribeGroups ListGroups ApiVersions OffsetForLeaderEpoch
+		DescribeACLs DescribeConfigs DescribeLogDirs ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials
+		DescribeQuorum DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupDescribe
+		ListConfigResources DescribeTopicPartitions ShareGroupDescribe StreamsGroupDescribe DescribeShareGroupOffsets`,
+	"is the ordinary traffic of clients": `Produce OffsetCommit JoinGroup Heartbeat LeaveGroup SyncGroup SASLHandshake SASLAuthenticate
+		InitProducerID AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit ConsumerGroupHeartbeat GetTelemetrySubscriptions
+		PushTelemetry ShareGroupHeartbeat ShareFetch ShareAcknowledge`,
+	"changes nothing in a gateway": "AlterReplicaLogDirs UpdateFeatures UnregisterBroker",
+	"is audited by its handler":    "Metadata StreamsGroupHeartbeat ImportRecords",
+}
+
+func TestEveryAPIIsAuditedOrExempt(t *testing.T) {
+	table, _, err := compose(t, gateway.Plugins())
+	require.NoError(t, err)
+	var exempt, unaudited []string
+	for _, names := range notAudited {
+		exempt = slices.AppendSeq(exempt, strings.FieldsSeq(names))
+	}
+	for _, spec := range table.Specs() {
+		if !table.Audits(spec.Key) {
+			unaudited = append(unaudited, apikey.Name(spec.Key))
+		}
+	}
+	assert.ElementsMatch(t, exempt, unaudited, "describe a new API's changes in core/dispatch/internal/changes, or list it in notAudited")
 }
 
 func TestWithout(t *testing.T) {

@@ -26,6 +26,15 @@ func Read(t testing.TB, file string) Page {
 	return Page(text)
 }
 
+// Section returns the text from a second-level heading to the next one.
+func (p Page) Section(t testing.TB, title string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(string(p), "\n## "+title+"\n")
+	require.Truef(t, found, "the page has no section %q", title)
+	text, _, _ := strings.Cut(rest, "\n## ")
+	return text
+}
+
 // At returns the page as it would read for a gateway at addr.
 func (p Page) At(addr string) Page {
 	return Page(strings.ReplaceAll(string(p), defaultAddress, addr))

@@ -3,7 +3,7 @@
 //
 //	selecttests unit         the packages that do not link the whole gateway
 //	selecttests concurrent   those of them that start or synchronize goroutines
-//	selecttests system       the packages that link the whole gateway, other than the root
+//	selecttests system       the packages that link the whole gateway, other than the root and the smoke test
 //	selecttests long         the tests of `make test` that -short shortens or skips
 //	selecttests iggy         the tests that can use a real Iggy server
 //	selecttests clients      the tests that use code with the build tag clients

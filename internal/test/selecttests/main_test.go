@@ -48,8 +48,11 @@ func TestSelection(t *testing.T) {
 
 func TestTiers(t *testing.T) {
 	root := write(t, map[string]string{
-		"plugins.go":        "package gateway",
-		"docs_test.go":      `package gateway; import "testing"; func TestSkipped() { testing.Short() }`,
+		"plugins.go":      "package gateway",
+		"plugins_test.go": `package gateway; import "testing"; func TestSkipped() { testing.Short() }`,
+
+		"internal/test/smoke/s_test.go": `package smoke; import "` + module + `"`,
+
 		"app/app.go":        "package app",
 		"support/start.go":  `package support; import "` + module + `"`,
 		"whole/w.go":        "package whole; func f() { go f() }",

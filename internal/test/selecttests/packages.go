@@ -46,11 +46,11 @@ func (g *graph) linksGateway(dir string) bool {
 	return seen["."] || seen["app"]
 }
 
-// tier returns "unit", "system" or "root". `make test` runs the root package although it links the gateway.
+// tier returns "unit", "system" or "smoke". `make test` runs the root package and the smoke test although they link the gateway.
 func (g *graph) tier(dir string) string {
 	switch {
-	case dir == ".":
-		return "root"
+	case dir == "." || dir == "internal/test/smoke":
+		return "smoke"
 	case g.linksGateway(dir):
 		return "system"
 	}

@@ -1,4 +1,4 @@
-package gateway_test
+package smoke_test
 
 import (
 	"context"
@@ -8,12 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestSmoke is the one test of `make test` with a real client. The packages of `make test-system` go into detail.
 func TestSmoke(t *testing.T) {

@@ -1,4 +1,4 @@
-package gateway_test
+package repository
 
 import (
 	"os"
@@ -13,20 +13,14 @@ import (
 
 // These tests check how the manual is organized. CONTRIBUTING.md describes that.
 
-// manualPages returns the README and every page in docs and below it.
-func manualPages(t *testing.T) []string {
-	t.Helper()
-	return slices.DeleteFunc(files(t, ".md"), func(page string) bool { return page != "README.md" && !within(page, "docs") })
-}
-
 // Bookmarks, and the logs and alerts of released gateways, name these pages and anchors.
 func TestPublishedLinksStillResolve(t *testing.T) {
-	for line := range strings.Lines(read(t, "internal/test/compat/published-links.txt")) {
+	for line := range strings.Lines(Read(t, "internal/test/compat/published-links.txt")) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
 		fields := strings.Fields(line)
-		page, present := fields[0], anchors(read(t, fields[0]))
+		page, present := fields[0], anchors(Read(t, fields[0]))
 		for _, anchor := range fields[1:] {
 			if !slices.Contains(present, anchor) {
 				t.Errorf(`%s has lost #%s; keep it as <a id="%[2]s"></a>, at the content or at a link to it`, page, anchor)
@@ -48,8 +42,8 @@ func isSignpostPage(text string) bool {
 func TestNoLinkPassesThroughASignpost(t *testing.T) {
 	var moved []link
 	var movedPages []string
-	for _, page := range manualPages(t) {
-		text := read(t, page)
+	for _, page := range ManualPages(t) {
+		text := Read(t, page)
 		if isSignpostPage(text) {
 			movedPages = append(movedPages, page)
 		}
@@ -58,16 +52,16 @@ func TestNoLinkPassesThroughASignpost(t *testing.T) {
 		}
 	}
 	require.NotEmpty(t, movedPages)
-	for _, page := range files(t, ".md") {
+	for _, page := range Files(t, ".md") {
 		for _, link := range links(t, page) {
 			if slices.Contains(movedPages, link.page) || slices.Contains(moved, link) {
 				t.Errorf("%s links to the signpost %s#%s; link to where that leads", page, link.page, link.anchor)
 			}
 		}
 	}
-	for _, file := range files(t, ".go", ".yaml", ".env", ".cfg", ".sh", ".service", ".json", ".js", ".html") {
-		for _, page := range pageName.FindAllString(read(t, file), -1) {
-			if _, err := os.Stat(page); err != nil || slices.Contains(movedPages, page) {
+	for _, file := range Files(t, ".go", ".yaml", ".env", ".cfg", ".sh", ".service", ".json", ".js", ".html") {
+		for _, page := range pageName.FindAllString(Read(t, file), -1) {
+			if _, err := os.Stat(Path(page)); err != nil || slices.Contains(movedPages, page) {
 				t.Errorf("%s names %s, which is missing or only a signpost", file, page)
 			}
 		}
@@ -80,8 +74,8 @@ var pageName = regexp.MustCompile(`\bdocs/[\w/.-]+\.md`)
 func TestIndexListsEveryPage(t *testing.T) {
 	const index = "docs/README.md"
 	listed := links(t, index)
-	for _, page := range manualPages(t) {
-		if page != index && !isSignpostPage(read(t, page)) && !slices.ContainsFunc(listed, func(l link) bool { return l.page == page }) {
+	for _, page := range ManualPages(t) {
+		if page != index && !isSignpostPage(Read(t, page)) && !slices.ContainsFunc(listed, func(l link) bool { return l.page == page }) {
 			t.Errorf("%s does not list %s", index, page)
 		}
 	}
@@ -96,8 +90,8 @@ func isReference(page string) bool {
 func TestManualIsShort(t *testing.T) {
 	const advice = "; leave something out, but never compress a sentence"
 	var introduction, total int
-	for _, page := range manualPages(t) {
-		words := len(strings.Fields(read(t, page)))
+	for _, page := range ManualPages(t) {
+		words := len(strings.Fields(Read(t, page)))
 		total += words
 		if page == "README.md" || page == "docs/concepts.md" || within(page, "docs/start") {
 			introduction += words

@@ -1,4 +1,4 @@
-package gateway_test
+package repository
 
 import (
 	"bytes"
@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,7 +17,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // These tests enforce the repository's layout. Imports point one way:
 //
@@ -205,12 +207,11 @@ func TestNewPublicPackagesHaveAReason(t *testing.T) {
 
 // releasedPackages returns the import paths in the recorded APIs. In their export data, a string follows its length.
 func releasedPackages(t *testing.T) map[string]bool {
-	recorded, err := filepath.Glob("internal/test/compat/testdata/*/api.gz")
-	require.NoError(t, err)
+	recorded := glob(t, "internal/test/compat/testdata/*/api.gz")
 	require.NotEmpty(t, recorded)
 	released := map[string]bool{}
 	for _, file := range recorded {
-		unzipped, err := gzip.NewReader(strings.NewReader(read(t, file)))
+		unzipped, err := gzip.NewReader(strings.NewReader(Read(t, file)))
 		require.NoError(t, err)
 		api, err := io.ReadAll(unzipped)
 		require.NoError(t, err)
@@ -225,7 +226,7 @@ func releasedPackages(t *testing.T) map[string]bool {
 
 func TestFilesStayShort(t *testing.T) {
 	for _, file := range goFiles(t) {
-		source, err := os.ReadFile(file)
+		source, err := os.ReadFile(Path(file))
 		require.NoError(t, err)
 		if n := bytes.Count(source, []byte("\n")); n > 500 {
 			t.Errorf("%s has %d lines; nobody reads more than 500", file, n)
@@ -237,8 +238,8 @@ func TestFilesStayShort(t *testing.T) {
 func TestNothingIsLeftToDo(t *testing.T) {
 	// In pieces, so that this file passes its own test.
 	unfinished := regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|X` + `XX)\b|not ` + `implemented`)
-	for _, file := range files(t, ".go", ".md", ".yaml", ".sh") {
-		source, err := os.ReadFile(file)
+	for _, file := range Files(t, ".go", ".md", ".yaml", ".sh") {
+		source, err := os.ReadFile(Path(file))
 		require.NoError(t, err)
 		for i, line := range strings.Split(string(source), "\n") {
 			if unfinished.MatchString(line) {
@@ -266,7 +267,7 @@ func TestEveryPackageLooksForLeaks(t *testing.T) {
 	looks := map[string]bool{}
 	for _, file := range goFiles(t) {
 		if folder := path.Dir(file); strings.HasSuffix(file, "_test.go") && !within(folder, "examples") {
-			looks[folder] = looks[folder] || leakCheck.MatchString(read(t, file))
+			looks[folder] = looks[folder] || leakCheck.MatchString(Read(t, file))
 		}
 	}
 	for folder, ok := range looks {
@@ -277,16 +278,14 @@ func TestEveryPackageLooksForLeaks(t *testing.T) {
 }
 
 func TestEveryHandlerHasItsFiles(t *testing.T) {
-	folders, err := os.ReadDir("handlers")
+	folders, err := os.ReadDir(Path("handlers"))
 	require.NoError(t, err)
 	for _, folder := range folders {
 		if !folder.IsDir() || folder.Name() == "internal" {
 			continue
 		}
 		for _, name := range []string{"README.md", folder.Name() + ".go", "module.go", "*_test.go", "testdata/*"} {
-			found, err := filepath.Glob(filepath.Join("handlers", folder.Name(), name))
-			require.NoError(t, err)
-			if len(found) == 0 {
+			if len(glob(t, path.Join("handlers", folder.Name(), name))) == 0 {
 				t.Errorf("handlers/%s has no %s", folder.Name(), name)
 			}
 		}
@@ -294,37 +293,18 @@ func TestEveryHandlerHasItsFiles(t *testing.T) {
 }
 
 // goFiles returns every Go file of the repository, with slashes.
-func goFiles(t *testing.T) []string { return files(t, ".go") }
+func goFiles(t *testing.T) []string { return Files(t, ".go") }
 
-// files returns the files with one of the given endings. It skips what the tests
-// download and what programs write.
-func files(t *testing.T, endings ...string) []string {
+func glob(t *testing.T, pattern string) []string {
 	t.Helper()
-	var found []string
-	err := fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.IsDir() {
-			switch {
-			case name != "." && strings.HasPrefix(entry.Name(), "."), entry.Name() == "node_modules", name == "bin", name == "data":
-				return fs.SkipDir
-			}
-			return nil
-		}
-		if slices.Contains(endings, path.Ext(name)) {
-			found = append(found, name)
-		}
-		return nil
-	})
+	found, err := fs.Glob(os.DirFS(root), pattern)
 	require.NoError(t, err)
-	require.NotEmpty(t, found)
 	return found
 }
 
 func parse(t *testing.T, file string, mode parser.Mode) *ast.File {
 	t.Helper()
-	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, mode)
+	parsed, err := parser.ParseFile(token.NewFileSet(), Path(file), nil, mode)
 	require.NoError(t, err)
 	return parsed
 }

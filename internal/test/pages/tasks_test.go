@@ -1,4 +1,4 @@
-package gateway_test
+package pages_test
 
 import (
 	"os"
@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/test/pagetest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/internal/test/processtest"
+	"github.com/iggykafka/gateway/internal/test/repository"
 	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
@@ -76,7 +77,7 @@ func checkTasks(t *testing.T, binary string) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			page, s := pagetest.Read(t, "docs/tasks/"+name+".md"), terminal{t, binary, t.TempDir(), porttest.Address(t), porttest.Address(t)}
+			page, s := pagetest.Read(t, repository.Path("docs/tasks/"+name+".md")), terminal{t, binary, t.TempDir(), porttest.Address(t), porttest.Address(t)}
 			prepare(s, page)
 			pagetest.Page(strings.ReplaceAll(string(page), "127.0.0.1:8081", s.registry)).Follow(t, clientCommand, s.shell)
 		})
@@ -87,7 +88,7 @@ func checkTasks(t *testing.T, binary string) {
 func TestFirstPlugin(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	page, dir := pagetest.Read(t, "docs/start/first-plugin.md"), t.TempDir()
+	page, dir := pagetest.Read(t, repository.Path("docs/start/first-plugin.md")), t.TempDir()
 	program, test := page.Save(t, dir, "main.go"), page.Save(t, dir, "main_test.go")
 	s := terminal{t, filepath.Join(dir, "mygateway"), dir, porttest.Address(t), ""}
 	goCommand := func(args ...string) string {

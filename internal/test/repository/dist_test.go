@@ -1,4 +1,4 @@
-package gateway_test
+package repository
 
 import (
 	"io/fs"
@@ -27,7 +27,7 @@ func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
 		require.NoError(t, err, "%s", output)
 	}
 	require.NoError(t, os.WriteFile(dir+"/go", []byte(fakeCompiler), 0o700)) // #nosec G306 -- a program
-	run(t, "scripts/dist.sh")
+	run(t, Path("scripts/dist.sh"))
 
 	t.Run("archive", func(t *testing.T) {
 		run(t, "tar", "-C", dir, "-xzf", dir+"/kafka-gateway_1.2.3_linux_amd64.tar.gz")
@@ -43,21 +43,21 @@ func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
 	})
 }
 
-func checkManual(t *testing.T, root string) {
-	require.NoError(t, filepath.WalkDir(root, func(page string, _ fs.DirEntry, err error) error {
+func checkManual(t *testing.T, unpacked string) {
+	require.NoError(t, filepath.WalkDir(unpacked, func(page string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(page, ".md") {
 			checkLinks(t, page)
 		}
 		return err
 	}))
-	for _, page := range manualPages(t) {
-		require.FileExists(t, root+"/"+page)
+	for _, page := range ManualPages(t) {
+		require.FileExists(t, unpacked+"/"+page)
 	}
-	require.Equal(t, read(t, "docs/tasks/install.md"), read(t, root+"/docs/tasks/install.md"), "a page without links to code is unchanged")
-	require.Contains(t, read(t, root+"/docs/architecture.md"), "modules. plugins.go lists them")
-	require.Contains(t, read(t, root+"/docs/tasks/replica.md"), "](../../deploy/production/pair.yaml)")
-	require.FileExists(t, root+"/handlers/produce/README.md")
-	script, err := os.Stat(root + "/deploy/production/credentials.sh")
+	require.Equal(t, Read(t, "docs/tasks/install.md"), Read(t, unpacked+"/docs/tasks/install.md"), "a page without links to code is unchanged")
+	require.Contains(t, Read(t, unpacked+"/docs/architecture.md"), "modules. plugins.go lists them")
+	require.Contains(t, Read(t, unpacked+"/docs/tasks/replica.md"), "](../../deploy/production/pair.yaml)")
+	require.FileExists(t, unpacked+"/handlers/produce/README.md")
+	script, err := os.Stat(unpacked + "/deploy/production/credentials.sh")
 	require.NoError(t, err)
 	require.EqualValues(t, 0o755, script.Mode().Perm())
 }

@@ -1,0 +1,166 @@
+package repository
+
+import (
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/test/pagetest"
+)
+
+// These tests check the documentation against the code.
+
+var (
+	code        = regexp.MustCompile("(?s)```.*?```|`[^`]*`") // f[int](x) is no link
+	linkTarget  = regexp.MustCompile(`\]\(([^)#]*)(#[^)]*)?\)`)
+	heading     = regexp.MustCompile("(?m)^#+ (.*)$")
+	namedAnchor = regexp.MustCompile(`<a id="([^"]+)"></a>`)
+	noAnchor    = regexp.MustCompile("[^a-z0-9 _-]")
+	codeBlock   = regexp.MustCompile("(?s)```go\n(.*?)```")
+	makeCommand = regexp.MustCompile("(?m)(?:`|^ {4,})make ([a-z][a-z-]*)")
+)
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	for _, page := range Files(t, ".md") {
+		checkLinks(t, page)
+	}
+}
+
+func checkLinks(t *testing.T, page string) {
+	for _, link := range links(t, page) {
+		if _, err := os.Stat(Path(link.page)); err != nil {
+			t.Errorf("%s has a broken link: %v", page, err)
+		} else if link.anchor != "" && !slices.Contains(anchors(Read(t, link.page)), link.anchor) {
+			t.Errorf("%s has a broken link: %s has no heading #%s", page, link.page, link.anchor)
+		}
+	}
+}
+
+// link is the target of a link within the repository. The anchor may be empty.
+type link struct{ page, anchor string }
+
+func links(t *testing.T, page string) []link {
+	var all []link
+	for _, found := range linkTarget.FindAllStringSubmatch(code.ReplaceAllString(Read(t, page), ""), -1) {
+		target := path.Join(path.Dir(page), found[1])
+		if found[1] == "" {
+			target = page
+		}
+		if !strings.Contains(found[1], "://") {
+			all = append(all, link{target, strings.TrimPrefix(found[2], "#")})
+		}
+	}
+	return all
+}
+
+// anchors returns what a link to a part of a page may name: its headings and its <a id> elements.
+func anchors(page string) []string {
+	var all []string
+	for _, found := range heading.FindAllStringSubmatch(namedAnchor.ReplaceAllString(page, ""), -1) {
+		all = append(all, strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(found[1]), ""), " ", "-"))
+	}
+	for _, found := range namedAnchor.FindAllStringSubmatch(page, -1) {
+		all = append(all, found[1])
+	}
+	return all
+}
+
+// Every Go block of these pages is an excerpt of code that is compiled and tested.
+func TestGoBlocksComeFromTestedCode(t *testing.T) {
+	for page, folders := range map[string][]string{
+		"README.md":             {"examples"},
+		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
+		"docs/tasks/test.md":    {"app/gatewaytest"},
+		"plugin/README.md":      {"internal/test/admin"},
+		"coordinator/README.md": {"coordinator"},
+	} {
+		var source strings.Builder
+		for _, file := range goFiles(t) {
+			if slices.ContainsFunc(folders, func(folder string) bool { return within(file, folder) }) {
+				source.WriteString(Read(t, file))
+			}
+		}
+		blocks := codeBlock.FindAllStringSubmatch(Read(t, page), -1)
+		require.NotEmpty(t, blocks, page)
+		for _, block := range blocks {
+			require.Truef(t, strings.Contains(source.String(), block[1]), "%s has a block that is not in %v:\n%s", page, folders, block[1])
+		}
+	}
+}
+
+func TestReadmeIsShort(t *testing.T) {
+	require.LessOrEqual(t, len(strings.Fields(Read(t, "README.md"))), 1200, "words in README.md; move details to docs")
+}
+
+// The package map covers every top-level directory and every directory of core and internal.
+func TestArchitectureListsEveryPackage(t *testing.T) {
+	table := pagetest.Read(t, Path("docs/architecture.md")).Section(t, "Packages")
+	for _, pattern := range []string{"[a-z]*", "core/*", "internal/*"} {
+		for _, folder := range glob(t, pattern) {
+			info, err := os.Stat(Path(folder))
+			require.NoError(t, err)
+			wanted := info.IsDir() && folder != "bin" && folder != "data" && folder != "core"
+			if wanted && !strings.Contains(table, "["+folder+"](../"+folder+")") {
+				t.Errorf("the package map in docs/architecture.md lacks %s", folder)
+			}
+		}
+	}
+}
+
+// The examples are short, or they are no examples. What counts is the code of
+// each: not its imports, comments and tests.
+func TestExamplesAreShort(t *testing.T) {
+	modules := glob(t, "examples/*/go.mod")
+	require.Len(t, modules, 9)
+	for _, module := range modules {
+		sources := glob(t, path.Join(path.Dir(module), "*.go"))
+		lines := 0
+		for _, source := range sources {
+			if len(sources) > 1 && path.Base(source) == "main_test.go" {
+				continue
+			}
+			_, code, found := strings.Cut(Read(t, source), "\n)\n")
+			if !found {
+				continue // no imports: a page of documentation
+			}
+			for line := range strings.Lines(code) {
+				if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
+					lines++
+				}
+			}
+		}
+		require.NotZero(t, lines, module)
+		require.Less(t, lines, 40, module)
+	}
+}
+
+func TestPagesNameRealMakeTargets(t *testing.T) {
+	makefile := Read(t, "Makefile")
+	for _, page := range OperatorPages(t) {
+		for _, found := range makeCommand.FindAllStringSubmatch(Read(t, page), -1) {
+			if !strings.Contains(makefile, "\n"+found[1]+":") {
+				t.Errorf("%s names the unknown make target %s", page, found[1])
+			}
+		}
+	}
+}
+
+// go test passes if -run matches nothing.
+func TestMakefileNamesRealTests(t *testing.T) {
+	var source strings.Builder
+	for _, file := range goFiles(t) {
+		if strings.HasSuffix(file, "_test.go") {
+			source.WriteString(Read(t, file))
+		}
+	}
+	for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(Read(t, "Makefile"), -1) {
+		if !strings.Contains(source.String(), "\nfunc "+name) {
+			t.Errorf("the Makefile names the unknown test %s", name)
+		}
+	}
+}
