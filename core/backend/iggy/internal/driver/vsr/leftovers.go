@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Server 0.9 confirms a deletion before it removes the files, and does not finish that after a
@@ -34,6 +35,8 @@ const (
 	maxRenewals = 5
 	// maxStagings limits how often a creation starts over because of other gateways' sweeps.
 	maxStagings = 10
+	// headStart is enough for the server to build a partition. A write that arrives before then makes it sleep for 50 ms.
+	headStart = 10 * time.Millisecond
 )
 
 var (
@@ -152,6 +155,9 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, count uint
 
 // awaitBuilt waits until the server has built all partitions of a topic.
 func (d *Driver) awaitBuilt(ctx context.Context, t driver.Topic, count uint32) error {
+	if err := backoff.Sleep(ctx, headStart); err != nil {
+		return err
+	}
 	work := 2 * time.Duration(count) * workPerPartition // to remove them, and to build them
 	deadline := time.Now().Add(work)
 	for id := uint32(0); id < count; {
