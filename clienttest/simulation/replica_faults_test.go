@@ -126,6 +126,7 @@ func (s *replicaScene) killAtWrite(side *replicaSide) *replicaOutage {
 	return s.stop(side, func() {
 		s.resume()
 		side.BeforeWrite(1+s.random.Int64N(30), 3*time.Second, side.Kill)
+		side.unseen = true
 	})
 }
 

@@ -39,6 +39,8 @@ type replicaSide struct {
 	// losses counts its power failures and restores. fullUntil is when it has noticed that its disk has space again.
 	losses    int
 	fullUntil time.Time
+	// unseen says that it was killed after writes that its history will show only when it has started again.
+	unseen bool
 	// denied are the ACLs against migrate that the side is meant to have.
 	denied []denial
 
@@ -72,6 +74,7 @@ func (s *replicaSide) observe() {
 		settings, err := s.stores.Load().read(s.t.Context(), b)
 		require.NoError(s.t, err, "reading the settings of the %s", s.name)
 		s.settings.update(settings)
+		s.unseen = false
 	}
 }
 

@@ -86,6 +86,8 @@ type replicaScene struct {
 	rollback *rollbackWatch
 	// signals are the latest, and zero if the run did not respond.
 	signals runSignals
+	// unjudged are the signals that wait until the oracle knows what the replica had.
+	unjudged []runSignals
 	// quiet stops the applications. settled says that the replica has been healthy. ending says that the run may end.
 	quiet, settled, ending bool
 }
@@ -178,8 +180,10 @@ func (s *replicaScene) tick() {
 	s.source.observe()
 	s.replica.observe()
 	if s.signals = (runSignals{}); responds {
-		s.signals = signals
-		s.judge.signals(signals)
+		s.signals, s.unjudged = signals, append(s.unjudged, signals)
+	}
+	for ; len(s.unjudged) > 0 && !s.replica.unseen; s.unjudged = s.unjudged[1:] {
+		s.judge.signals(s.unjudged[0])
 	}
 	if !s.ending {
 		s.requireNoRollback()
