@@ -232,3 +232,17 @@ func TestWritesToTheOldPrimaryAreReported(t *testing.T) {
 		s.awaitState(s.replica, replicastatus.Promoted)
 	})
 }
+
+func TestRecreatedTopicIsNoLostTail(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		s.authorize()
+		s.write(s.source, "drill", 0, "one", "two")
+		s.awaitCopied(s.replica)
+		s.must(s.source, "topics delete drill") // before the next snapshot shows that
+		s.must(s.source, "topics create drill")
+		s.awaitError(s.replica, "recreated")
+		s.must(s.source, "acls create --allow-principal joiner --operation read --topic secrets")
+		require.NotContains(t, s.problems(), "migrate accept")
+		require.Contains(t, s.must(s.replica, "acls list"), "joiner")
+	})
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -257,5 +258,33 @@ func TestRecordsDoNotWaitForCommits(t *testing.T) {
 		close(resume)
 		s.awaitCopied(s.replica)
 		require.Zero(t, s.committed(s.replica, "orders", "group-79"))
+	})
+}
+
+func TestConfigsThatWereHiddenAreComparedBeforeAllIsGreen(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		var hidden atomic.Bool
+		intercept(s.source, func(ctx context.Context, _ handler.Call, _ kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+			resp, err := next(ctx)
+			if described, is := resp.(*kmsg.DescribeConfigsResponse); is && hidden.Load() {
+				for i, r := range described.Resources {
+					if r.ResourceName == "orders" {
+						described.Resources[i].ErrorCode, described.Resources[i].Configs = kerr.TopicAuthorizationFailed.Code, nil
+					}
+				}
+			}
+			return resp, err
+		})
+		s.restart(s.source)
+		s.start(s.replica)
+		s.awaitCopied(s.replica)
+		s.must(s.source, "topics alter orders --set retention.ms=123456789")
+		hidden.Store(true)
+		s.awaitError(s.replica, "DESCRIBE_CONFIGS")
+		s.problems() // so that the next comparison is not due
+		require.NotContains(t, s.must(s.replica, "topics describe orders"), "123456789")
+		hidden.Store(false)
+		s.awaitState(s.replica, replicastatus.Following)
+		require.Contains(t, s.must(s.replica, "topics describe orders"), "123456789")
 	})
 }

@@ -55,6 +55,9 @@ func (j *job) confirm(ctx context.Context, c observe.Comparer, from cluster.Boun
 	if found.Fault == nil && err == nil {
 		found, err = c.Ends(ctx, observe.Copy{Source: j.source, Target: j.target, State: j.state, Mirror: j.mirror != "", Compacts: j.keys.compacts}, from)
 	}
+	if found.Fault != nil && err == nil { // the bounds may be those of a new topic of the same name
+		err = c.Source.CheckID(ctx, j.source)
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -315,10 +315,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot) error {
 	}
 	copying := slices.ContainsFunc(r.jobs, func(j *job) bool { return !j.done() })
 	caughtUp := r.caughtUp || !copying && !waiting
-	created := slices.ContainsFunc(s.Topics, func(t *observe.Topic) bool {
-		return t.Mirrored() && t.Configs.Known() && t.State.Notes[state.ConfigsOwned] == ""
-	})
-	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (r.settingsDue || created || caughtUp != r.caughtUp) {
+	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (r.settingsDue || r.settings.missed(s) || caughtUp != r.caughtUp) {
 		r.settingsAt, err = s.ConfigsAsOf(), r.compareSettings(ctx, s)
 	}
 	r.Findings.Put(r.settings.failures...)

@@ -23,6 +23,8 @@ type settingsSync struct {
 	// differences and failures are those of the last sync.
 	differences []assess.Problem
 	failures    []assess.Finding
+	// configured has the topics whose configs the last sync has compared.
+	configured map[string]bool
 	// known says that it has compared the users.
 	known bool
 }
@@ -55,12 +57,23 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot, all bool) 
 		}
 		y.differences, y.failures, y.known = c.Differences, failures.Sorted(), settings.Users.Known()
 	}
+	y.configured = map[string]bool{}
+	for _, t := range settings.Topics.Value.Settings {
+		y.configured[t.Item().Name] = t.Source != nil && t.Source.Configured
+	}
 	if err != nil || p.Options.Replica == nil {
 		return settings, err
 	}
 	failures, err := expireDeleted(ctx, p, s)
 	y.failures = append(y.failures, failures...)
 	return settings, err
+}
+
+// missed reports whether the last sync says nothing of a mirror that can be compared now, because it is new or was unknown.
+func (y *settingsSync) missed(s *observe.Snapshot) bool {
+	return slices.ContainsFunc(s.Topics, func(t *observe.Topic) bool {
+		return t.Mirrored() && t.Configs.Known() && (!y.configured[t.Name] || t.State.Notes[state.ConfigsOwned] == "")
+	})
 }
 
 // changes leaves out those of access if the guard objects.

@@ -150,6 +150,21 @@ func (c *Cluster) Resolve(ctx context.Context, m Metadata, names []string) error
 	})
 }
 
+// CheckID returns ErrNoTopic if a partition's topic was deleted or recreated. Requests that only name it cannot tell. It retries.
+func (c *Cluster) CheckID(ctx context.Context, ref Ref) error {
+	var now Metadata
+	if err := c.Retry(ctx, func() (err error) {
+		now, err = c.metadata(ctx, []string{ref.Topic})
+		return cmp.Or(err, now.Unknown[ref.Topic])
+	}); err != nil {
+		return err
+	}
+	if t, exists := now.Topics[ref.Topic]; !exists || ref.ID != (TopicID{}) && ref.ID != t.ID {
+		return ErrNoTopic
+	}
+	return nil
+}
+
 // metadata describes the named topics, or all for nil. It omits those that do not exist.
 func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
