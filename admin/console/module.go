@@ -26,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/devmode"
+	"github.com/iggykafka/gateway/internal/common/inprocess"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
@@ -134,7 +135,7 @@ func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatc
 		return Actions{}
 	}
 	log := cmp.Or(opt.Log, zap.NewNop()).Named("console")
-	client, off := userclient.New(d, t.Specs(), opt.Budget, log), s.exposure().reasonsAgainstActions
+	client, off := userclient.New(inprocess.New(d, opt.Budget), t.Specs(), log), s.exposure().reasonsAgainstActions
 	if r != nil && opt.Peers != nil {
 		client.Join(r, opt.Peers)
 	}

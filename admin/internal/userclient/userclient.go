@@ -1,6 +1,5 @@
-// Package userclient sends Kafka requests for a user of the console. It encodes them and passes
-// them to the dispatcher as a connection does, so ACLs, quotas, middleware, record filters and
-// the audit log treat them like those of any client.
+// Package userclient sends Kafka requests for a user of the console, through package inprocess. ACLs and
+// quotas apply to them as to those of any client.
 package userclient
 
 import (
@@ -19,38 +18,32 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/common/inprocess"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 )
 
-const (
-	// Timeout is how long a request may take.
-	Timeout = 30 * time.Second
-	// freeMemory is what a request holds without being charged, so that a small one never waits.
-	freeMemory = 64 << 10
-)
+// Timeout is how long a request may take.
+const Timeout = 30 * time.Second
 
 // Client is a kmsg.Requestor for the [viewer.Viewer] of a context, which must have one.
 type Client struct {
-	dispatcher *dispatch.Dispatcher
-	specs      []handler.Spec
-	budget     *guard.Budget
-	log        *zap.Logger
-	leaders    *router.Router // nil if this gateway is the only active one
+	local   *inprocess.Client
+	specs   []handler.Spec
+	log     *zap.Logger
+	leaders *router.Router // nil if this gateway is the only active one
 
 	mu sync.Mutex
 	// mutedUntil does for a throttled user what the server does for a connection.
 	mutedUntil map[security.Principal]time.Time
 }
 
-// New returns a client of a dispatcher that serves the APIs of specs.
-func New(d *dispatch.Dispatcher, specs []handler.Spec, budget *guard.Budget, log *zap.Logger) *Client {
-	return &Client{dispatcher: d, specs: specs, budget: budget, log: log, mutedUntil: map[security.Principal]time.Time{}}
+// New returns a client of a gateway that serves the APIs of specs.
+func New(local *inprocess.Client, specs []handler.Spec, log *zap.Logger) *Client {
+	return &Client{local: local, specs: specs, log: log, mutedUntil: map[security.Principal]time.Time{}}
 }
 
 // request and response can travel between gateways.
@@ -94,7 +87,7 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		return nil, fmt.Errorf("%w Try again in %v", kerr.ThrottlingQuotaExceeded, wait.Truncate(time.Second)+time.Second)
 	}
 	req.SetVersion(max(c.specs[at].Min, min(req.GetVersion(), c.specs[at].Max)))
-	sent := request{who, kmsg.NewRequestFormatter(kmsg.FormatterClientID(who.ClientID)).AppendRequest(nil, req, 0)[wire.PrefixSize:]}
+	sent := request{who, inprocess.Encode(req, who.ClientID)}
 	var got response
 	if p, ok := ctx.Value(partitionKey{}).(backend.Partition); ok && c.leaders != nil {
 		var err error
@@ -105,29 +98,25 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		got = c.serve(ctx, sent)
 	}
 	c.mute(who.Principal, got.Throttle)
-	resp := req.ResponseKind()
-	header := len(wire.AppendResponseHeader(nil, req.Key(), resp.IsFlexible(), 0))
-	if len(got.Frame) < header || resp.ReadFrom(got.Frame[header:]) != nil {
+	resp, ok := inprocess.Decode(req, got.Frame)
+	if !ok {
 		return nil, fmt.Errorf("%w: the handler or one of its plugins failed; see the gateway's log", backend.ErrOutcomeUnknown)
 	}
 	return resp, nil
 }
 
 func (c *Client) serve(ctx context.Context, req request) response {
-	lease := c.budget.LeaseAbove(freeMemory)
-	defer lease.Release()
 	from := &dispatch.Caller{
 		Host: "/" + req.Who.Host, Principal: req.Who.Principal, Listener: handler.Listener{Name: req.Who.Listener, Protocol: "PLAINTEXT"},
 	}
-	encoded, err := c.dispatcher.Dispatch(ctx, from, req.Payload, &lease, new(wire.Pool))
+	frame, err := c.local.Exchange(ctx, from, req.Payload)
 	if failure, ok := errors.AsType[*dispatch.Error](err); ok {
 		c.log.Warn("an action of the console failed", zap.Stringer("principal", req.Who.Principal), zap.Error(err), zap.ByteString("stack", failure.Stack))
 	}
-	if encoded == nil {
+	if frame == nil {
 		return response{}
 	}
-	defer encoded.Release()
-	return response{slices.Concat(encoded.Pieces()...), from.Throttled()}
+	return response{frame, from.Throttled()}
 }
 
 // mute holds a user back for at least d, and returns for how long it is held back.

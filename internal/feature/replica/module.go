@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/inprocess"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
@@ -69,10 +70,10 @@ type params struct {
 func attach(s *Service, p params) error {
 	f := &s.follower
 	f.target = &connector{
-		dispatcher: p.Dispatcher, budget: p.Budget, running: tasks.New(), callers: make(chan *dispatch.Caller, idleCallers),
+		local: inprocess.New(p.Dispatcher, p.Budget), callers: make(chan *dispatch.Caller, idleCallers),
 		listener: handler.Listener{Name: p.Server.All()[0].Name, Protocol: server.Plaintext, Host: selfHost, Port: selfPort, Internal: true},
 	}
-	p.Lifecycle.Append(fx.StopHook(f.target.stop))
+	p.Lifecycle.Append(fx.StopHook(f.target.local.Stop))
 	if r := roles.Of(p.Backend); r != nil && p.Peers != nil {
 		f.target.router = router.Router{Roles: r, Peers: p.Peers, Timeout: askTimeout, Wait: askTimeout}
 		exchange.Handle(p.Peers, f.target.handle)
