@@ -180,27 +180,32 @@ func TestListIsBounded(t *testing.T) {
 	require.Contains(t, text, "authorization.max_acls")
 }
 
-// The table in README.md matches the mapping in the code.
+// The table in the manual matches the mapping in the code.
 func TestTableInTheDocs(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("README.md")
+	page, err := os.ReadFile("../../docs/reference/iggy.md")
 	require.NoError(t, err)
 	want := table()
 	if !strings.Contains(string(page), want) {
-		t.Fatalf("README.md does not have this table:\n%s", want)
+		t.Fatalf("docs/reference/iggy.md does not have this table:\n%s", want)
 	}
 }
 
-// table renders the mapping as text.
+// table renders the mapping as text. Operations with the same requirement share a row.
 func table() string {
 	words := map[rights]string{
 		poll: "Poll the topic", send: "Send to the topic", create: "Create topics in the topic's stream",
 		manage: "Manage the topic", view: "Read the topic", view | poll | send: "Read, poll or send to the topic",
 	}
-	var b strings.Builder
-	b.WriteString("| Resource | Kafka operation | Required Iggy permission |\n| --- | --- | --- |\n")
+	type cells struct{ resource, takes string }
+	var rows []cells
+	operations := map[cells][]string{}
 	row := func(kind kmsg.ACLResourceType, op kmsg.ACLOperation, takes string) {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", strings.ToLower(strings.ReplaceAll(kind.String(), "_", " ")), op, takes)
+		r := cells{strings.ToLower(strings.ReplaceAll(kind.String(), "_", " ")), takes}
+		if operations[r] == nil {
+			rows = append(rows, r)
+		}
+		operations[r] = append(operations[r], op.String())
 	}
 	for _, rule := range topicRules {
 		row(kmsg.ACLResourceTypeTopic, rule.operation, words[rule.anyOf])
@@ -209,6 +214,11 @@ func table() string {
 		for _, rule := range otherRules[kind] {
 			row(kind, rule.operation, rule.requirement)
 		}
+	}
+	var b strings.Builder
+	b.WriteString("| Resource | Kafka operation | Required Iggy permission |\n| --- | --- | --- |\n")
+	for _, r := range rows {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", r.resource, strings.Join(operations[r], ", "), r.takes)
 	}
 	return b.String()
 }
