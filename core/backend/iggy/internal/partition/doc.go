@@ -7,11 +7,12 @@
 //
 //	part      what does not depend on the log: settings, identity and errors
 //	bounds    what is known about the log without a poll
+//	loss      whether records are lost, without I/O
 //	stored    polls and scans, also around unreadable messages
 //	format    how records lie in messages
 //	base      the copies of compacted records
 //	txn       transactions
-//	recovery  sends, and what the log holds after a fault
+//	recovery  sends, what the log holds after a fault, and accepting a loss
 //	writer    queues, duplicate detection and the normal append
 //	reader    reads and offset queries
 //

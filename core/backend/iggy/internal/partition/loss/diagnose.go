@@ -1,0 +1,108 @@
+package loss
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// Facts is what is known of a partition on one occasion. The package's comment lists them.
+type Facts interface{ diagnose(*inquiry) Verdict }
+
+// Step is what a Verdict tells the caller to do.
+type Step int
+
+const (
+	Serve  Step = iota // nothing is lost
+	Ask                // answer the Question, and diagnose again
+	Report             // keep clients from the records of the Finding
+
+	// The other steps are repairs, which give no record up.
+
+	Restore // serve a truncated log again, because its records are back
+	Pad     // add messages without records to the log, up to PadTo and at least one
+	Adopt   // commit Next, whose first commit is lost
+	Bridge  // commit Next, whose cut is behind offsets that never had a record
+	Drop    // commit Next in place of a base that retention has passed
+	Settle  // remember that the log needs no base before its first offset
+)
+
+// Verdict is the result of a diagnosis.
+type Verdict struct {
+	Step     Step
+	Question Question
+	PadTo    message.Position
+	// Finding is that of Report. A repair has only the fields that it needs.
+	Finding
+}
+
+// Subject is what a Question is about.
+type Subject int
+
+const (
+	FirstMessage Subject = iota // the first message of the log
+	NextMessage                 // the first message from At on
+	ServerTime                  // a time of the server from before Time
+	BaseNames                   // the partition's bases in Iggy, as listed since this gateway has got the partition
+	NewBaseNames                // the same, as listed now
+	Trailer                     // what the base with Name says about itself
+)
+
+// Question is a fact that takes a request.
+type Question struct {
+	About Subject
+	At    message.Position
+	Time  time.Time
+	Name  rewrite.Name
+	// Optional is true if a message that Iggy cannot read, or a list that it denies, counts as none.
+	Optional bool
+}
+
+// Answer has the fields for the subject of its Question.
+type Answer struct {
+	Message  bounds.Landmark // the zero value if there is none
+	Padding  bool            // the message was added by Pad
+	Time     uint64          // in µs, or 0 if it is unknown
+	Names    []rewrite.Name  // the latest generation first
+	Base     rewrite.Base
+	Unusable error // why there is no Base
+}
+
+// Diagnose returns the verdict on some facts, given the answers to the questions of earlier calls.
+func Diagnose(f Facts, answers map[Question]Answer) Verdict {
+	q := inquiry{answers: answers}
+	v := f.diagnose(&q)
+	if q.open != nil {
+		return Verdict{Step: Ask, Question: *q.open}
+	}
+	return v
+}
+
+// Inquire calls Diagnose until it has no question left, or ask fails.
+func Inquire(f Facts, ask func(Question) (Answer, error)) (_ Verdict, err error) {
+	for answers := map[Question]Answer{}; err == nil; {
+		v := Diagnose(f, answers)
+		if v.Step != Ask {
+			return v, nil
+		}
+		answers[v.Question], err = ask(v.Question)
+	}
+	return Verdict{}, err
+}
+
+// inquiry lets the rules read as if all answers were at hand. A rule gets the zero value in place of a
+// missing answer, and Diagnose then discards its verdict and returns the question.
+type inquiry struct {
+	answers map[Question]Answer
+	open    *Question // the first one without an answer
+}
+
+func (q *inquiry) ask(question Question) Answer {
+	a, ok := q.answers[question]
+	if !ok && q.open == nil {
+		q.open = &question
+	}
+	return a
+}

@@ -1,0 +1,151 @@
+package loss
+
+import (
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// maxPadding is the most messages that are added to a log.
+const maxPadding = 4 << 20
+
+// Poll is what a response shows of a log. Its length does not prove that it is still the same log: see
+// bounds.Lineage.
+type Poll struct {
+	Before bounds.PollStart
+	End    message.Position
+	// First is the log's first message, if the response has it. It does not count once a loss is known.
+	First bounds.Landmark
+}
+
+func (p Poll) diagnose(q *inquiry) Verdict {
+	known, s := p.Before.Lineage, Shortfall{Before: p.Before, End: p.End}
+	switch {
+	case p.End < p.Before.Floor:
+		return p.diagnoseShort(q)
+	case known.Lost && q.restored(known, p.Before.Floor):
+		return Verdict{Step: Restore, Finding: Finding{Shortfall: s}}
+	case known.Lost:
+		s.From = min(q.firstLost(known, p.End), known.From)
+	case !q.replaced(known.First, p.First, p.End):
+		return Verdict{Step: Serve}
+	}
+	return s.report()
+}
+
+// diagnoseShort is for a log that ends below a position that it has reached.
+func (p Poll) diagnoseShort(q *inquiry) Verdict {
+	known := p.Before.Lineage
+	s := Shortfall{Before: p.Before, From: q.firstLost(known, p.End), End: p.End}
+	switch {
+	case s.From < s.End: // it is another log
+	case !known.Lost:
+		s.Noticed = q.ask(Question{About: ServerTime, Time: p.Before.Began}).Time
+	case known.From < s.End:
+		s.PartlyRestored = q.restored(known, s.End)
+	}
+	return s.report()
+}
+
+// Reuse is a send that has got the positions from First up to End, although the log had passed First
+// before. A poll would not show that, if the send has filled the log again.
+type Reuse struct {
+	Before     bounds.PollStart
+	First, End message.Position
+}
+
+func (r Reuse) diagnose(q *inquiry) Verdict {
+	return Shortfall{Before: r.Before, From: min(q.firstLost(r.Before.Lineage, r.End), r.First), End: r.End}.report()
+}
+
+// Recreation is a poll that has reached a new partition of the same number. It has none of the records.
+type Recreation struct{ Before bounds.PollStart }
+
+func (r Recreation) diagnose(*inquiry) Verdict {
+	return Shortfall{Before: r.Before, Recreated: true}.report()
+}
+
+// firstLost returns where the loss of a log begins that now ends at a position.
+func (q *inquiry) firstLost(known bounds.Lineage, end message.Position) message.Position {
+	if end == 0 || !known.First.Known() || known.Lost && known.From == 0 {
+		return end
+	}
+	if first := q.ask(Question{About: FirstMessage, Optional: true}).Message; q.replaced(known.First, first, end) {
+		return 0
+	}
+	return end
+}
+
+// replaced reports whether a log that began with one message is another log, now that it begins
+// with first. Retention explains a later message. A replica that has deleted less explains an earlier
+// one, if the known message still follows.
+func (q *inquiry) replaced(known, first bounds.Landmark, end message.Position) bool {
+	switch {
+	case !known.Known() || !first.Known() || first.Position > known.Position:
+		return false
+	case first.Position == known.Position || end <= known.Position:
+		return !known.Is(first)
+	}
+	present := q.messageFrom(known.Position)
+	return present.Position == known.Position && !known.Is(present)
+}
+
+// restored reports whether a log that has reached a position again has its former records up to there.
+// A server can show a log as empty while it loads it, and an operator can put files back.
+func (q *inquiry) restored(known bounds.Lineage, end message.Position) bool {
+	if witness := known.Witness(); witness.Known() && witness.Position < end {
+		if present := q.messageFrom(witness.Position); present.Known() && present.Position == witness.Position {
+			return witness.Is(present)
+		}
+	}
+	// Release 0.4.0 stores no witness, and retention may have deleted it.
+	if known.Noticed == 0 {
+		return false
+	}
+	last := q.messageFrom(end - 1)
+	return last.Known() && last.Appended < known.Noticed
+}
+
+func (q *inquiry) messageFrom(at message.Position) bounds.Landmark {
+	return q.ask(Question{About: NextMessage, At: at, Optional: true}).Message
+}
+
+// Shortfall is the positions that a truncated log has lost.
+type Shortfall struct {
+	// Before is what was known when the request began that has shown it.
+	Before bounds.PollStart
+	// From is the first lost position. End is where the log ends now, which new messages may have
+	// moved beyond From.
+	From, End message.Position
+	// Noticed is for bounds.Lineage.Noticed.
+	Noticed uint64
+	// PartlyRestored is true if the records before From were missing too, and are back.
+	PartlyRestored bool
+	Recreated      bool
+	// Cut is that of the partition's base, or 0. It is set when the shortfall is recorded.
+	Cut int64
+}
+
+// report leaves the offsets to Finding.ContinuedAt. Finding them can fail, so the loss is recorded first.
+func (s Shortfall) report() Verdict {
+	return Verdict{Step: Report, Finding: Finding{Cause: Truncated, Refused: true, Shortfall: s}}
+}
+
+// diagnose decides whether a log in the record format can continue at the cut of its base, although it
+// has lost records below that. Iggy assigns its offsets, so the base would otherwise lose those records
+// too, and with them the keys whose earlier values they have superseded.
+//
+// A log that ends at the cut gets one message. It may be empty, and the offsets that a server skips
+// after a crash would then look like deleted segments.
+func (s Shortfall) diagnose(q *inquiry) Verdict {
+	cut := message.Position(s.Cut)
+	if cut == 0 || s.Recreated || cut < s.From || cut-s.From > maxPadding {
+		return s.report()
+	}
+	switch next := q.ask(Question{About: NextMessage, At: s.From}); {
+	case next.Padding: // an earlier call has begun, maybe behind skipped offsets
+		return Verdict{Step: Pad, PadTo: max(cut, next.Message.Position)}
+	case next.Message.Known(), s.From < s.End: // other messages have taken the offsets, and their writers expect them to be served
+		return s.report()
+	}
+	return Verdict{Step: Pad, PadTo: cut}
+}
