@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
@@ -87,7 +88,10 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 		}
 		return withBase(*accepted, base), nil
 	}
-	return l.withFirstHole(ctx, id, err, func(p *Partition, h bounds.Hole) error { return p.loss.AcceptHole(ctx, h, principal) })
+	return l.withFirstHole(ctx, id, err, func(p *Partition, h bounds.Hole) error {
+		_, err := p.loss.Accept(ctx, loss.OfHole(h), principal)
+		return err
+	})
 }
 
 // rereadBase returns a partition and its base, if any. If Iggy no longer has that, the partition's next use
@@ -135,7 +139,7 @@ func (l *Logs) withFirstHole(ctx context.Context, id backend.Partition, used err
 	if err := do(p, hole); err != nil {
 		return backend.Loss{}, err
 	}
-	return recovery.LossOf(hole), nil
+	return loss.OfHole(hole).Loss, nil
 }
 
 // checkAllHoles is checkHoles for the partitions that have any. After an error, the next call tries again.

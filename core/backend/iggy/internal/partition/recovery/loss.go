@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
@@ -232,36 +231,6 @@ func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Po
 		// A past request to delete segments still applies, and the records that are left are shown again.
 		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Keep = min(c.Keep, end, r.Bounds.Stored().Start) }))
 	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
-}
-
-// LossOf returns the loss of a hole.
-func LossOf(h bounds.Hole) backend.Loss {
-	return backend.Loss{From: h.From, To: h.To, Unreadable: true}
-}
-
-// AcceptHole gives up the records of a pending hole. Readers skip them even if they become readable.
-func (r *Loss) AcceptHole(ctx context.Context, h bounds.Hole, principal string) error {
-	hidden, skipped := r.Hidden, gaps.Range{First: h.First, Next: h.Next}
-	return r.pauseAll(ctx, func() error {
-		if current, _ := hidden.Holes.At(h.First); current != h {
-			return fmt.Errorf("%w: the unreadable records are others by now", backend.ErrUnavailable)
-		}
-		h.Accepted = true
-		// Whatever lets readers pass the hole has to be stored first.
-		changes := append(r.Txns.LossChanges(LossOf(h)), metastore.SetHoles(r.Partition.ID, hidden.Holes.With(h)),
-			hidden.DiscardedChangeWith(skipped), r.Checkpoint.EndChange(max(r.Bounds.KnownEnd(), h.Next)))
-		if err := r.Partition.Meta.Commit(ctx, changes); err != nil {
-			return err
-		}
-		r.Txns.PassLoss()
-		r.Bounds.ConfirmEnd(h.Next)
-		hidden.Gaps.Discard(r.Bounds.Stored().Start, skipped)
-		hidden.Holes.Put(h)
-		r.Partition.Log.Warn("consumers skip records that Iggy cannot read, because an operator has accepted their loss",
-			zap.String("offsets", h.Offsets()), zap.String("principal", principal))
-		r.Watchers.Wake()
-		return nil
-	})
 }
 
 // LossError is the backend.ErrStorage of a partition whose loss has not been accepted.
