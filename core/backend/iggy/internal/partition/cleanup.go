@@ -48,7 +48,7 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 			return cleaner.Extent{}, err
 		}
 	}
-	if err := p.baseChecker.check(ctx); err != nil {
+	if err := p.loss.CheckBase(ctx); err != nil {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served: %v", backend.ErrUnavailable, err)
 	}
 	// The end may lack the latest messages of native clients. They have no keys.

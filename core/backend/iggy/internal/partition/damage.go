@@ -24,9 +24,7 @@ import (
 // their end or their transactions lie in a hole.
 func (l *Logs) Refused() (n int64) {
 	for p := range l.all() {
-		s := p.bounds.Snapshot()
-		stopped := len(p.hidden.Holes.Pending()) > 0 && (!s.Known() || s.Tail.Position < s.End || p.txns.Lags())
-		if stopped || s.Loss != nil || p.bounds.Lineage().Lost || p.baseChecker.refusal.Load() != nil {
+		if p.loss.Known().Refused {
 			n++
 		}
 	}
@@ -48,62 +46,86 @@ func (l *Logs) DamagedIDs() (ids []backend.Partition) {
 
 // PendingLoss implements backend.LossRecovery.
 func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
-	known, base := l.rereadBase(ctx, id)
-	p, err := l.Get(ctx, id)
-	if err == nil {
-		_, err = p.Bounds(ctx)
-	}
-	if refused, ok := errors.AsType[recovery.LossError](err); ok {
-		if base.Exists() {
-			refused.Loss = known.loss.AfterPadding(ctx, refused.Loss)
+	p, found, err := l.findLoss(ctx, id, func() error {
+		p, err := l.Get(ctx, id)
+		if err == nil {
+			_, err = p.Bounds(ctx)
 		}
-		return withBase(refused.Loss, base), nil
+		return err
+	})
+	if err != nil {
+		return backend.Loss{}, err
 	}
-	if err == nil {
-		if loss, err := p.baseChecker.damage(ctx); err != nil || !loss.Empty() {
-			return loss, err
-		}
+	if base := p.hidden.Compacted.Load().Base(); base.Exists() {
+		return withBase(p.loss.AfterPadding(ctx, found.Loss), base), nil
 	}
-	return l.withFirstHole(ctx, id, err, func(*Partition, bounds.Hole) error { return nil })
+	return found.Loss, nil
 }
 
 // AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
 // since the loss was seen are kept.
 func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
-	_, base := l.rereadBase(ctx, id)
-	consenting, accepted := recovery.WithConsent(ctx, id, principal)
-	p, err := l.Get(consenting, id) // the poll for a first fence may already use the consent
-	if err == nil {
-		_, err = p.log.Probe(consenting)
+	var base rewrite.Base
+	if p := l.find(id); p != nil {
+		base = p.hidden.Compacted.Load().Base()
 	}
-	if err == nil {
-		err = p.format.Refresh(consenting) // only the offsets may show the loss
+	consenting, truncated := recovery.WithConsent(ctx, id, principal)
+	var opened *Partition
+	poll := func() (err error) {
+		if opened == nil {
+			if opened, err = l.Get(consenting, id); err != nil {
+				return err
+			}
+		}
+		return opened.loss.PollBounds(consenting)
 	}
-	if err == nil && accepted.Empty() {
-		_, err = p.baseChecker.damage(consenting)
-	}
-	if !accepted.Empty() { // the consent is used up
+	for {
+		p, found, err := l.findLoss(ctx, id, poll)
+		if !truncated.Empty() && (err == nil || stored.AtHole(err)) {
+			return withBase(*truncated, base), nil
+		}
+		if err != nil || found.Empty() {
+			return backend.Loss{}, err
+		}
+		accepted, err := p.loss.Accept(ctx, found, principal)
+		if recovery.Outdated(err) {
+			opened = nil
+			continue
+		}
+		if err == nil && found.Refused {
+			consenting = ctx // it covers one loss
+			err = poll()     // what the loss has interrupted
+		}
 		if err != nil && !stored.AtHole(err) {
 			return backend.Loss{}, err
 		}
-		return withBase(*accepted, base), nil
+		return accepted.Loss, nil
 	}
-	return l.withFirstHole(ctx, id, err, func(p *Partition, h bounds.Hole) error {
-		_, err := p.loss.Accept(ctx, loss.OfHole(h), principal)
-		return err
-	})
 }
 
-// rereadBase returns a partition and its base, if any. If Iggy no longer has that, the partition's next use
-// finds out, although no consumer has asked for those records.
-func (l *Logs) rereadBase(ctx context.Context, id backend.Partition) (p *Partition, b rewrite.Base) {
+// findLoss returns the first loss of a partition: the one for which use is refused, a damaged page of its
+// base, or a hole. Without any, it returns the error of use.
+func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() error) (p *Partition, found loss.Finding, err error) {
 	if p = l.find(id); p != nil {
-		b = p.hidden.Compacted.Load().Base()
+		p.loss.DoubtBase(ctx)
 	}
-	if b.Exists() {
-		_, _ = p.bases.Describe(ctx, b.Name)
+	used := use()
+	refusal, refused := errors.AsType[loss.Refusal](used)
+	switch p = l.find(id); {
+	case p != nil && refused:
+		return p, refusal.Finding, nil
+	case p == nil, used != nil && !errors.Is(used, driver.ErrFailedRead):
+		return nil, found, cmp.Or(used, backend.ErrNotLeader)
+	case used == nil:
+		found, err = p.loss.FindDamagedPage(ctx)
 	}
-	return p, b
+	if err == nil && found.Empty() {
+		found, err = p.findHole(ctx)
+	}
+	if found.Empty() {
+		err = cmp.Or(err, used)
+	}
+	return p, found, err
 }
 
 // withBase adds what the loss of a log's end means for the records of its base.
@@ -118,37 +140,26 @@ func withBase(loss backend.Loss, b rewrite.Base) backend.Loss {
 	return loss
 }
 
-// withFirstHole measures the first pending hole of a partition, calls do, and returns its loss. used
-// is the result of the caller's use of the partition, and also that of a partition without a hole.
-func (l *Logs) withFirstHole(ctx context.Context, id backend.Partition, used error, do func(*Partition, bounds.Hole) error) (backend.Loss, error) {
-	p := l.find(id)
-	if p == nil || used != nil && !errors.Is(used, driver.ErrFailedRead) {
-		return backend.Loss{}, cmp.Or(used, backend.ErrNotLeader)
+// findHole measures the pending holes, and returns the first.
+func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) {
+	if err := p.loss.Measuring.Lock(ctx); err != nil {
+		return found, err
 	}
-	if err := p.checking.Lock(ctx); err != nil {
-		return backend.Loss{}, err
+	defer p.loss.Measuring.Unlock()
+	err := p.checkHoles(ctx, true)
+	if h, ok := p.hidden.Holes.First(func(h bounds.Hole) bool { return !h.Accepted && h.To > 0 }); ok {
+		found = loss.OfHole(h)
 	}
-	defer p.checking.Unlock()
-	if err := p.checkHoles(ctx, true); err != nil {
-		return backend.Loss{}, err
-	}
-	hole, found := p.hidden.Holes.First(func(h bounds.Hole) bool { return !h.Accepted && h.To > 0 })
-	if !found {
-		return backend.Loss{}, used
-	}
-	if err := do(p, hole); err != nil {
-		return backend.Loss{}, err
-	}
-	return loss.OfHole(hole).Loss, nil
+	return found, err
 }
 
 // checkAllHoles is checkHoles for the partitions that have any. After an error, the next call tries again.
 func (l *Logs) checkAllHoles(ctx context.Context) {
 	for p := range l.all() {
-		if len(p.hidden.Holes.Pending()) > 0 && p.Maintainable() && p.checking.TryLock() {
+		if len(p.hidden.Holes.Pending()) > 0 && p.Maintainable() && p.loss.Measuring.TryLock() {
 			ctx, cancel := context.WithTimeout(ctx, l.env.cfg.RequestTimeout)
 			_ = p.checkHoles(ctx, false)
-			p.checking.Unlock()
+			p.loss.Measuring.Unlock()
 			cancel()
 		}
 	}
@@ -156,7 +167,7 @@ func (l *Logs) checkAllHoles(ctx context.Context) {
 
 // checkHoles forgets the pending holes that have become readable, and reports the offsets of the
 // others. Unless thorough is true, a hole is measured again only if one of its ends is readable.
-// p.checking is held.
+// p.loss.Measuring is held.
 func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 	if err := p.followLog(ctx); err != nil && !errors.Is(err, driver.ErrFailedRead) {
 		return err

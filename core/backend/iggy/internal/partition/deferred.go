@@ -7,8 +7,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
@@ -53,7 +53,7 @@ func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 	own := func(context.Context, backend.Partition) (*writer.Writer, error) { return p.Writer, p.CheckWritable() }
 	for _, err := range appendMarkers(ctx, own, markers, p.env.Now()) {
 		switch {
-		case errors.As(err, new(recovery.LossError)):
+		case errors.As(err, new(loss.Refusal)):
 			return nil // the caller may be about to accept it
 		case err != nil && !errors.Is(err, backend.ErrInvalidProducerEpoch) && !errors.Is(err, backend.ErrCoordinatorFenced):
 			return part.NotSent(err)

@@ -249,7 +249,7 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if err := p.fencer.fence(ctx, false); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}
-	if err := p.baseChecker.check(ctx); err != nil {
+	if err := p.loss.CheckBase(ctx); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}
 	if err := p.completeTransition(ctx); err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
@@ -81,7 +81,7 @@ func (p *Partition) completeTransition(ctx context.Context) error {
 
 // drainImports returns when no import into a promoted partition can take effect any more.
 func (p *Partition) drainImports(ctx context.Context) error {
-	if _, err := p.log.Probe(ctx); err != nil { // with the caller's consent to a loss, which the writer lacks
+	if _, err := p.log.Probe(ctx); err != nil { // AcceptLoss needs the finding of a new poll
 		return err
 	}
 	// The writer refuses this import once it knows the outcome of all earlier ones.
@@ -174,7 +174,7 @@ func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored boo
 	for _, id := range ids {
 		workers.Go(func() error {
 			p, err := l.Get(ctx, id)
-			if _, refused := errors.AsType[recovery.LossError](err); refused {
+			if _, refused := errors.AsType[loss.Refusal](err); refused {
 				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // the refusal holds up no transition
 					err = nil
 				}

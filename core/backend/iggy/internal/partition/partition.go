@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -42,10 +41,7 @@ type Partition struct {
 	segments *reclaim.Segments
 	bases    *base.Store
 
-	baseChecker baseChecker
-
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
-	checking part.Mutex // held while holes are checked or accepted
 	deferred deferredMarkers
 	mirror   mirrorState
 }
@@ -66,15 +62,15 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss = &recovery.Loss{
 		Partition: who, Bounds: b.Losses, Checkpoint: b.Checkpoint, Hidden: b.Hidden, Watchers: b.Watchers,
 		Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
-		Checkpoints: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
+		Checkpoints: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() }, SaveState: cleanerLog{p}.SaveState,
 		Confirm: func(ctx context.Context) error {
 			who.Invalidate()
 			return env.Catalog.CheckPartition(ctx, id)
 		},
 		RaiseEpoch: func(ctx context.Context) error { return env.raiseEpoch(ctx, id, 0) },
 	}
-	p.loss.LoadIncarnation()
-	p.checking, p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex(), part.NewMutex()
+	p.loss.Open()
+	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{
 		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock,
@@ -89,19 +85,15 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Shared: env.formats, Bounds: b.Marks, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
 		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
 	})
-	p.loss.Offsets = p.format
-	if !p.format.Conditional() {
-		p.loss.Padder = &recovery.Padder{Stored: p.log}
-	}
 	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases}
 	if caps.StaleReads {
 		p.bases.Barrier = remedy.barrier
 	}
-	p.baseChecker.p, p.baseChecker.busy, p.baseChecker.opened = p, part.NewMutex(), time.Now()
 	p.segments = &reclaim.Segments{
 		Partition: who, Server: env.Server, Caps: *caps, Bounds: b.Marks, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
 		Generation: env.Generation, Now: env.Now,
 	}
+	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.segments.ReportOverrun
 	suspension := &recovery.Suspension{Partition: who, Holds: b.Holds, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		who: who, bounds: b.View, holds: b.Holds, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,

@@ -144,7 +144,7 @@ func (w *rewriter) cutOf(ctx context.Context, state *cleaner.State) (int64, erro
 
 // confirm returns nil if the base of a state is current, and Iggy still has it.
 func (w *rewriter) confirm(ctx context.Context, state *cleaner.State) error {
-	err := w.p.baseChecker.check(ctx)
+	err := w.p.loss.CheckBase(ctx)
 	if b := state.Base(); err == nil && b.Exists() {
 		_, err = w.p.bases.Describe(ctx, b.Name)
 	}

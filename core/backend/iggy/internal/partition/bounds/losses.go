@@ -20,6 +20,9 @@ func (b Losses) RequireOffset(end int64) {
 	b.checkpoint.Observe(floor)
 }
 
+// ForgetStart makes the next use poll the start of the log.
+func (b Losses) ForgetStart() { Sends(b).ForgetStart() }
+
 // KnownEnd returns the highest end that this process or the journal knows, or 0.
 func (b Losses) KnownEnd() message.Position {
 	b.mu.Lock()

@@ -9,9 +9,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 )
+
+// configured is the principal of the losses that iggy.accept_truncation accepts.
+const configured = "iggy.accept_truncation"
 
 var errOutdated = errors.New("the loss is another by now")
 
@@ -23,7 +28,18 @@ func Outdated(err error) bool {
 // Accept gives up the records of a finding in the name of a principal, and returns what was given up.
 // It refuses a finding that is Outdated.
 func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string) (loss.Finding, error) {
-	return found, r.acceptHole(ctx, found, principal)
+	busy, accept := r.base.busy, r.acceptRefusedBase
+	switch found.Cause {
+	case loss.Hole:
+		busy, accept = r.Measuring, r.acceptHole
+	case loss.DamagedPage:
+		accept = r.acceptPage
+	}
+	if err := busy.Lock(ctx); err != nil {
+		return found, err
+	}
+	defer busy.Unlock()
+	return found, accept(ctx, found, principal)
 }
 
 // acceptHole makes readers skip a hole, even if it becomes readable.
@@ -49,4 +65,46 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 		r.Watchers.Wake()
 		return nil
 	})
+}
+
+// acceptRefusedBase is acceptBase for the finding of an earlier check.
+func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, principal string) error {
+	if last := r.base.refusal.Load(); last == nil || last.Finding.Loss != found.Loss || r.Hidden.Compacted.Load() != found.State {
+		return errOutdated
+	}
+	defer r.base.expire()
+	return part.NotSent(r.acceptBase(ctx, found, principal))
+}
+
+// acceptBase continues with another base, which has whatever can be salvaged from an unusable one.
+func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal string) error {
+	if damaged := found.State.Base(); found.Cause == loss.UnusableBase && damaged.Exists() {
+		if salvaged, err := r.Bases.Salvage(ctx, damaged); err == nil {
+			found.Next = salvaged
+		} else if !errors.Is(err, base.ErrUnusable) {
+			return err
+		}
+	}
+	err := r.replaceBase(ctx, found.State, found.Next)
+	if err == nil {
+		r.warnOfSkipping(found, principal, zap.Int64("compacted_records_left", found.Next.Records))
+	}
+	return err
+}
+
+// acceptPage hides the offsets of a damaged page.
+func (r *Loss) acceptPage(ctx context.Context, found loss.Finding, principal string) error {
+	next, err := found.State.Hiding(found.From, found.To)
+	if err == nil {
+		err = r.SaveState(ctx, found.State, next)
+	}
+	if err == nil {
+		r.warnOfSkipping(found, principal, zap.Skip())
+	}
+	return part.NotSent(err)
+}
+
+func (r *Loss) warnOfSkipping(found loss.Finding, principal string, more zap.Field) {
+	r.Partition.Log.Warn("consumers skip compacted records that are lost, because an operator has accepted that",
+		zap.Int64("first", found.From), zap.Int64("last", found.To-1), more, zap.String("principal", principal))
 }

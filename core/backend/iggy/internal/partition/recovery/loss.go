@@ -3,35 +3,32 @@ package recovery
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
+	"time"
 
-	"go.uber.org/zap"
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// Loss handles a log that has lost records: it was truncated, purged or recreated.
-//
-// Invariant: an offset that a client has seen never gets another record, unless the operator has
-// accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails,
-// however long the log grows again. The journal says so to later leaders.
+// Loss does the I/O for package loss, which has the rules and the invariants. It gathers the facts of
+// one partition and repairs what it can: tail.go for the log, and bases.go for its base. accept.go gives
+// records up.
 //
 // Loss alone truncates. Whatever stores state that a truncation resets must not overlap one: see
 // BetweenTruncations, Checkpoints and txn.Index.BetweenCheckpoints. The locks are taken in the order
-// recreating, truncating, that of txn.Index, that of Checkpoints.
+// Measuring or that of the base, recreating, truncating, that of txn.Index, that of Checkpoints.
 type Loss struct {
 	Partition        *part.Identity
 	Bounds           bounds.Losses
@@ -39,8 +36,9 @@ type Loss struct {
 	Hidden           *bounds.Hidden
 	Watchers         *watch.List
 	Txns             *txn.Index
-	Offsets          format.Locator
-	Padder           *Padder // nil in the batch format, whose messages hold their offsets
+	Stored           *stored.Log
+	Format           format.Format
+	Bases            *base.Store
 	Incarnations     driver.Incarnations
 	AcceptTruncation bool
 	Checkpoints      *Checkpoints
@@ -48,9 +46,77 @@ type Loss struct {
 	// Confirm returns nil if the topic's name has not passed to another topic.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
+	// SaveState is that of cleaner.Log.
+	SaveState     func(ctx context.Context, old, next *cleaner.State) error
+	ReportOverrun func(context.Context)
 
+	Measuring  part.Mutex   // held while holes are measured or accepted
 	recreating iolock.Mutex // held while a new incarnation is handled
 	truncating iolock.Mutex
+	base       baseCheck
+}
+
+// Open precedes the first use. It makes the driver keep to the stored incarnation.
+func (r *Loss) Open() {
+	r.Measuring, r.base.busy, r.base.opened = part.NewMutex(), part.NewMutex(), time.Now()
+	if r.storedIncarnation() != 0 {
+		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
+	}
+}
+
+// diagnose returns the verdict on some facts. Its requests change no record and no known bound.
+func (r *Loss) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
+	return loss.Inquire(f, func(q loss.Question) (a loss.Answer, err error) {
+		switch q.About {
+		case loss.FirstMessage:
+			return r.peek(ctx, iggcon.FirstPollingStrategy(), q.Optional)
+		case loss.NextMessage:
+			return r.peek(ctx, iggcon.OffsetPollingStrategy(uint64(q.At)), q.Optional) // #nosec G115 -- a wrong position only finds nothing
+		case loss.ServerTime:
+			a.Time = r.Stored.Clock.Before(ctx, q.Time)
+		case loss.BaseNames, loss.NewBaseNames:
+			after := r.base.opened
+			if q.About == loss.NewBaseNames {
+				after = time.Now()
+			}
+			if a.Names, err = r.Bases.ListAfter(ctx, after); q.Optional && errors.Is(err, backend.ErrStorage) {
+				err = nil
+			}
+		case loss.Trailer:
+			if a.Base, err = r.Bases.Describe(ctx, q.Name); errors.Is(err, base.ErrUnusable) {
+				a.Unusable, err = err, nil
+			}
+		}
+		return a, err
+	})
+}
+
+func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional bool) (a loss.Answer, _ error) {
+	polled, err := r.Stored.Peek(ctx, from, 1)
+	defer polled.Release()
+	if len(polled.Messages) > 0 {
+		a.Message, a.Padding = bounds.LandmarkOf(&polled.Messages[0]), isPadding(&polled.Messages[0])
+	} else if !optional || !driver.Unreadable(err) {
+		return a, err
+	}
+	return a, nil
+}
+
+// Known returns the most serious finding that needs no request.
+func (r *Loss) Known() (found loss.Finding) {
+	s := r.Bounds.Snapshot()
+	if r.Bounds.Lineage().Lost {
+		last, _ := errors.AsType[loss.Refusal](s.Loss) // there is none before the first poll
+		return loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: last.Finding.From, To: last.Finding.To}, Refused: true}
+	}
+	if refused := r.base.refusal.Load(); refused != nil {
+		return refused.Finding
+	}
+	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 {
+		found = loss.OfHole(holes[0])
+		found.Refused = !s.Known() || s.Tail.Position < s.End || r.Txns.Lags() // a hole hides the end, or a marker
+	}
+	return found
 }
 
 // Checkpoints orders the checkpoints of all partitions with their accepted truncations. An end
@@ -84,282 +150,4 @@ func (r *Loss) pausePartition(do func() error) error {
 // pauseAll is pausePartition, and keeps log end offsets from being stored.
 func (r *Loss) pauseAll(ctx context.Context, do func() error) error {
 	return r.pausePartition(func() error { return r.Checkpoints.Exclusively(ctx, do) })
-}
-
-// HandleTruncation handles a log that lacks records that it has had. It acts once, however many
-// polls have seen that. Unless the loss is accepted, it returns a backend.ErrStorage, which every
-// use of the partition then gets.
-func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
-	if !r.AcceptTruncation && consentFor(ctx, r.Partition.ID) == nil {
-		return r.pausePartition(func() error {
-			if err := r.checkCurrent(before); err != nil {
-				return err
-			}
-			defer r.saveLoss(ctx)
-			return r.truncate(ctx, before, s)
-		})
-	}
-	if err := r.Confirm(ctx); err != nil {
-		return err
-	}
-	return r.pauseAll(ctx, func() error {
-		if err := r.checkCurrent(before); err != nil {
-			return err
-		}
-		return r.truncate(ctx, before, s)
-	})
-}
-
-// checkCurrent returns why a poll says nothing about the log as it is now, or nil.
-func (r *Loss) checkCurrent(before bounds.PollStart) error {
-	if r.Bounds.TruncationCount() != before.Truncations || before.Lineage.Lost && !r.Bounds.Lineage().Lost {
-		return stored.ErrTruncatedMeanwhile
-	}
-	return r.Partition.NotServed() // the poll may have reached a new topic of the same name
-}
-
-// truncate accepts a loss, or refuses the partition.
-func (r *Loss) truncate(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
-	r.Checkpoint.Observe(before.Floor)
-	if s.From < r.Bounds.KnownEnd() {
-		if s.PartlyRestored {
-			r.Bounds.MarkPartlyRestored(before.Lineage, s.From)
-		}
-		s.From = r.Bounds.MarkLost(s.From, s.Noticed)
-	}
-	var at message.Mark
-	s, err := r.padToCut(ctx, s)
-	if err == nil {
-		at, err = r.Offsets.Surviving(ctx, s.From)
-	}
-	if err == nil {
-		err = r.CheckLoss(ctx, at, s.End)
-	}
-	if err == nil {
-		err = r.fenceReaders(ctx, s.From)
-	}
-	if err != nil {
-		if r.Bounds.ObserveLoss(err) {
-			r.forget()
-			r.Partition.Log.Error("a partition is not served", zap.Error(err))
-		}
-		return err
-	}
-	r.Txns.Truncate(at)
-	r.forget()
-	if s.From < s.End {
-		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
-	}
-	return nil
-}
-
-// padToCut limits a loss that is about to be accepted to the offsets that the base does not have.
-func (r *Loss) padToCut(ctx context.Context, s stored.Shortfall) (stored.Shortfall, error) {
-	base := r.Hidden.Compacted.Load().Base()
-	if r.Padder == nil || base.Cut == 0 || !r.AcceptTruncation && !HasConsent(ctx, r.Partition.ID) {
-		return s, nil
-	}
-	padded, err := r.Padder.pad(ctx, s, message.Position(base.Cut))
-	if padded.From > s.From {
-		base.Cut = int64(padded.From) // the log may have no earlier message
-		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
-		r.Checkpoint.Observe(padded.From + 1) // so CheckLoss still finds a loss, and stores its end
-	}
-	return padded, err
-}
-
-func (r *Loss) forget() {
-	r.ForgetRecords()
-	r.Partition.Invalidate()
-}
-
-// saveLoss stores a loss that the journal lacks; truncating is held. After an error, the next poll
-// or checkpoint tries again.
-func (r *Loss) saveLoss(ctx context.Context) {
-	if r.Checkpoint.UnsavedLineage() == nil {
-		return
-	}
-	ctx, cancel := r.Partition.Meta.WithTimeout(ctx)
-	defer cancel()
-	_ = r.Checkpoints.Exclusively(ctx, func() error {
-		end := r.Bounds.KnownEnd()
-		return r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Checkpoint.UnsavedLineage(), r.Checkpoint.UnsavedTail(end)), r.Checkpoint.EndChange(end)))
-	})
-}
-
-// HandleRestoration ends the refusal of a log whose lost records are back. It returns
-// stored.ErrTruncatedMeanwhile, so that the caller polls again.
-func (r *Loss) HandleRestoration(ctx context.Context, before bounds.PollStart) error {
-	return r.pauseAll(ctx, func() error {
-		if known := r.Bounds.Lineage(); known == before.Lineage {
-			if err := r.Partition.Meta.CommitInTime(ctx, r.Checkpoint.LineageChange(known.Restored())); err != nil {
-				return part.NotSent(err)
-			}
-			r.Bounds.MarkRestored()
-			r.Partition.Log.Info("a partition is served again, because its records are back")
-		}
-		return stored.ErrTruncatedMeanwhile
-	})
-}
-
-// CheckLoss compares what is left of a log, up to a mark, with its known end. If records are missing,
-// it either returns a backend.ErrStorage or accepts and stores their loss. length includes the
-// messages that have been written since.
-func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Position) error {
-	end := at.Position
-	if end >= r.Bounds.KnownEnd() {
-		return nil
-	}
-	// Nothing may tell how many records the last lost messages had.
-	loss := backend.Loss{From: at.Offset, To: max(r.Bounds.KnownEndOffset(), at.Offset+1)}
-	fields := []zap.Field{zap.Int64("end", loss.From), zap.Int64("had_reached", loss.To)}
-	switch consent := consentFor(ctx, r.Partition.ID); {
-	case consent != nil:
-		consent.usedFor = loss
-		r.Partition.Log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss",
-			append(fields, zap.String("principal", consent.principal))...)
-	case r.AcceptTruncation:
-		r.Partition.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set", fields...)
-	default:
-		return r.refusal(loss, length > end)
-	}
-	r.Checkpoint.Rewind(end)
-	r.Checkpoint.MarkSaved(end)
-	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Checkpoint.TailChanges(at),
-		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)),
-		// A past request to delete segments still applies, and the records that are left are shown again.
-		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Keep = min(c.Keep, end, r.Bounds.Stored().Start) }))
-	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
-}
-
-// LossError is the backend.ErrStorage of a partition whose loss has not been accepted.
-type LossError struct {
-	error
-	Loss backend.Loss
-}
-
-// NewLossError returns the error of a loss. cause has to match backend.ErrStorage.
-func NewLossError(loss backend.Loss, cause error) LossError { return LossError{cause, loss} }
-
-func (e LossError) Unwrap() error { return e.error }
-
-func (r *Loss) refusal(loss backend.Loss, refilled bool) error {
-	name := "TOPIC"
-	if t := r.Partition.Topic(); t != nil {
-		name = t.Info.Name // the name in Iggy may differ
-	}
-	if refilled {
-		return LossError{Loss: loss, error: fmt.Errorf(
-			"%w: partition %d of topic %s has lost its records from offset %d on, and Iggy has given their offsets to other messages: it was purged, recreated or truncated; "+
-				"consumers would skip those messages; run `kafka-gateway topics accept-loss %s --partition %d` to serve them",
-			backend.ErrStorage, r.Partition.ID.Index, r.Partition.At.Name, loss.From, name, r.Partition.ID.Index)}
-	}
-	return LossError{Loss: loss, error: fmt.Errorf(
-		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost or purged, or all had expired when Iggy restarted; "+
-			"the gateway does not reuse their offsets; run `kafka-gateway topics accept-loss %s --partition %d` to continue at %d, "+
-			"or, if all had expired, recreate the topic, because Iggy does not recover from that",
-		backend.ErrStorage, r.Partition.ID.Index, r.Partition.At.Name, loss.From, loss.To, name, r.Partition.ID.Index, loss.From)}
-}
-
-// consent is an operator's permission to accept one loss of one partition. It travels in the
-// context of AcceptLoss, so no other caller's poll can use it, and it ends with that call.
-type consent struct {
-	principal string
-	usedFor   backend.Loss
-}
-
-type consentKey struct{ backend.Partition }
-
-// WithConsent returns a context in which a poll accepts one loss of a partition, and where it
-// stores that loss.
-func WithConsent(ctx context.Context, id backend.Partition, principal string) (context.Context, *backend.Loss) {
-	given := &consent{principal: principal}
-	return context.WithValue(ctx, consentKey{id}, given), &given.usedFor
-}
-
-// consentFor returns the unused consent that ctx carries for a partition, or nil.
-func consentFor(ctx context.Context, id backend.Partition) *consent {
-	if c, ok := ctx.Value(consentKey{id}).(*consent); ok && c.usedFor.Empty() {
-		return c
-	}
-	return nil
-}
-
-// HasConsent reports whether ctx carries unused consent for a partition.
-func HasConsent(ctx context.Context, id backend.Partition) bool { return consentFor(ctx, id) != nil }
-
-// UseConsent uses it for a loss, and returns who gave it. HasConsent must be true.
-func UseConsent(ctx context.Context, id backend.Partition, loss backend.Loss) (principal string) {
-	c := consentFor(ctx, id)
-	c.usedFor = loss
-	return c.principal
-}
-
-// fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,
-// which a truncation is about to give to other records. It runs within pauseAll.
-func (r *Loss) fenceReaders(ctx context.Context, end message.Position) error {
-	if r.Bounds.Stored().End <= end {
-		return nil
-	}
-	return r.RaiseEpoch(ctx)
-}
-
-// A native client can remove a topic's last partitions and add them again. The topic keeps its
-// id, and a new log may soon be longer than the old one. If the server has incarnations, they
-// tell the two apart even without a bounds.Lineage. Both are stored with a fence or a log end offset.
-
-// HandleRecreation treats a recreated partition as one that has lost all its records. After nil,
-// the caller polls again.
-func (r *Loss) HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error {
-	r.recreating.Lock()
-	defer r.recreating.Unlock()
-	if r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index) == recreated.Incarnation {
-		return nil // another poll has handled it
-	}
-	switch err := r.HandleTruncation(ctx, before, stored.Shortfall{}); {
-	case err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile):
-		return fmt.Errorf("%w: %w", recreated, err)
-	case err == nil:
-		return r.switchIncarnation(ctx, recreated.Incarnation)
-	}
-	return nil
-}
-
-// switchIncarnation stores an incarnation before the driver may use it. After an error, the next
-// poll finds the partition recreated again. The locks keep a fence or a checkpoint from storing
-// the former incarnation afterwards.
-func (r *Loss) switchIncarnation(ctx context.Context, incarnation uint64) error {
-	return r.pauseAll(ctx, func() error {
-		if err := r.Partition.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
-			return part.NotSent(err)
-		}
-		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, incarnation)
-		return nil
-	})
-}
-
-func (r *Loss) storedIncarnation() uint64 {
-	return uint64(r.Partition.StoredNumber(metastore.KeyIncarnation, "incarnation"))
-}
-
-// LoadIncarnation makes the driver keep to the stored incarnation.
-func (r *Loss) LoadIncarnation() {
-	if r.storedIncarnation() != 0 {
-		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
-	}
-}
-
-func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
-	return metastore.SetNumber(r.Partition.Key(metastore.KeyIncarnation), int64(incarnation))
-}
-
-// UnsavedIdentity returns the changes that let later leaders recognize the log, unless the journal
-// has them. It is called within BetweenTruncations or Checkpoints.Exclusively.
-func (r *Loss) UnsavedIdentity() []journal.Change {
-	changes := r.Checkpoint.UnsavedLineage()
-	if current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index); current != 0 && r.storedIncarnation() == 0 {
-		changes = append(changes, r.incarnationChange(current))
-	}
-	return changes
 }
