@@ -13,6 +13,7 @@
 //	internal/driver      what the gateway needs from a server; one connection pool, and the protocols
 //	internal/catalog     topic names, ids and configs
 //	internal/partition   append, read, transactions, and recovery of unanswered sends
+//	                     partition/loss has the one path by which lost records are found and given up
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
 //	internal/rewrite     when compaction copies records to free disk space, and why that is safe
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it

@@ -14,6 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 func TestEnds(t *testing.T) {
@@ -25,6 +27,9 @@ func TestEnds(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
+	endsAt := func(end message.Position) error { // as if a send had got that position
+		return at(0).loss.Examine(t.Context(), loss.Reuse{Before: at(0).bounds.Polls.BeginPoll(), First: end, End: end})
+	}
 	require.Zero(t, at(0).bounds.Losses.KnownEnd())
 	at(0).bounds.Checkpoint.Observe(5)
 	at(0).bounds.Checkpoint.Observe(4)
@@ -34,8 +39,8 @@ func TestEnds(t *testing.T) {
 	f.restart()
 	require.EqualValues(t, 5, at(0).bounds.Losses.KnownEnd())
 	require.EqualValues(t, 7, at(1).bounds.Losses.KnownEnd(), "the end of the store writes the last ones")
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(5), 5))
-	err := at(0).loss.CheckLoss(t.Context(), recordMark(3), 3)
+	require.NoError(t, endsAt(5))
+	err := endsAt(3)
 	require.ErrorIs(t, err, backend.ErrStorage)
 	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "topics accept-loss t --partition 0"} {
 		require.ErrorContains(t, err, part)
@@ -43,13 +48,13 @@ func TestEnds(t *testing.T) {
 
 	f.cfg.AcceptTruncation = true
 	f.restart()
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3))
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3))
+	require.NoError(t, endsAt(3))
+	require.NoError(t, endsAt(3))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
 	require.EqualValues(t, 3, at(0).bounds.Losses.KnownEnd())
 	f.cfg.AcceptTruncation = false
 	f.restart()
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3), "the lower end has taken its place")
+	require.NoError(t, endsAt(3), "the lower end has taken its place")
 }
 
 // While the gateway runs too, and without the permission to ask for the server's

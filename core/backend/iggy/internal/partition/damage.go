@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"go.uber.org/zap"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 )
 
 // This file is what an operator sees and decides when a partition has lost records, or has a
@@ -56,34 +54,23 @@ func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.L
 	if err != nil {
 		return backend.Loss{}, err
 	}
-	if base := p.hidden.Compacted.Load().Base(); base.Exists() {
-		return withBase(p.loss.AfterPadding(ctx, found.Loss), base), nil
-	}
-	return found.Loss, nil
+	return p.loss.Preview(ctx, found), nil
 }
 
 // AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
 // since the loss was seen are kept.
 func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
-	var base rewrite.Base
-	if p := l.find(id); p != nil {
-		base = p.hidden.Compacted.Load().Base()
-	}
-	consenting, truncated := recovery.WithConsent(ctx, id, principal)
 	var opened *Partition
 	poll := func() (err error) {
 		if opened == nil {
-			if opened, err = l.Get(consenting, id); err != nil {
+			if opened, err = l.Get(ctx, id); err != nil {
 				return err
 			}
 		}
-		return opened.loss.PollBounds(consenting)
+		return opened.loss.PollBounds(ctx)
 	}
 	for {
 		p, found, err := l.findLoss(ctx, id, poll)
-		if !truncated.Empty() && (err == nil || stored.AtHole(err)) {
-			return withBase(*truncated, base), nil
-		}
 		if err != nil || found.Empty() {
 			return backend.Loss{}, err
 		}
@@ -93,8 +80,7 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 			continue
 		}
 		if err == nil && found.Refused {
-			consenting = ctx // it covers one loss
-			err = poll()     // what the loss has interrupted
+			err = poll() // what the loss has interrupted
 		}
 		if err != nil && !stored.AtHole(err) {
 			return backend.Loss{}, err
@@ -126,18 +112,6 @@ func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() er
 		err = cmp.Or(err, used)
 	}
 	return p, found, err
-}
-
-// withBase adds what the loss of a log's end means for the records of its base.
-func withBase(loss backend.Loss, b rewrite.Base) backend.Loss {
-	switch {
-	case !b.Exists() || loss.Unreadable:
-	case loss.From < b.Cut:
-		loss.Note = fmt.Sprintf("a key whose latest record is lost and was before offset %d has no value any more, because compaction has erased its earlier ones", b.Cut)
-	default:
-		loss.Note = fmt.Sprintf("the compacted records before offset %d stay, even after a purge (to remove them, delete the topic)", b.Cut)
-	}
-	return loss
 }
 
 // findHole measures the pending holes, and returns the first.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -57,6 +59,57 @@ func TestConsentEndsWithAFailedCall(t *testing.T) {
 	require.Error(t, err)
 	_, err = f.part(0).log.Probe(t.Context())
 	require.ErrorIs(t, err, backend.ErrStorage)
+}
+
+func TestOutdatedFindingIsNotAccepted(t *testing.T) {
+	t.Parallel()
+	for name, outdate := range map[string]func(f *writerFakes, whole fakeLog){
+		"the records are back": func(f *writerFakes, whole fakeLog) {
+			f.records.change(0, func(l *fakeLog) { *l = whole })
+			require.Zero(f, f.pendingLoss())
+		},
+		"more is lost": func(f *writerFakes, _ fakeLog) {
+			f.cutTo(0)
+			require.Equal(f, backend.Loss{To: 4}, f.pendingLoss())
+		},
+		"it is accepted": func(f *writerFakes, _ fakeLog) {
+			_, err := f.Logs.AcceptLoss(f.Context(), f.id(0), "User:other")
+			require.NoError(f, err)
+			require.Equal(f, storedAt(2), f.append(0, recordtest.Values("C")))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newWrittenLog(t)
+			p := f.part(0)
+			require.Zero(t, f.pendingLoss())
+			var whole fakeLog
+			f.records.change(0, func(l *fakeLog) { whole, l.last = *l, 1 })
+			var refusal loss.Refusal
+			require.ErrorAs(t, p.loss.PollBounds(t.Context()), &refusal)
+			require.Equal(t, loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: 2, To: 4}, Refused: true}, p.loss.Known())
+			outdate(f, whole)
+			end := p.bounds.Losses.KnownEnd()
+			_, err := p.loss.Accept(t.Context(), refusal.Finding, "User:admin")
+			require.True(t, recovery.Outdated(err), err)
+			require.Equal(t, end, p.bounds.Losses.KnownEnd())
+		})
+	}
+}
+
+func TestHealedHoleIsNotAccepted(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		f.appendPairs(3)
+		f.damagePairs(1)
+		f.requireReadable(2, false)
+		f.checkAllHoles(t.Context())
+		found := f.part(0).loss.Known()
+		require.Equal(t, backend.Loss{From: 2, To: 4, Unreadable: true}, found.Loss)
+		f.heal()
+		f.checkAllHoles(t.Context())
+		_, err := f.part(0).loss.Accept(t.Context(), found, "User:admin")
+		require.True(t, recovery.Outdated(err), err)
+		f.requireReadable(2, true)
+	}, noCache)
 }
 
 // A log whose only message has expired looks the same as one that has lost it.

@@ -3,8 +3,8 @@
 // from what other packages report, and from the server's statistics, which [Poller] requests to find
 // the changes that others make.
 //
-// It reads no message: that belongs in package stored. It records a loss, but package recovery
-// decides what becomes of one.
+// It reads no message: that belongs in package stored. It records a loss, but package loss
+// decides what is one.
 package bounds
 
 import (

@@ -108,7 +108,7 @@ func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
 
 // Truncate limits everything to a log that has lost its records from a mark on, and returns the changes
 // for the journal. Fences are limited to length, which includes the messages written since.
-// The journal may hide more than memory does, if an earlier commit failed. Only recovery.Loss calls it.
+// The journal may hide more than memory does, if an earlier commit failed. Only recovery.Loss.Accept leads here.
 func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []journal.Change) {
 	key, trimmed, end := h.who.Key(metastore.KeyStart), h.Trimmed.Load(), at.Offset
 	if stored, _ := h.who.Meta.Number(key); max(trimmed, stored) > end {

@@ -3,9 +3,11 @@ package recovery
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -13,7 +15,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
+
+// This file is the only code that gives records up.
 
 // configured is the principal of the losses that iggy.accept_truncation accepts.
 const configured = "iggy.accept_truncation"
@@ -25,11 +30,21 @@ func Outdated(err error) bool {
 	return errors.Is(err, errOutdated) || errors.Is(err, stored.ErrTruncatedMeanwhile) || errors.Is(err, cleaner.ErrStale)
 }
 
+// Preview returns the loss that accepting a finding would report. In doubt, that is the whole loss.
+func (r *Loss) Preview(ctx context.Context, found loss.Finding) backend.Loss {
+	if to, _ := r.planPadding(ctx, found); to > 0 {
+		return found.ContinuedAt(message.Mark{Position: to, Offset: int64(to)}, found.To).Loss
+	}
+	return found.Loss
+}
+
 // Accept gives up the records of a finding in the name of a principal, and returns what was given up.
 // It refuses a finding that is Outdated.
 func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string) (loss.Finding, error) {
 	busy, accept := r.base.busy, r.acceptRefusedBase
 	switch found.Cause {
+	case loss.Truncated:
+		return r.acceptTruncation(ctx, found, principal)
 	case loss.Hole:
 		busy, accept = r.Measuring, r.acceptHole
 	case loss.DamagedPage:
@@ -40,6 +55,59 @@ func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string)
 	}
 	defer busy.Unlock()
 	return found, accept(ctx, found, principal)
+}
+
+// acceptTruncation lets a log continue where it ends, so that other records get the lost offsets.
+func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, principal string) (loss.Finding, error) {
+	if err := r.Confirm(ctx); err != nil {
+		return found, err
+	}
+	err := r.pauseAll(ctx, func() (err error) {
+		if found.Shortfall, err = r.record(found.Shortfall); err != nil {
+			return err
+		}
+		if found.Shortfall, err = r.spareBase(ctx, found); err == nil {
+			found, err = r.measure(ctx, found)
+		}
+		if err == nil && !found.Empty() {
+			err = r.commitTruncation(ctx, found, principal)
+		}
+		return r.resume(ctx, found, err)
+	})
+	return found, err
+}
+
+// spareBase limits a truncation to the offsets that the base does not have, if padding can do that.
+func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfall, error) {
+	s, base := found.Shortfall, r.Hidden.Compacted.Load().Base()
+	to, err := r.planPadding(ctx, found)
+	if to > 0 {
+		s, err = r.pad(ctx, s, to)
+	}
+	if s.From > found.Shortfall.From {
+		base.Cut = int64(s.From) // the log may have no earlier message
+		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
+		r.Checkpoint.Observe(s.From + 1) // so measure still finds a loss, and its end is stored
+	}
+	return s, err
+}
+
+func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, principal string) error {
+	log := r.Partition.Log.With(zap.Int64("end", found.From), zap.Int64("had_reached", found.To))
+	if principal == configured {
+		log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set")
+	} else {
+		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss", zap.String("principal", principal))
+	}
+	at, end := found.Surviving, found.Surviving.Position
+	r.Checkpoint.Rewind(end)
+	r.Checkpoint.MarkSaved(end)
+	// Nothing that hides offsets may apply to the records that will get them.
+	changes := slices.Concat(r.Hidden.Truncate(at, found.Shortfall.End), r.Txns.LossChanges(found.Loss), r.Checkpoint.TailChanges(at),
+		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)),
+		// A past request to delete segments still applies, and the records that are left are shown again.
+		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Keep = min(c.Keep, end, r.Bounds.Stored().Start) }))
+	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
 }
 
 // acceptHole makes readers skip a hole, even if it becomes readable.

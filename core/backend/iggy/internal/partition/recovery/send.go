@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -279,7 +280,8 @@ func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt,
 	err = s.resolve(ctx, nil, func() (err error) {
 		// The log has shrunk. A poll would not show that if this send has filled it again.
 		if receipt.HasOffset && base < before.Floor {
-			if err := s.Stored.ObserveReuse(ctx, before, base, r.endFrom(base)); err != nil {
+			err := s.Stored.Loss.Examine(ctx, loss.Reuse{Before: before, First: base, End: r.endFrom(base)})
+			if err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile) {
 				return err
 			}
 		}

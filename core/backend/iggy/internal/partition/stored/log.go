@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -34,8 +35,7 @@ var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrU
 
 // Loss handles a log that has lost records. See recovery.Loss.
 type Loss interface {
-	HandleTruncation(ctx context.Context, before bounds.PollStart, s Shortfall) error
-	HandleRestoration(ctx context.Context, before bounds.PollStart) error
+	Examine(ctx context.Context, seen loss.Facts) error
 	HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error
 }
 
@@ -141,31 +141,18 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.P
 			return err
 		}
 	}
-	return l.observeShort(ctx, before, end)
+	return l.Loss.Examine(ctx, loss.Poll{Before: before, End: end})
 }
 
 // observeFullLength is observe for a log that is as long as it has ever been.
 func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end message.Position, certain, fromStart bool) error {
 	first, last := landmarks(polled)
-	if known := before.Lineage; known.Lost {
-		if back, err := l.restored(ctx, known, before.Floor); err != nil {
-			return err
-		} else if back {
-			return l.Loss.HandleRestoration(ctx, before)
-		}
-		s, err := l.assess(ctx, known, end)
-		if err != nil {
+	if fromStart || before.Lineage.Lost {
+		if err := l.Loss.Examine(ctx, loss.Poll{Before: before, End: end, First: first}); err != nil {
 			return err
 		}
-		s.From = min(s.From, known.From)
-		return l.Loss.HandleTruncation(ctx, before, s)
 	}
 	if fromStart {
-		if replaced, err := l.replaced(ctx, before.Lineage.First, first, end); err != nil {
-			return err
-		} else if replaced {
-			return l.Loss.HandleTruncation(ctx, before, Shortfall{End: end})
-		}
 		l.Bounds.NoteCompared(before)
 	} else {
 		l.Bounds.CheckContinuity(end, first, l.Clock)
