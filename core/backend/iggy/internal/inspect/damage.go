@@ -2,12 +2,12 @@ package inspect
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -18,7 +18,7 @@ func (s *survey) addDamage(view journal.View, t topic, partitions uint32, bases 
 	for index := range int32(partitions) { // #nosec G115 -- Iggy allows 100,000
 		p := backend.Partition{Topic: t.id, Index: index}
 		// The gateway ignores corrupt values too.
-		if lineage, _ := bounds.ReadLineage(view, p); lineage.Lost || lacksBase(view, p, bases) {
+		if refused(view, p, bases) {
 			s.lost = append(s.lost, fmt.Sprintf("%s/%d", t.name, index))
 		}
 		holes, _ := metastore.LoadHoles(view, p)
@@ -30,17 +30,23 @@ func (s *survey) addDamage(view journal.View, t topic, partitions uint32, bases 
 	}
 }
 
-// lacksBase reports whether Iggy has neither a partition's base nor one that may have replaced it meanwhile.
-func lacksBase(view journal.View, p backend.Partition, bases func() ([]driver.TopicInfo, error)) bool {
+// refused reports whether the journal and the list of bases show a loss. Without the list, they do not.
+func refused(view journal.View, p backend.Partition, bases func() ([]driver.TopicInfo, error)) bool {
+	lineage, _ := bounds.ReadLineage(view, p)
 	base, _ := metastore.LoadBase(view, p)
-	if !base.Exists() {
-		return false
-	}
-	listed, err := bases()
-	return (err == nil || driver.IsMissing(err)) && !slices.ContainsFunc(listed, func(t driver.TopicInfo) bool {
-		name, ok := rewrite.ParseName(t.Name)
-		return ok && name.Partition == p.Index && name.Generation >= base.Name.Generation
+	v, _ := loss.Inquire(loss.Journal{Lineage: lineage, Base: base}, func(loss.Question) (a loss.Answer, _ error) {
+		listed, err := bases()
+		for _, t := range listed {
+			if name, ok := rewrite.ParseName(t.Name); ok && name.Partition == p.Index {
+				a.Names = append(a.Names, name)
+			}
+		}
+		if driver.IsMissing(err) {
+			err = nil
+		}
+		return a, err
 	})
+	return v.Refused
 }
 
 func (i Inspector) warnOfDamage(found survey) {
