@@ -117,6 +117,27 @@ func TestRecreatedPartitionIsNotMistakenForTheOldOne(t *testing.T) {
 	}
 }
 
+func TestOperatorAcceptsARecreatedPartition(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{"record", "batch"} {
+		b, _ := newBox010(t)
+		topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 2, Overrides: map[string]string{"iggy.format": format}})
+		require.NoError(t, err)
+		id := backend.Partition{Topic: topic.ID, Index: 1}
+		b.produce(id, recordtest.Values("old", "older"))
+		b.recreatePartition()
+		var accepted backend.Loss
+		require.Eventually(t, func() bool {
+			accepted, err = b.store.AcceptLoss(t.Context(), id, "test")
+			return err == nil
+		}, soon, time.Millisecond)
+		require.Equal(t, backend.Loss{To: 2}, accepted)
+		require.Zero(t, b.produce(id, recordtest.Values("new")))
+		b.killGateway()
+		require.Equal(t, []string{"new"}, values(b.consume(id, 0, 1<<20)))
+	}
+}
+
 func TestDefaultsSurviveAKillOf010(t *testing.T) {
 	t.Parallel()
 	b, _ := newBox010(t, func(c *Config) { c.CacheBytes = 0 })
