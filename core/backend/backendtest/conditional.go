@@ -13,15 +13,15 @@ import (
 
 // conditionalAppends races writers for each offset. Exactly one may win.
 func conditionalAppends(h *harness) {
-	appender, ok := backend.As[conditional.Appender](h.Backend)
-	if !ok {
+	appendAt := conditional.Of(h.Backend)
+	if appendAt == nil {
 		h.Skip("this backend has no conditional appends")
 	}
 	p := h.log("t")
 	at := func(end int64) conditional.Append {
 		return conditional.Append{Partition: p, Batch: recordtest.Values("a", "b").Batch(h), End: end}
 	}
-	err := appender.AppendAt(h.Context(), at(1))
+	err := appendAt(h.Context(), at(1))
 	if errors.Is(err, errors.ErrUnsupported) {
 		h.Skip(err)
 	}
@@ -31,7 +31,7 @@ func conditionalAppends(h *harness) {
 		errs, stored := make([]error, 4), 0
 		for i := range errs {
 			a := at(end)
-			writers.Go(func() { errs[i] = appender.AppendAt(h.Context(), a) })
+			writers.Go(func() { errs[i] = appendAt(h.Context(), a) })
 		}
 		writers.Wait()
 		for _, err := range errs {
@@ -44,6 +44,6 @@ func conditionalAppends(h *harness) {
 		require.Equal(h, 1, stored)
 	}
 	h.store(p, recordtest.Values("c"))
-	require.ErrorIs(h, appender.AppendAt(h.Context(), at(6)), backend.ErrOffsetOutOfRange)
+	require.ErrorIs(h, appendAt(h.Context(), at(6)), backend.ErrOffsetOutOfRange)
 	require.Len(h, h.readAll(p), 7)
 }

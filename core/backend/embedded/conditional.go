@@ -9,10 +9,10 @@ import (
 	"github.com/iggykafka/gateway/internal/common/conditional"
 )
 
-var _ conditional.Appender = (*Store)(nil)
+type conditionalAppender = conditional.Appender
 
-// AppendAt implements conditional.Appender.
-func (s *Store) AppendAt(ctx context.Context, a conditional.Append) error {
+// appendAt is the store's conditional.Appender.
+func (s *Store) appendAt(ctx context.Context, a conditional.Append) error {
 	return s.appendAll(ctx, 1, func(int) (backend.Appended, *pendingSync) {
 		p, err := s.topics.partition(a.Partition)
 		if err == nil {

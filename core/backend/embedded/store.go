@@ -25,6 +25,7 @@ type Store struct {
 	configs Resolver
 	opts    Options
 	log     *zap.Logger
+	conditionalAppender
 
 	// After a disk error, the store reopens itself (reopen.go). The fields in this group survive a
 	// reopen.
@@ -72,6 +73,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 	}
+	s.conditionalAppender = s.appendAt
 	s.producerID.Store(producerid.Start())
 	return s
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/iggykafka/gateway/internal/common/conditional"
 )
 
-var _ conditional.Appender = (*Store)(nil)
+type conditionalAppender = conditional.Appender
 
-// AppendAt implements conditional.Appender.
-func (s *Store) AppendAt(ctx context.Context, a conditional.Append) error {
+// appendAt is the store's conditional.Appender.
+func (s *Store) appendAt(ctx context.Context, a conditional.Append) error {
 	p, err := s.partition(ctx, a.Partition)
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ type Store struct {
 	parts
 	mirrors
 	damageLister
+	conditionalAppender
 
 	state     atomic.Int32
 	closeOnce sync.Once
@@ -80,7 +81,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	if opts.ScaleOut != nil {
 		s.mode = newGateway(e)
 	}
-	s.mirrors, s.damageLister = newMirrors(s), damageLister{s}
+	s.mirrors, s.damageLister, s.conditionalAppender = newMirrors(s), damageLister{s}, s.appendAt
 	return s
 }
 

@@ -19,18 +19,26 @@ type Append struct {
 	End int64
 }
 
-// Appender is the optional capability. Use backend.As to find it.
-type Appender interface {
-	// AppendAt is backend.Logs.Append, except that it stores nothing and returns
-	// backend.ErrOffsetOutOfRange unless the log ends at a.End. The batch is stored whole or not at
-	// all, and never at another offset, even if it is delayed beyond a change of leader.
-	//
-	// On a backend with backend.TopicFormats, it returns errors.ErrUnsupported unless the topic has
-	// the batch format.
-	AppendAt(ctx context.Context, a Append) error
+// Appender is backend.Logs.Append, except that it stores nothing and returns
+// backend.ErrOffsetOutOfRange unless the log ends at a.End. The batch is stored whole or not at
+// all, and never at another offset, even if it is delayed beyond a change of leader. On a backend
+// with backend.TopicFormats, it returns errors.ErrUnsupported unless the topic has the batch format.
+//
+// A backend offers the capability by embedding an Appender. Under an unexported alias, that adds
+// nothing to its API.
+type Appender func(ctx context.Context, a Append) error
+
+func (f Appender) conditional() Appender { return f }
+
+// Of returns the first Appender in a backend's chain of wrappers, or nil.
+func Of(b backend.Backend) Appender {
+	if found, ok := backend.As[interface{ conditional() Appender }](b); ok {
+		return found.conditional()
+	}
+	return nil
 }
 
-// CheckEnd returns the error of AppendAt for a log that ends at end.
+// CheckEnd returns the error of an Appender for a log that ends at end.
 func CheckEnd(expected, end int64) error {
 	if expected != end {
 		return fmt.Errorf("%w: the log end offset is %d, not %d", backend.ErrOffsetOutOfRange, end, expected)

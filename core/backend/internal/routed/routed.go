@@ -19,7 +19,7 @@ import (
 )
 
 // Store is a backend that serves only what its gateway is responsible for. It refuses any other
-// call before it has an effect.
+// call before it has an effect. It also has a conditional.Appender.
 type Store interface {
 	backend.Backend
 	backend.Transactions
@@ -27,13 +27,13 @@ type Store interface {
 	backend.TopicDefaults
 	backend.OffsetLimit
 	backend.LossRecovery
-	conditional.Appender
 }
 
 // Backend is a Store with routing. It also has the capabilities backend.Gateways and roles.Roles.
 type Backend struct {
 	Store
 	roles.Roles
+	conditional.Appender
 	router router.Router
 
 	offsetsChanged atomic.Pointer[func()]
@@ -43,6 +43,7 @@ type Backend struct {
 // to another gateway.
 func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *Backend {
 	b := &Backend{Store: store, Roles: r, router: router.Router{Roles: r, Peers: peers, Timeout: timeout, Wait: router.MoveTime}}
+	b.Appender = b.appendOnLeader
 	for _, m := range []interface{ serve(*Backend) }{
 		read, available, logBounds, findTime, findMaxTime, deleteRecords, describeProducers, epochAt, epochEnd, pendingLoss, acceptLoss,
 		guardAppend, stable, transactionalProducers, createTopic, deleteTopic, growTopic, swapOverrides, swapDefaults, entries,

@@ -63,12 +63,11 @@ func readOnly(reason string) error {
 
 // checkGateway is the part of Check that does not depend on the topic.
 func (t Topic) checkGateway() error {
-	_, appends := backend.As[conditional.Appender](t.Backend)
 	_, guarded := backend.As[*guard](t.Backend)
 	switch {
 	case t.ReadOnly:
 		return readOnly("registry.read_only is set")
-	case !appends || !guarded:
+	case conditional.Of(t.Backend) == nil || !guarded:
 		return readOnly("this program's storage backend does not support it")
 	}
 	return nil
@@ -133,7 +132,8 @@ func (t Topic) Append(ctx context.Context, at Extent, records []catalog.Record) 
 		return err
 	}
 	batch, err := batchOf(records, int(at.Config.MaxMessageBytes))
-	if err == nil && at.Config.FlushMessages != 1 { // as in a topic that was migrated
+	// A migrated topic may lack the config. On Iggy, adding it would have no effect.
+	if err == nil && at.Config.FlushMessages != 1 && !at.Config.BatchFormat {
 		err = t.Backend.AlterTopic(ctx, at.ID, func(present map[string]string) (map[string]string, error) {
 			changed := map[string]string{}
 			maps.Copy(changed, present)
@@ -144,8 +144,7 @@ func (t Topic) Append(ctx context.Context, at Extent, records []catalog.Record) 
 	if err != nil {
 		return err
 	}
-	appender, _ := backend.As[conditional.Appender](t.Backend)
-	return appender.AppendAt(ctx, conditional.Append{Partition: backend.Partition{Topic: at.ID}, Batch: batch, End: at.End})
+	return conditional.Of(t.Backend)(ctx, conditional.Append{Partition: backend.Partition{Topic: at.ID}, Batch: batch, End: at.End})
 }
 
 // batchOf limits each record, so that a schema can be copied to any topic with the same limit. The
