@@ -1,15 +1,15 @@
 package schemas
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 func defineAvro(text string, references []source) (*Definition, error) {
@@ -72,7 +72,7 @@ func (a *avroNormalizer) schema(n jsonNode, namespace string) any {
 	case n.token != jsonObject:
 		return fullName(n.text(), namespace)
 	}
-	out := n.value().(map[string]any)
+	out := n.members(jsonNode.lazy)
 	kind := n.get("type").text()
 	switch out["type"] = kind; kind {
 	case "array":
@@ -82,9 +82,7 @@ func (a *avroNormalizer) schema(n jsonNode, namespace string) any {
 	case "record", "error", "enum", "fixed":
 		a.named(n, namespace, out)
 	default:
-		if kind == "" {
-			a.flaw = cmp.Or(a.flaw, errors.New(`the attribute "type" of a schema must be a name`))
-		}
+		a.require(kind != "", `the attribute "type" of a schema must be a name`)
 		if out["type"] = a.schema(n.get("type"), namespace); len(out) == 1 {
 			return out["type"]
 		}
@@ -131,7 +129,8 @@ func (a *avroNormalizer) named(n jsonNode, namespace string, out map[string]any)
 		a.require(n.get("fields").token == jsonArray, "the record %.100q has no list of fields", name)
 		fields, labels := []any{}, []string{}
 		for _, f := range n.get("fields").children {
-			if field, ok := f.value().(map[string]any); ok {
+			if f.token == jsonObject {
+				field := f.members(jsonNode.lazy)
 				field["type"] = a.schema(f.get("type"), namespaceOf(name))
 				fields = append(fields, field)
 			}
@@ -153,21 +152,28 @@ func (a *avroNormalizer) distinct(names []string, what, owner string) {
 
 func namespaceOf(name string) string { return name[:max(strings.LastIndexByte(name, '.'), 0)] }
 
-// value returns a value that json.Marshal encodes like the node, with sorted members. It converts
-// only the top level at once.
-func (n jsonNode) value() any {
+// members returns the members of an object, each converted by a function.
+func (n jsonNode) members(convert func(jsonNode) any) map[string]any {
+	members := make(map[string]any, len(n.keys))
+	for i, key := range n.keys {
+		members[key] = convert(n.children[i])
+	}
+	return members
+}
+
+// lazy leaves a node to MarshalJSON, so that the normalizer does not convert what it replaces.
+func (n jsonNode) lazy() any { return n }
+
+// plain returns a value that json.Marshal encodes like the node, with sorted members.
+func (n jsonNode) plain() any {
 	switch n.token {
 	case jsonObject:
-		members := make(map[string]any, len(n.keys))
-		for i, key := range n.keys {
-			members[key] = n.children[i]
-		}
-		return members
+		return n.members(jsonNode.plain)
 	case jsonArray:
-		return append([]jsonNode{}, n.children...)
+		return append([]any{}, lists.Map(n.children, jsonNode.plain)...)
 	}
 	return n.token
 }
 
 // MarshalJSON implements json.Marshaler.
-func (n jsonNode) MarshalJSON() ([]byte, error) { return json.Marshal(n.value()) }
+func (n jsonNode) MarshalJSON() ([]byte, error) { return json.Marshal(n.plain()) }

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -137,6 +138,18 @@ func TestComparisonIsBounded(t *testing.T) {
 	}
 	reader := define(t, sr.TypeJSON, `{"allOf":[{"$ref":"#/definitions/d0"}],"definitions":{`+strings.Join(definitions, ",")+`,"d60":{}}}`)
 	require.ErrorIs(t, reader.Reads(define(t, sr.TypeJSON, `{}`)), errTooComplex)
+}
+
+// The work for a large attribute does not grow with its depth.
+func TestNestedAvroAttributeIsEncodedOnce(t *testing.T) {
+	allocated := func(depth int) uint64 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		define(t, sr.TypeAvro, `{"type":"int","x":`+strings.Repeat("[", depth)+`"`+strings.Repeat("x", 1<<18)+`"`+strings.Repeat("]", depth)+"}")
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	require.Less(t, allocated(190), 3*allocated(1))
 }
 
 func drawJSONSchema(t *rapid.T, depth int) string {
