@@ -202,7 +202,7 @@ func (c *Catalog) Check(ctx context.Context, subject string, version int, s Sche
 
 func (c *Catalog) comparedVersions(subject string) []*Version {
 	versions := c.versionsOf(subject, false)
-	if strings.HasSuffix(c.level(subject), "_TRANSITIVE") {
+	if strings.HasSuffix(c.Level(subject), "_TRANSITIVE") {
 		return versions
 	}
 	return versions[max(len(versions)-1, 0):]
@@ -217,7 +217,7 @@ func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, ea
 	if updated.Flaw != nil {
 		return nil, invalid(s.Schema, updated.Flaw)
 	}
-	level := strings.TrimSuffix(c.level(subject), "_TRANSITIVE")
+	level := strings.TrimSuffix(c.Level(subject), "_TRANSITIVE")
 	for v := range newestFirst(earlier) {
 		if level == "NONE" || len(found) >= maxConflicts || ctx.Err() != nil {
 			break

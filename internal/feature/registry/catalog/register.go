@@ -109,7 +109,7 @@ func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 	}
 	if conflicts != nil {
 		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", whose compatibility is %s: %s",
-			v.Subject, c.level(v.Subject), strings.Join(conflicts, "; "))
+			v.Subject, c.Level(v.Subject), strings.Join(conflicts, "; "))
 	}
 	same, err := c.find(ctx, s, func(yield func(*Version) bool) {
 		for other := range c.All("") {

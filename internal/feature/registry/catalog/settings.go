@@ -96,7 +96,8 @@ func (c *Catalog) effective(kind, subject, field string) string {
 	return cmp.Or(own.fields.Text(field), global.fields.Text(field))
 }
 
-func (c *Catalog) level(subject string) string {
+// Level returns the compatibility level that applies to a subject.
+func (c *Catalog) Level(subject string) string {
 	return cmp.Or(c.effective(configKey, subject, LevelField), defaultLevel)
 }
 
@@ -133,7 +134,7 @@ func (c *Catalog) Config(subject string, inherit bool) (Fields, error) {
 	}
 	fields := Fields{}
 	maps.Copy(fields, s.fields)
-	fields[LevelField] = encode(c.level(subject))
+	fields[LevelField] = encode(c.Level(subject))
 	return fields, nil
 }
 
@@ -164,7 +165,7 @@ func (c *Catalog) SetConfig(subject string, request Fields) ([]Record, error) {
 		return nil, err
 	}
 	if fields[LevelField] == nil { // Karapace needs one
-		fields[LevelField] = encode(c.level(subject))
+		fields[LevelField] = encode(c.Level(subject))
 	}
 	return c.store(configKey, subject, fields)
 }

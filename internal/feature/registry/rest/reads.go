@@ -14,7 +14,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-func (r *request) catalog() (*catalog.Catalog, error) { return r.store.Current(r.ctx) }
+// current gives a handler the catalog with every acknowledged write.
+func current(handle func(*request, *catalog.Catalog) (response, error)) func(*request) (response, error) {
+	return func(r *request) (response, error) {
+		c, err := r.store.Current(r.ctx)
+		if err != nil {
+			return nil, err
+		}
+		return handle(r, c)
+	}
+}
 
 func (r *request) cluster() (_ response, err error) {
 	id := ""
@@ -61,7 +70,7 @@ func (r *request) byID() (_ *catalog.Version, err error) {
 	c := r.store.Cached()
 	v := catalog.First(r.identified(c))
 	if v == nil {
-		if c, err = r.catalog(); err != nil {
+		if c, err = r.store.Current(r.ctx); err != nil {
 			return nil, err
 		}
 		if v = catalog.First(r.identified(c)); v == nil {
@@ -107,11 +116,7 @@ func (r *request) listed(all iter.Seq[*catalog.Version]) (versions []*catalog.Ve
 	return versions
 }
 
-func (r *request) usesOfID() ([]*catalog.Version, error) {
-	c, err := r.catalog()
-	if err != nil {
-		return nil, err
-	}
+func (r *request) usesOfID(c *catalog.Catalog) ([]*catalog.Version, error) {
 	if catalog.First(r.identified(c)) == nil {
 		return nil, r.noSuchSchema()
 	}
@@ -126,13 +131,13 @@ func numbersOf(versions []*catalog.Version) []int {
 	return lists.Map(versions, func(v *catalog.Version) int { return v.Version })
 }
 
-func (r *request) subjectsOfID() (response, error) {
-	versions, err := r.usesOfID()
+func (r *request) subjectsOfID(c *catalog.Catalog) (response, error) {
+	versions, err := r.usesOfID(c)
 	return page(r, subjectsOf(versions)), err
 }
 
-func (r *request) versionsOfID() (response, error) {
-	versions, err := r.usesOfID()
+func (r *request) versionsOfID(c *catalog.Catalog) (response, error) {
+	versions, err := r.usesOfID(c)
 	return page(r, lists.Map(versions, func(v *catalog.Version) sr.SubjectVersion {
 		return sr.SubjectVersion{Subject: v.Subject, Version: v.Version}
 	})), err
@@ -143,11 +148,7 @@ func (r *request) prefix() string {
 	return strings.TrimPrefix(strings.TrimPrefix(r.query.Get("subjectPrefix"), ":*:"), ":.:")
 }
 
-func (r *request) listSchemas() (response, error) {
-	c, err := r.catalog()
-	if err != nil {
-		return nil, err
-	}
+func (r *request) listSchemas(c *catalog.Catalog) (response, error) {
 	versions := r.listed(c.All(r.prefix()))
 	if r.flag("latestOnly") {
 		slices.Reverse(versions)
@@ -157,11 +158,7 @@ func (r *request) listSchemas() (response, error) {
 	return page(r, versions), nil
 }
 
-func (r *request) listSubjects() (response, error) {
-	c, err := r.catalog()
-	if err != nil {
-		return nil, err
-	}
+func (r *request) listSubjects(c *catalog.Catalog) (response, error) {
 	subjects := subjectsOf(r.listed(c.All(r.prefix())))
 	if r.flag("deletedOnly") {
 		subjects = slices.DeleteFunc(subjects, func(subject string) bool { _, err := c.Versions(subject, false); return err == nil })
@@ -169,43 +166,36 @@ func (r *request) listSubjects() (response, error) {
 	return page(r, subjects), nil
 }
 
-func (r *request) listVersions() (response, error) {
-	c, err := r.catalog()
-	if err != nil {
-		return nil, err
-	}
+func (r *request) listVersions(c *catalog.Catalog) (response, error) {
 	versions, err := c.Versions(r.subject, r.flag("deleted") || r.flag("deletedOnly"))
 	return page(r, numbersOf(r.listed(slices.Values(versions)))), err
 }
 
 // addressed returns the version that the path names.
-func (r *request) addressed(deleted bool) (*catalog.Catalog, *catalog.Version, error) {
+func (r *request) addressed(c *catalog.Catalog, deleted bool) (*catalog.Version, error) {
 	number, err := r.version()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	c, err := r.catalog()
-	if err != nil {
-		return nil, nil, err
-	}
-	v, err := c.Version(r.subject, number, deleted)
-	return c, v, err
+	return c.Version(r.subject, number, deleted)
 }
 
-func (r *request) formattedVersion() (*catalog.Version, error) {
-	c, v, err := r.addressed(r.flag("deleted"))
+func (r *request) formattedVersion(c *catalog.Catalog) (*catalog.Version, error) {
+	v, err := r.addressed(c, r.flag("deleted"))
 	if err != nil {
 		return nil, err
 	}
 	return r.formatted(c, v)
 }
 
-func (r *request) subjectVersion() (response, error) { return r.formattedVersion() }
+func (r *request) subjectVersion(c *catalog.Catalog) (response, error) { return r.formattedVersion(c) }
 
-func (r *request) versionText() (response, error) { return textOf(r.formattedVersion()) }
+func (r *request) versionText(c *catalog.Catalog) (response, error) {
+	return textOf(r.formattedVersion(c))
+}
 
-func (r *request) referrers() (response, error) {
-	c, v, err := r.addressed(true)
+func (r *request) referrers(c *catalog.Catalog) (response, error) {
+	v, err := r.addressed(c, true)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +220,7 @@ func (r *request) posted() (catalog.Registration, *catalog.Catalog, error) {
 	if schemas.IsSet(body.TagsAdded) || schemas.IsSet(body.TagsGone) {
 		return body.Registration, nil, catalog.Unsupported("metadata such as schema tags")
 	}
-	c, err := r.catalog()
+	c, err := r.store.Current(r.ctx)
 	return body.Registration, c, err
 }
 
@@ -273,18 +263,10 @@ func (r *request) check() (response, error) {
 	return body, err
 }
 
-func (r *request) config() (response, error) {
-	c, err := r.catalog()
-	if err != nil {
-		return nil, err
-	}
+func (r *request) config(c *catalog.Catalog) (response, error) {
 	return c.Config(r.subject, r.flag("defaultToGlobal"))
 }
 
-func (r *request) mode() (response, error) {
-	c, err := r.catalog()
-	if err != nil {
-		return nil, err
-	}
+func (r *request) mode(c *catalog.Catalog) (response, error) {
 	return c.Mode(r.subject, r.flag("defaultToGlobal"))
 }

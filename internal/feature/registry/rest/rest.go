@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -221,7 +222,11 @@ func (r *request) decode(into any) error {
 	if len(body) > maxBodyBytes {
 		return catalog.Errorf(catalog.TooLarge, "The request exceeds %d MiB.", maxBodyBytes>>20)
 	}
-	if err = cmp.Or(err, json.Unmarshal(body, into)); err != nil {
+	err = cmp.Or(err, json.Unmarshal(body, into))
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text has Go's types
+		err = fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "the body"), wrong.Value)
+	}
+	if err != nil {
 		return catalog.Errorf(http.StatusBadRequest, "The request is not valid: %.300s", err)
 	}
 	return nil

@@ -138,6 +138,8 @@ func TestLimitsOfRequests(t *testing.T) {
 	}
 	for _, c := range []struct{ contentType, body, want string }{
 		{"text/plain", sized(1), `"error_code":415`},
+		{"application/json", `{"schema":{"type":"int"}}`, "not valid: schema cannot be a JSON object"},
+		{"application/json", `[]`, "not valid: the body cannot be a JSON array"},
 		{"application/json", sized(5 << 20), "The request exceeds 4 MiB"},
 		{"application/json", sized(3 << 20), "exceed 2 MiB"},
 		{"application/json", sized(3 << 19), "max.message.bytes"},
@@ -146,6 +148,12 @@ func TestLimitsOfRequests(t *testing.T) {
 		_, body := r.call("POST", "/subjects/s/versions", c.contentType, c.body)
 		require.Contains(t, body[:min(len(body), 300)], c.want)
 	}
+}
+
+// GET returns the level as "compatibilityLevel", which PUT ignores, as in Confluent's API.
+func TestConfigWithoutALevelShowsThePresentOne(t *testing.T) {
+	_, body := newRegistry(t).call("PUT", "/config", "application/json", `{"compatibilityLevel":"NONE"}`)
+	require.JSONEq(t, `{"compatibility":"BACKWARD"}`, body)
 }
 
 func FuzzRequestsAndRecords(f *testing.F) {

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -73,10 +74,8 @@ func (r *request) setConfig() (response, error) {
 	}
 	r.describe("compatibility=%.100s", fields.Text("compatibility"))
 	return update(r, func(c *catalog.Catalog) (map[string]response, []catalog.Record, error) {
-		echo := map[string]response{}
-		if level := fields.Text("compatibility"); level != "" {
-			echo["compatibility"] = strings.ToUpper(level)
-		}
+		// A request without a level gets the present one, which shows that it has not changed that.
+		echo := map[string]response{"compatibility": cmp.Or(strings.ToUpper(fields.Text("compatibility")), c.Level(r.subject))}
 		if normalize, ok := fields["normalize"]; ok {
 			echo["normalize"] = normalize
 		}
