@@ -961,7 +961,8 @@ audit:
 registry:
   # The host:port of the built-in schema registry, such as 127.0.0.1:8081
   # (default "": disabled). Port 0 picks a free port. If the gateway
-  # authenticates clients, the registry asks for the password of a Kafka user.
+  # authenticates clients, the registry asks for the password or token of a
+  # Kafka user.
   listen: ""
 
   # The PEM file with the certificate chain of the registry (default "":

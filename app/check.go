@@ -78,11 +78,7 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	l.checkAuthorization(r.Reject)
 	l.checkScaleOut(choices, r)
 	r.RejectLines(l.checkAdvertised())
-	for _, listener := range l.Server.All() {
-		if !r.Rejected("admin.listen") && server.AddressesConflict(l.Admin.Listen, listener.Listen) {
-			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, listener.Section, listener.Listen)
-		}
-	}
+	l.checkPorts(r)
 	if g := l.Groups; g.MinSessionTimeout > g.MaxSessionTimeout {
 		r.Reject("groups.min_session_timeout", "%s is above groups.max_session_timeout, %s; lower the minimum or raise the maximum",
 			parse.FormatDuration(g.MinSessionTimeout), parse.FormatDuration(g.MaxSessionTimeout))
@@ -93,21 +89,32 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	}
 }
 
-// checkScaleOut reports conflicts between an enabled scale_out section and the other sections.
+// checkScaleOut reports a backend on which several gateways cannot be active.
 func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
-	if !l.ScaleOut.Enabled {
-		return
-	}
 	// If no module offers choices for storage.backend, the program has a backend of its own. That
 	// case is checked later, when the gateway is built.
-	if choices["storage.backend"] != nil && l.Storage.Backend != string(chosen.Iggy) {
+	if l.ScaleOut.Enabled && choices["storage.backend"] != nil && l.Storage.Backend != string(chosen.Iggy) {
 		r.RejectLines(scaleout.ErrBackend) // reports each line of the error as a problem
 	}
-	admin := server.NamedListener{Section: "admin.", ListenerConfig: server.ListenerConfig{Listen: l.Admin.Listen}}
-	for _, listener := range append(l.Server.All(), admin) {
-		if !r.Rejected("scale_out.listen") && server.AddressesConflict(l.ScaleOut.Listen, listener.Listen) {
-			r.Reject("scale_out.listen", "%q uses the same port as %slisten, %q; the listener for gateways needs its own port", l.ScaleOut.Listen, listener.Section, listener.Listen)
+}
+
+// checkPorts reports each listener for another protocol that has the port of an earlier listener.
+func (l *loaded) checkPorts(r *config.Report) {
+	earlier := l.Server.All()
+	check := func(section, listen, name string) {
+		for _, other := range earlier {
+			if key := section + "listen"; !r.Rejected(key) && server.AddressesConflict(listen, other.Listen) {
+				r.Reject(key, "%q uses the same port as %slisten, %q; %s needs its own port", listen, other.Section, other.Listen, name)
+			}
 		}
+		earlier = append(earlier, server.NamedListener{Section: section, ListenerConfig: server.ListenerConfig{Listen: listen}})
+	}
+	check("admin.", l.Admin.Listen, "the admin listener")
+	if l.ScaleOut.Enabled {
+		check("scale_out.", l.ScaleOut.Listen, "the listener for gateways")
+	}
+	if l.origin["registry.listen"] != devOrigin { // that default gives way
+		check("registry.", l.Registry.Listen, "the schema registry")
 	}
 }
 

@@ -118,3 +118,13 @@ func TestPortOfAdmin(t *testing.T) {
 	_, err = load(write(t, "{admin: {listen: '127.0.0.1:0'}, listen: '127.0.0.1:0'}"), nil, nil)
 	require.NoError(t, err, "free ports")
 }
+
+func TestPortOfRegistry(t *testing.T) {
+	t.Parallel()
+	for _, other := range []string{"listen", "admin.listen"} {
+		_, err := load("", nil, map[string]string{"registry.listen": ":8081", other: "127.0.0.1:8081"}, gateway.Plugins())
+		require.ErrorContains(t, err, `registry.listen: ":8081" uses the same port as `+other+`, "127.0.0.1:8081"; the schema registry needs its own port`)
+		_, err = load("", nil, map[string]string{"dev": "true", other: "127.0.0.1:8081"}, gateway.Plugins())
+		require.NoError(t, err, "the default of --dev gives way")
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/offsetfile"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/feature/registry"
 )
 
 // This file implements "offsets export" and "offsets import", which open the backend directly while
@@ -132,6 +133,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 		fx.Options(p.modules...),
 		fx.Decorate(func() *server.Server { return nil }), // keeps the server from being created
 		fx.Decorate(func() coordinator.Coordinator { return nil }),
+		fx.Supply(registry.Idle(true)),
 		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{failed} }),
 		fx.Populate(&store),
 	)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -63,6 +64,17 @@ func TestOffsetsOfNoStore(t *testing.T) {
 			": pass the gateway's --config or --storage.dir\n"}, offsets(t, folder, someOffsets, command))
 		require.NoDirExists(t, folder)
 	}
+}
+
+// The command follows no replica.source, so its registry would let a replica assign IDs.
+func TestOffsetsServesNoRegistry(t *testing.T) {
+	folder := t.TempDir()
+	makeTopic(t, folder)
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer taken.Close()
+	require.Equal(t, outcome{exitOK, "", "kafka-gateway: exported 0 committed offsets\n"},
+		offsets(t, folder, "", "export", "--registry.listen="+taken.Addr().String(), "--plugins.schemaregistry.topics=orders"))
 }
 
 func TestOffsetsInAndOut(t *testing.T) {

@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/feature/registry/store"
 )
 
 // flushOnIggy returns a warning that lists the topics whose flush settings the Iggy backend cannot
@@ -25,7 +28,7 @@ func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Fin
 	}
 	var flushing []string
 	for _, topic := range described {
-		if slices.ContainsFunc(topic.Configs, asksForFlush) {
+		if slices.ContainsFunc(topic.Configs, asksForFlush) && !ofRegistry(topic) {
 			flushing = append(flushing, topic.Name)
 		}
 	}
@@ -37,6 +40,15 @@ func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Fin
 		fmt.Sprintf("flush.messages and flush.ms have no effect with Iggy, except when a topic is created on Iggy 0.9 or later, and are set on: %s", strings.Join(flushing, ", ")),
 		"on Iggy 0.8, set system.partition.enforce_fsync = true and messages_required_to_save = 1 in the server; "+
 			"on Iggy 0.9 or later, create the topics with these configs or with iggy.durability: fsync; then remove these topic configs")}
+}
+
+// ofRegistry reports whether a topic may be that of the built-in schema registry, which sets
+// flush.messages only when it creates the topic, on Iggy 0.9 or later.
+func ofRegistry(topic kadm.ResourceConfig) bool {
+	return topic.Name == store.TopicName &&
+		slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool {
+			return c.Key == topicconfig.Format && c.MaybeValue() == topicconfig.FormatBatch
+		})
 }
 
 // asksForFlush reports whether c sets flush.messages or flush.ms below Kafka's default,

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/httpserver"
 	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
 	"github.com/iggykafka/gateway/internal/feature/registry/rest"
@@ -24,8 +26,42 @@ const listenerName = "schema.registry"
 type policy struct {
 	sasl       *sasl.Sasl
 	passwords  httpserver.Passwords
+	tokens     sasl.Mechanism
 	authorizer security.Authorizer
 	audit      security.Audit
+}
+
+func (p policy) authenticates() bool { return p.passwords != nil || p.tokens != nil }
+
+// offeredTokens returns OAUTHBEARER if Kafka clients can use it, and otherwise nil.
+func offeredTokens(s *sasl.Sasl, listeners []server.NamedListener, all []sasl.Mechanism) sasl.Mechanism {
+	for _, m := range all {
+		if m.Name() == "OAUTHBEARER" && slices.ContainsFunc(listeners, func(l server.NamedListener) bool {
+			return strings.HasPrefix(l.Protocol, "SASL") && slices.Contains(s.Offered(l.Mechanisms), m.Name())
+		}) {
+			return bearer{Mechanism: m}
+		}
+	}
+	return nil
+}
+
+// bearer is OAUTHBEARER without its error challenge. A failure counts, and is logged, only after the
+// reply to that, which an HTTP client never sends.
+type bearer struct {
+	sasl.Mechanism
+	exchange sasl.Exchange
+}
+
+func (b bearer) Begin(who security.Requester) sasl.Exchange {
+	return bearer{exchange: b.Mechanism.Begin(who)}
+}
+
+func (b bearer) Next(ctx context.Context, message []byte) ([]byte, *sasl.Login, error) {
+	response, login, err := b.exchange.Next(ctx, message)
+	if refused, ok := errors.AsType[*sasl.Refused](err); ok {
+		refused.Answer = nil
+	}
+	return response, login, err
 }
 
 // guard authenticates every request, and has the API authorize it.
@@ -33,17 +69,22 @@ func (p policy) guard(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := client{p, httpserver.Anonymous(r, listenerName)}
 		var err error
-		if p.passwords != nil {
+		switch header := r.Header.Get("Authorization"); {
+		case p.tokens != nil && strings.HasPrefix(strings.ToLower(header), "bearer "):
+			c.who.Principal, err = p.sasl.Verify(r.Context(), c.who, p.tokens, []byte("n,,\x01auth="+header+"\x01\x01"))
+		case p.passwords != nil:
 			c.who, err = p.passwords.Authenticate(r, p.sasl, listenerName)
+		case p.tokens != nil:
+			err = &sasl.Refused{}
 		}
 		switch {
 		case err == nil:
 			api.ServeHTTP(w, r.WithContext(rest.WithAccess(r.Context(), c)))
 		case errors.As(err, new(*sasl.Refused)):
 			w.Header().Set("WWW-Authenticate", `Basic realm="Schema registry", charset="UTF-8"`)
-			rest.WriteError(w, catalog.Errorf(http.StatusUnauthorized, "Authenticate with the name and password of a Kafka user."))
+			rest.WriteError(w, catalog.Errorf(http.StatusUnauthorized, "Authenticate as a Kafka user, with a password or token that the gateway's listeners accept."))
 		default:
-			rest.WriteError(w, catalog.Errorf(http.StatusServiceUnavailable, "The password cannot be checked at the moment; see the gateway's audit log."))
+			rest.WriteError(w, catalog.Errorf(http.StatusServiceUnavailable, "The credentials cannot be checked at the moment; see the gateway's audit log."))
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	// Listen is the host:port of the built-in schema registry, such as 127.0.0.1:8081
 	// (default "": disabled). Port 0 picks a free port. If the gateway authenticates clients,
-	// the registry asks for the password of a Kafka user.
+	// the registry asks for the password or token of a Kafka user.
 	Listen string `koanf:"listen"`
 	// Certificate is the PEM file with the certificate chain of the registry (default "":
 	// tls.certificate). With either, the registry serves HTTPS. It is reloaded when it changes.

@@ -41,6 +41,7 @@ type Listener struct {
 	dev      bool
 	devHosts []string
 
+	socket  net.Listener
 	url     atomic.Pointer[string]
 	server  *http.Server
 	running *tasks.Group
@@ -54,30 +55,33 @@ func (l *Listener) URL() string {
 	return ""
 }
 
-func (l *Listener) listen(ctx context.Context) (net.Listener, error) {
-	ln, err := network.Listen(ctx, l.network, new(net.ListenConfig), l.address)
-	if err != nil {
-		return nil, fmt.Errorf(`registry.listen: %w; set another address, or "" for no schema registry`, err)
+// bind opens the socket, unless it is open.
+func (l *Listener) bind(ctx context.Context) (err error) {
+	if l.socket != nil {
+		return nil
 	}
-	return ln, nil
+	if l.socket, err = network.Listen(ctx, l.network, new(net.ListenConfig), l.address); err != nil {
+		return fmt.Errorf(`registry.listen: %w; set another address, or "" for no schema registry`, err)
+	}
+	return nil
 }
 
 // start serves the API. secure is nil for plain HTTP.
 func (l *Listener) start(ctx context.Context, api http.Handler, p policy, secure *tls.Config) error {
-	ln, err := l.listen(ctx)
-	if err != nil {
+	if err := l.bind(ctx); err != nil {
 		return err
 	}
+	ln := l.socket
 	url, loopback := "http://"+ln.Addr().String(), ln.Addr().(*net.TCPAddr).IP.IsLoopback()
 	if ln = httpserver.SkipProxyHeaders(ln, l.proxies); secure != nil {
 		ln, url = tls.NewListener(ln, secure), "https://"+ln.Addr().String()
 	}
 	switch {
 	case loopback:
-	case p.passwords == nil:
+	case !p.authenticates():
 		l.log.Warn("the schema registry has no authentication and is not bound to the loopback interface", zap.String("url", url))
 	case secure == nil:
-		l.log.Warn("clients send passwords to the schema registry in plaintext: set registry.certificate", zap.String("url", url))
+		l.log.Warn("clients send credentials to the schema registry in plaintext: set registry.certificate", zap.String("url", url))
 	}
 	httpLog, _ := zap.NewStdLogAt(l.log, zap.DebugLevel) // the level is valid
 	l.running = tasks.New()

@@ -55,6 +55,9 @@ const (
 	refreshInterval = 10 * time.Second
 )
 
+// Idle keeps the registry from listening and from writing, while a command has opened the store.
+type Idle bool
+
 type settings struct {
 	fx.In
 	Config  Config          `optional:"true"`
@@ -62,24 +65,29 @@ type settings struct {
 	Admin   admin.Config    `optional:"true"`
 	Dev     devmode.Mode    `optional:"true"`
 	Network network.Network `optional:"true"`
+	Idle    Idle            `optional:"true"`
 	Log     *zap.Logger
 }
 
 // provide decides whether the registry is on. It must not depend on the backend, because plugins
 // that use the registry may decorate that.
-func provide(s settings) (*Listener, *schemas.Local) {
+func provide(s settings, lifecycle fx.Lifecycle) (*Listener, *schemas.Local) {
 	l := &Listener{address: s.Config.Listen, log: s.Log.Named("registry"), network: s.Network, proxies: httpserver.TrustedProxies(s.Server)}
 	l.dev, l.devHosts = s.Dev.On, strings.Split(s.Admin.ActionHosts, ",")
 	if l.address == "" {
 		return l, nil
 	}
-	if s.Dev.Changed(listenKey) { // whoever has the port may be a registry that needs the topic
-		ln, err := l.listen(context.Background())
+	if s.Dev.Changed(listenKey) && !bool(s.Idle) { // whoever has the port may be a registry that needs the topic
+		err := errors.New("another listener of the gateway has it")
+		if !server.AddressesConflict(l.address, s.Admin.Listen) &&
+			!slices.ContainsFunc(s.Server.All(), func(kafka server.NamedListener) bool { return server.AddressesConflict(l.address, kafka.Listen) }) {
+			err = l.bind(context.Background()) // the socket is kept, because the decision cannot be undone
+		}
 		if err != nil {
 			l.log.Warn("the schema registry stays off, because its port is not available", zap.Error(err))
 			return l, nil
 		}
-		_ = ln.Close() // it has accepted nothing
+		lifecycle.Append(fx.StopHook(func() { _ = l.socket.Close() })) // in case the start fails before the registry's
 	}
 	return l, new(schemas.Local)
 }
@@ -113,7 +121,7 @@ type params struct {
 }
 
 func attach(p params) error {
-	if p.Local == nil {
+	if p.Local == nil || p.Settings.Idle {
 		return nil
 	}
 	access, err := p.policy()
@@ -168,7 +176,7 @@ func keepCurrent(ctx context.Context, state *store.Store, log *zap.Logger) {
 	tasks.Every(ctx, refreshInterval, refresh)
 }
 
-// policy requires a password if any listener can authenticate its clients.
+// policy requires a password or a token if any listener can authenticate its clients.
 func (p params) policy() (policy, error) {
 	access, listeners := policy{sasl: p.Sasl, authorizer: p.Authorizer, audit: p.Audit}, p.Settings.Server.All()
 	if !slices.ContainsFunc(listeners, func(l server.NamedListener) bool {
@@ -177,11 +185,12 @@ func (p params) policy() (policy, error) {
 		return access, nil
 	}
 	if p.Sasl != nil {
+		access.tokens = offeredTokens(p.Sasl, listeners, p.Mechanisms)
 		access.passwords = httpserver.OfferedPasswords(p.Sasl, listeners, p.Mechanisms, p.Users)
 	}
-	if access.passwords == nil {
-		return access, errors.New("registry.listen: the gateway authenticates clients, but accepts no passwords, which the schema registry needs; " +
-			"offer PLAIN or a SCRAM mechanism in sasl.mechanisms, and on a SASL listener if there is one, or set registry.listen to \"\"")
+	if !access.authenticates() {
+		return access, errors.New("registry.listen: the gateway authenticates clients, but accepts no passwords or tokens, which the schema registry needs; " +
+			"offer PLAIN, OAUTHBEARER or a SCRAM mechanism in sasl.mechanisms, and on a SASL listener if there is one, or set registry.listen to \"\"")
 	}
 	return access, nil
 }

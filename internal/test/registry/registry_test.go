@@ -3,9 +3,11 @@ package registry_test
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"crypto/pbkdf2"
 	"crypto/sha512"
 	"crypto/tls"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,7 +16,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,6 +28,7 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/pluginconfig"
@@ -186,6 +191,9 @@ func TestOnIggy(t *testing.T) {
 			want = "The registry is read-only, because _schemas cannot be created"
 		}
 		require.Contains(t, g.run("schemas create s $DIR/order.avsc --registry $URL"), want)
+		for _, finding := range doctor.Examine(t.Context(), doctor.Setup{Bootstrap: []string{g.addr}}) {
+			require.NotContains(t, finding.Text, "_schemas", "the registry's own topic configs are right")
+		}
 	})
 }
 
@@ -238,4 +246,38 @@ func TestSecurity(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, http.StatusMisdirectedRequest, resp.StatusCode)
+}
+
+func TestBearerTokens(t *testing.T) {
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	keys := filepath.Join(t.TempDir(), "keys.json")
+	require.NoError(t, os.WriteFile(keys, fmt.Appendf(nil, `{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"key","x":%q}]}`, base64.RawURLEncoding.EncodeToString(public)), 0o600))
+	for _, offered := range []string{"OAUTHBEARER", "SCRAM-SHA-512"} {
+		core, logs := observer.New(zap.InfoLevel)
+		g := start(t, gatewaytest.ACLs(), gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT", Mechanisms: []string{offered}}, new(string)),
+			fx.Decorate(func(*zap.Logger) *zap.Logger { return zap.New(core) }),
+			gatewaytest.Config(func(c *app.Config) {
+				o := &c.SASL.OAuthBearer
+				o.JWKS, o.Algorithms, o.AllowUnverifiedIssuer, o.AllowUnverifiedAudience, c.SASL.Logins.FailureDelay = keys, []string{"EdDSA"}, true, true, 0
+			}))
+		require.NotContains(t, g.run("acls create --allow-principal User:alice --topic _schemas --operation read -b $ADDR"), "error")
+		list := func(user string, lasts time.Duration) string {
+			token := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{"sub": user, "iat": 1, "exp": time.Now().Add(lasts).Unix()})
+			token.Header["kid"] = "key"
+			signed, err := token.SignedString(private)
+			require.NoError(t, err)
+			return g.run("schemas list --registry $URL --registry-token-file " + g.save("token", signed))
+		}
+		const refused = "401 Unauthorized"
+		require.Contains(t, g.run("schemas list --registry $URL"), refused)
+		if offered != "OAUTHBEARER" {
+			require.Contains(t, list("alice", time.Hour), refused, "no Kafka client can use a token")
+			continue
+		}
+		require.Contains(t, list("alice", -time.Hour), refused)
+		require.NotZero(t, logs.FilterField(zap.String("listener", "schema.registry")).FilterField(zap.String("mechanism", offered)).Len(), "the failure is audited")
+		require.Equal(t, "SUBJECT VERSION ID TYPE", list("alice", time.Hour))
+		require.Contains(t, list("bob", time.Hour), "User:bob needs READ")
+	}
 }
