@@ -27,6 +27,17 @@ func (w *workload) consume(ctx context.Context) error {
 	return w.rounds(ctx, func(client *kgo.Client) error {
 		defer client.AllowRebalance()
 		began, fetches, next := time.Now(), client.PollFetches(w.running), map[int32]kgo.EpochOffset{}
+		var failure error
+		for _, fetch := range fetches.Errors() {
+			if _, rewound := errors.AsType[*kgo.ErrDataLoss](fetch.Err); rewound {
+				// The client goes on from where the log was cut. A new one would start at the group's
+				// offset, which may lie beyond that too, and get the same error.
+				w.recorder.update(func(*anomaly.History, *Counts) { delete(runs, fetch.Partition) })
+			} else if _, rejoins := errors.AsType[*kgo.ErrGroupSession](fetch.Err); !rejoins {
+				failure = cmp.Or(failure, fetch.Err)
+			}
+			w.monitor.noteError(commits, fetch.Err)
+		}
 		for r := range fetches.RecordsAll() {
 			read := decode(r)
 			next[r.Partition] = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
@@ -42,12 +53,7 @@ func (w *workload) consume(ctx context.Context) error {
 			// Reading first keeps the commit from hiding that an earlier one was lost.
 			w.monitor.noteError(commits, cmp.Or(w.readOffsets(ctx, client), w.commit(ctx, client, next, began)))
 		}
-		err := fetches.Err()
-		if _, rejoins := errors.AsType[*kgo.ErrGroupSession](err); rejoins {
-			w.monitor.noteError(commits, err)
-			return nil
-		}
-		return err
+		return failure
 	},
 		kgo.ConsumerGroup(w.cluster.name), kgo.ConsumeTopics(w.cluster.name), kgo.Balancers(kgo.RangeBalancer()),
 		kgo.SessionTimeout(sessionTimeout), kgo.RebalanceTimeout(sessionTimeout), kgo.HeartbeatInterval(time.Second),

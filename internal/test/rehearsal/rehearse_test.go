@@ -53,6 +53,18 @@ func TestPowerFailureWithoutSyncFails(t *testing.T) {
 	})
 }
 
+func TestConsumerResumesIfItsOffsetOutlivesTheRecords(t *testing.T) {
+	play(t, embedded(false), func(s *scene) {
+		p := s.rehearse("--json --duration 3s --wait 30s")
+		require.NoError(s.t, s.run("topics create orders")) // This syncs the committed offsets, but no record.
+		s.cutPower(time.Second)
+		r := p.report(rehearsal.Failed)
+		require.Positive(s.t, count(r, anomaly.Lost))
+		require.Len(s.t, r.Interruptions, 1)
+		require.True(s.t, r.Interruptions[0].Recovered, p.out.String())
+	})
+}
+
 func TestPromotionOfAReplicaFails(t *testing.T) {
 	play(t, embedded(true), func(s *scene) {
 		replica := s.Add()
