@@ -21,15 +21,19 @@ func wrap(f vfs.File, err error) (vfs.File, error) {
 	}
 	var stat unix.Statfs_t
 	fd := int(f.Fd()) // #nosec G115 -- a file descriptor
-	if unix.Fstatfs(fd, &stat) != nil || stat.Type != unix.EXT4_SUPER_MAGIC || stat.Flags&unix.ST_RDONLY != 0 {
+	if unix.Fstatfs(fd, &stat) != nil || !writableExt4(&stat) {
 		return f, nil
 	}
-	return ext4File{f, fd}, nil
+	return ext4File{f, func() error { return unix.Fremovexattr(fd, absentAttribute) }}, nil
+}
+
+func writableExt4(stat *unix.Statfs_t) bool {
+	return stat.Type == unix.EXT4_SUPER_MAGIC && stat.Flags&unix.ST_RDONLY == 0
 }
 
 type ext4File struct {
 	vfs.File
-	fd int
+	removeAttribute func() error
 }
 
 func (f ext4File) Sync() error     { return f.confirm(f.File.Sync()) }
@@ -42,7 +46,7 @@ func (f ext4File) confirm(synced error) error {
 	if synced != nil {
 		return synced
 	}
-	if err := unix.Fremovexattr(f.fd, absentAttribute); errors.Is(err, unix.EROFS) || errors.Is(err, unix.EIO) {
+	if err := f.removeAttribute(); errors.Is(err, unix.EROFS) || errors.Is(err, unix.EIO) {
 		return fmt.Errorf("the ext4 journal has failed: %w", err)
 	}
 	return nil

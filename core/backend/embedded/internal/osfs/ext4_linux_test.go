@@ -11,11 +11,40 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// confirmingFile is a file whose syncs succeed, whatever has become of the journal.
-type confirmingFile struct{ vfs.File }
+// fixedFile is a file whose syncs return err, whatever has become of the journal.
+type fixedFile struct {
+	vfs.File
+	err error
+}
 
-func (confirmingFile) Sync() error     { return nil }
-func (confirmingFile) SyncData() error { return nil }
+func (f fixedFile) Sync() error     { return f.err }
+func (f fixedFile) SyncData() error { return f.err }
+
+func TestSyncSucceedsOnlyWithAWorkingJournal(t *testing.T) {
+	for _, c := range []struct{ synced, removed, want error }{
+		{nil, unix.ENODATA, nil},
+		{nil, unix.EOPNOTSUPP, nil},
+		{nil, unix.EROFS, unix.EROFS},
+		{nil, unix.EIO, unix.EIO},
+		{unix.ENOSPC, unix.ENODATA, unix.ENOSPC},
+	} {
+		file := ext4File{fixedFile{err: c.synced}, func() error { return c.removed }}
+		require.ErrorIs(t, file.Sync(), c.want)
+		require.ErrorIs(t, file.SyncData(), c.want)
+	}
+}
+
+func TestOnlyAWritableExt4IsChecked(t *testing.T) {
+	require.True(t, writableExt4(&unix.Statfs_t{Type: unix.EXT4_SUPER_MAGIC, Flags: unix.ST_NOATIME}))
+	require.False(t, writableExt4(&unix.Statfs_t{Type: unix.EXT4_SUPER_MAGIC, Flags: unix.ST_RDONLY}))
+	require.False(t, writableExt4(&unix.Statfs_t{Type: unix.XFS_SUPER_MAGIC}))
+
+	other, err := Default.OpenDir("/proc")
+	require.NoError(t, err)
+	defer other.Close()
+	_, checked := other.(ext4File)
+	require.False(t, checked)
+}
 
 // The race that makes ext4 confirm a lost sync is left to TestStressMovedVolume in clienttest/failover.
 func TestSyncFailsOnceTheJournalHasAborted(t *testing.T) {
@@ -33,13 +62,13 @@ func TestSyncFailsOnceTheJournalHasAborted(t *testing.T) {
 	plain, err := vfs.Default.Create(filepath.Join(dir, "file"), vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
 	defer plain.Close()
-	file, err := wrap(confirmingFile{plain}, nil)
+	file, err := wrap(fixedFile{File: plain}, nil)
 	require.NoError(t, err)
 	require.NoError(t, file.Sync())
 	require.NoError(t, file.SyncData())
 
 	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH
-	require.NoError(t, unix.IoctlSetPointerInt(file.(ext4File).fd, shutDown, withoutFlush))
+	require.NoError(t, unix.IoctlSetPointerInt(int(plain.Fd()), shutDown, withoutFlush))
 	require.ErrorContains(t, file.Sync(), "the ext4 journal has failed")
 	require.ErrorContains(t, file.SyncData(), "the ext4 journal has failed")
 }
