@@ -149,10 +149,15 @@ mutants: ## plant each bug whose name matches MUTANT (default: all), and fail un
 	$(GO) test -vet=off -timeout 2h -run '^TestMutantsAreFound$$/$(MUTANT)' -v ./clienttest/simulation -mutants -first $(FIRST) $(SIMFLAGS)
 
 # The embedded store's code for syncs, flushes, checkpoints and recovery.
-STORE_CODE := sync.go flush.go checkpoint.go checkpointer.go recover.go scan.go writeback.go append.go:roll,write partition.go:syncFiles,checkSync files.go:sync
+STORE_CODE := sync.go flush.go checkpoint.go checkpointer.go recover.go scan.go writeback.go append.go:roll,write partition.go:syncFiles,checkSync files.go:sync \
+	load.go:loadAll,load,listFiles reopen.go volume.go datadir.go:probe,syncTopicDir epochs.go:storeEpoch remover.go \
+	compactswap.go:rewrite,write,commitChange,remove,replace,swapMetadata compactwrite.go:prepare compacttxn.go:syncMarkers \
+	meta.go:openMeta,pauseStatistics,apply,fail,rejectsCommits,close,abandon metacheck.go:initialize,inspectMeta \
+	unsynced.go entries.go:change walfs.go failstop.go
 
 mutate-store: ## make every small change to the embedded store's syncs and recovery, and fail unless a test notices it
 	cd core/backend/embedded && $(GO) run ../../../internal/test/mutate -split 'Scenarios|Durability' -only '$(MUTANT)' $(STORE_CODE)
+	cd core/backend/embedded/internal/osfs && $(GO) run ../../../../../internal/test/mutate -flags -test.short -only '$(MUTANT)' ext4_linux.go
 
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh

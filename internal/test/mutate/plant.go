@@ -38,7 +38,8 @@ type planter struct {
 
 var (
 	// durableCall matches the functions that store something and return only an error.
-	durableCall = regexp.MustCompile(`^(syncDir|syncTopicDir|writeBack\w+)$|\.(sync|syncFiles?|syncTo|Sync|SyncData|flush|commit|save|saveProcess|raiseLayout)$`)
+	durableCall = regexp.MustCompile(`^(sync|syncDir|syncTopicDir|writeBack\w+|writeFile)$|` +
+		`\.(sync|syncFiles?|syncMarkers|syncTo|Sync|SyncData|SyncWait|[fF]lush|Rename|commit|commitChange|save|saveProcess|storeEpoch|raiseLayout)$`)
 	// plumbing matches the statements whose removal only hangs, leaks or changes a log line.
 	plumbing = regexp.MustCompile(`\.R?(Unl|L)ock\(\)$|\.(Close|release|Wait)\(\)$|\.(Info|Warn|Error|Debug)\(|^fields = |^_ = `)
 	// boundary maps each comparison to the one that differs for equal operands.
