@@ -64,6 +64,23 @@ func echo(_ context.Context, _ handler.Call, req *kmsg.HeartbeatRequest) (*kmsg.
 	return resp, nil
 }
 
+func TestWarningsAboutVersionsAreLimited(t *testing.T) {
+	t.Parallel()
+	r := start(t, nil, dispatchtest.Heartbeat(nil))
+	const clients = 100
+	for range clients {
+		c, b := r.dial(), frame(quick(0), 4, 1)
+		binary.BigEndian.PutUint16(b[6:], 5)
+		c.sendRaw(b)
+		c.expectClosed()
+	}
+	r.closed("unsupported_version", clients)
+	warnings := r.logs.FilterLevelExact(zap.WarnLevel).All()
+	require.Less(t, len(warnings), clients)
+	require.Contains(t, warnings[0].ContextMap()["error"], "Heartbeat (key 12) v5: unsupported API version (supported: 0 to 4)")
+	require.NotEmpty(t, warnings[0].ContextMap()["client"])
+}
+
 // What a client may ask that is not served.
 func TestNotServed(t *testing.T) {
 	t.Parallel()
@@ -92,8 +109,8 @@ func TestNotServed(t *testing.T) {
 	sasl.expectClosed()
 	r.closed("unknown_key", 1)
 	require.Equal(t, 2, r.logs.Len(), "one line each")
-	for _, line := range r.logs.All() {
-		require.Equal(t, zap.DebugLevel, line.Level)
+	for i, line := range r.logs.All() {
+		require.Equal(t, i == 0, line.Level == zap.WarnLevel, "only the version is a warning")
 		require.Equal(t, "test", line.ContextMap()["client_id"])
 	}
 }

@@ -113,7 +113,12 @@ func (c *conn) report(err error) {
 		return
 	}
 	c.tellAudit(err)
-	line := c.s.log.Check(levelOf(reason), "connection closed")
+	level, message := levelOf(reason), "connection closed"
+	if reason == dispatch.UnsupportedVersion && c.s.versionWarnings.Allow() {
+		// The client sees only a closed connection, so nobody but the operator can learn the cause.
+		level, message = zapcore.WarnLevel, "refused a client that uses an unsupported API version"
+	}
+	line := c.s.log.Check(level, message)
 	if line == nil {
 		return
 	}

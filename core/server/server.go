@@ -78,6 +78,7 @@ type Server struct {
 	rates     *rates
 
 	toldSuspect, toldFull rate.Sometimes
+	versionWarnings       *rate.Limiter // limits the log lines about unsupported API versions
 }
 
 // collaborators are a server's optional dependencies.
@@ -130,6 +131,7 @@ func New(
 		return nil, err
 	}
 	s.toldSuspect.Interval, s.toldFull.Interval = time.Minute, time.Minute
+	s.versionWarnings = rate.NewLimiter(rate.Every(10*time.Second), 10)
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }
 	if s.computing = s.with.turns; s.computing == nil {
