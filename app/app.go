@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/app/tuning"
+	"github.com/iggykafka/gateway/internal/common/errorname"
 )
 
 // Exit codes of the program.
@@ -106,6 +107,6 @@ var errReported = errors.New("the problem has been reported")
 func (p program) printError(err error) {
 	for line := range strings.Lines(err.Error()) {
 		line = strings.ReplaceAll(strings.TrimSpace(line), "\t", " ")
-		fmt.Fprintf(p.err, "kafka-gateway: %s\n", cli.Printable(line))
+		fmt.Fprintf(p.err, "kafka-gateway: %s\n", cli.Printable(errorname.Current(line)))
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/internal/common/errorname"
 )
 
 // truncatingCore truncates long log fields, whose content may come from clients.
@@ -47,11 +49,15 @@ func (s truncatingCore) With(fields []zapcore.Field) zapcore.Core {
 }
 
 // truncateFields truncates strings, errors and fmt.Stringer values. Stack traces are kept whole:
-// they are zap.ByteString fields, and clients do not control them.
+// they are zap.ByteString fields, and clients do not control them. Errors also get Kafka's current names.
 func truncateFields(fields []zapcore.Field) []zapcore.Field {
 	kept := slices.Clone(fields) // the slice belongs to the caller
 	for i, f := range kept {
-		if text := textOf(f); len(text) > maxField {
+		text := textOf(f)
+		if current := errorname.Current(text); current != text && f.Type == zapcore.ErrorType {
+			text, kept[i] = current, zap.String(f.Key, current)
+		}
+		if len(text) > maxField {
 			kept[i] = zap.String(f.Key, strings.ToValidUTF8(text[:maxField], "")+"…")
 		}
 	}

@@ -233,7 +233,7 @@ func firstFatalError(fetches kgo.Fetches, notes io.Writer) error {
 		switch {
 		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):
 		case errors.As(f.Err, new(*kgo.ErrDataLoss)), errors.As(f.Err, new(*kgo.ErrGroupSession)) && !denied(f.Err):
-			fmt.Fprintln(notes, "kafka-gateway: warning:", Printable(f.Err.Error()))
+			fmt.Fprintln(notes, "kafka-gateway: warning:", printableMessage(f.Err.Error()))
 		case f.Topic == "":
 			return f.Err
 		default:

@@ -164,7 +164,7 @@ type display struct {
 
 // say prints a message above the status line.
 func (d display) say(format string, args ...any) {
-	d.errs.Println(Printable(fmt.Sprintf(format, args...)))
+	d.errs.Println(printableMessage(fmt.Sprintf(format, args...)))
 }
 
 // tidyLists removes white space and empty items from the address, topic and group flags. Group

@@ -71,6 +71,6 @@ func (o *outageTracker) report(w io.Writer) {
 	o.messages = nil
 	o.mu.Unlock()
 	for _, message := range messages {
-		fmt.Fprintln(w, "kafka-gateway:", Printable(message))
+		fmt.Fprintln(w, "kafka-gateway:", printableMessage(message))
 	}
 }

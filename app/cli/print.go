@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/common/errorname"
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
@@ -36,7 +37,7 @@ type table struct{ rows [][]string }
 func (t *table) row(cells ...any) {
 	row := make([]string, len(cells))
 	for i, cell := range cells {
-		row[i] = cmp.Or(Printable(fmt.Sprint(cell)), "-")
+		row[i] = cmp.Or(printableMessage(fmt.Sprint(cell)), "-")
 	}
 	t.rows = append(t.rows, row)
 }
@@ -61,6 +62,9 @@ func (o *options) print(w io.Writer, output result) error {
 // colours or reverse the direction of a line, as in \x1b or \u202e. The output may contain
 // such characters, because names come from other clients and error messages from servers.
 func Printable(text string) string { return escape.Text(text) }
+
+// printableMessage is [Printable] for text that may quote an error, and is no record.
+func printableMessage(text string) string { return Printable(errorname.Current(text)) }
 
 // WriteJSON writes a value as indented JSON. Control and invisible characters are written as JSON
 // escapes, which does not change the decoded value.

@@ -83,7 +83,7 @@ func (o *options) runRehearsal(c *cobra.Command, config rehearsal.Config) (rehea
 	log, logged, onTerminal := status.Above(c.ErrOrStderr()), time.Now(), terminal.Is(c.ErrOrStderr())
 	config.Log = func(event string) {
 		logged = time.Now()
-		fmt.Fprintln(log, logged.Format(time.TimeOnly), Printable(event))
+		fmt.Fprintln(log, logged.Format(time.TimeOnly), printableMessage(event))
 	}
 	config.Progress = func(done rehearsal.Counts) {
 		if status.Note(describeCounts(done)); !onTerminal && time.Since(logged) >= progressLineEvery {
