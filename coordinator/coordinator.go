@@ -302,6 +302,14 @@ type Rebalance struct {
 	Reason string
 }
 
+// RebalanceWatcher is the optional capability to report what holds up a rebalance, in a group of any
+// type. Callers find it with [As].
+type RebalanceWatcher interface {
+	// AwaitedMembers returns the members that a rebalance waits for, by ID, each with the time at which
+	// the group stops waiting. It does not apply expired timeouts.
+	AwaitedMembers(group string) map[string]time.Time
+}
+
 // Counter reports totals across all groups.
 type Counter interface {
 	// Count returns the current totals. It is cheap, because it does not visit any group.

@@ -23,14 +23,19 @@ type Env struct {
 	Reserve func(group.Usage) bool
 	// AssignorFailed is called with each error of an assignor.
 	AssignorFailed func(group, assignor string, err error)
+	// OnOverdue is [group.Group.OnOverdue] for groups of both protocols. It may be nil.
+	OnOverdue func(group string, m coordinator.MemberDescription)
 }
 
 // newClassic returns an empty classic group.
 func (e *Env) newClassic(id string) *group.Group {
+	create := group.New
 	if e.Keep {
-		return group.NewPersistent(id, e.Config)
+		create = group.NewPersistent
 	}
-	return group.New(id, e.Config)
+	g := create(id, e.Config)
+	g.OnOverdue = e.OnOverdue
+	return g
 }
 
 // These are the estimated memory sizes of a group's parts in bytes, excluding their strings. Each

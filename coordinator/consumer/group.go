@@ -212,6 +212,14 @@ func (g *Group) List() coordinator.Listing { return g.current().List() }
 // History returns the last rebalances since the protocol changed, oldest first.
 func (g *Group) History() []coordinator.Rebalance { return g.current().History() }
 
+// AwaitedMembers returns the members that a rebalance waits for; see [coordinator.RebalanceWatcher].
+func (g *Group) AwaitedMembers() map[string]time.Time {
+	if g.classic != nil {
+		return group.AwaitedMembers(g.classic)
+	}
+	return g.consumer.AwaitedMembers()
+}
+
 // Snapshot returns the state to save; see [Restore].
 func (g *Group) Snapshot() []byte { return g.current().Snapshot() }
 

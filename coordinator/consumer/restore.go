@@ -19,6 +19,7 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 		if g.classic, err = group.Restore(id, env.Config, snapshot, now); err != nil {
 			return nil, err
 		}
+		g.classic.OnOverdue = env.OnOverdue
 		return g, nil
 	}
 	r := codec.NewReader(snapshot[1:])

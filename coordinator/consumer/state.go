@@ -45,7 +45,7 @@ type state struct {
 // outlive their members.
 func (g *Group) newState() *state {
 	roster := machine.NewRoster[*member](g.id, coordinator.TypeConsumer, machine.Env{
-		Config: g.env.Config, Persistent: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve,
+		Config: g.env.Config, Persistent: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve, OnOverdue: g.env.OnOverdue,
 	})
 	roster.Account = &g.account // tracks the group's share of the limits on members and memory
 	return &state{

@@ -3,8 +3,11 @@ package durable
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/host"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // This file passes each call on to c.host, which runs the groups in memory. Most calls first check
@@ -128,3 +131,9 @@ func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []stri
 
 // CountMembers implements [coordinator.MemberCounter].
 func (c *Coordinator) CountMembers(group string) int { return c.host.CountMembers(group) }
+
+// AwaitedMembers implements [coordinator.RebalanceWatcher].
+func (c *Coordinator) AwaitedMembers(group string) (awaited map[string]time.Time) {
+	c.host.InspectGroup(group, func(g host.Summary) { awaited = g.(machine.Machine).AwaitedMembers() })
+	return awaited
+}

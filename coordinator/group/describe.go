@@ -1,6 +1,8 @@
 package group
 
 import (
+	"time"
+
 	"github.com/iggykafka/gateway/coordinator"
 )
 
@@ -45,18 +47,25 @@ func (g *Group) Describe() coordinator.Description {
 	}
 	d.Members = make([]coordinator.MemberDescription, len(g.members))
 	for i, m := range g.members {
-		d.Members[i] = coordinator.MemberDescription{
-			MemberID:   m.id,
-			InstanceID: m.instance,
-			ClientID:   m.clientID,
-			ClientHost: m.clientHost,
-			Assignment: m.assignment,
-		}
+		d.Members[i] = m.identify()
+		d.Members[i].Assignment = m.assignment
 		if withMetadata {
 			d.Members[i].Metadata = m.metadata(protocol)
 		}
 	}
 	return d
+}
+
+// AwaitedMembers returns the members whose JoinGroup or SyncGroup a rebalance waits for, with the
+// deadline. A stable group waits for nobody, although it still removes a member that does not sync.
+func AwaitedMembers(g *Group) map[string]time.Time {
+	awaited := map[string]time.Time{}
+	for _, m := range g.members {
+		if g.phase != stable && m.owesRequest(g.phase) {
+			awaited[m.id] = earliest(g.joinDeadline, g.syncDeadline) // only one is set
+		}
+	}
+	return awaited
 }
 
 // List returns the group as ListGroups shows it. It does not apply timeouts, because

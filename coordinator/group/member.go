@@ -45,6 +45,19 @@ func (m *member) expired(now time.Time) bool {
 	return passed(m.firstJoinDeadline, now) || !m.parked() && passed(m.sessionDeadline, now)
 }
 
+// owesRequest reports whether the member has yet to send the JoinGroup or SyncGroup of a phase.
+func (m *member) owesRequest(phase coordinator.State) bool {
+	if phase == preparing {
+		return !m.joined
+	}
+	return !m.synced
+}
+
+// identify returns a description with only the member's IDs and host.
+func (m *member) identify() coordinator.MemberDescription {
+	return coordinator.MemberDescription{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
+}
+
 // expiry returns when the member would expire.
 func (m *member) expiry() time.Time {
 	if m.parked() {

@@ -80,12 +80,15 @@ func (g *Group) remove(m *member) {
 	g.afterRemoval()
 }
 
-// removeWhere removes all members for which shouldRemove is true, and returns their number.
+// removeWhere removes the members that have timed out according to shouldRemove, and returns their number.
 func (g *Group) removeWhere(shouldRemove func(*member) bool) int {
 	before := len(g.members)
 	g.members = slices.DeleteFunc(g.members, func(m *member) bool {
 		if !shouldRemove(m) {
 			return false
+		}
+		if g.OnOverdue != nil && m.owesRequest(g.phase) {
+			g.OnOverdue(g.id, m.identify())
 		}
 		g.forget(m)
 		return true

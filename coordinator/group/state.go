@@ -16,6 +16,10 @@ const (
 
 // Group is the state of one group. See the package comment for its use.
 type Group struct {
+	// OnOverdue, unless nil, is called for each member that is removed because it has timed out
+	// while a rebalance waited for it. It must not call the group.
+	OnOverdue func(group string, m coordinator.MemberDescription)
+
 	id  string
 	cfg *coordinator.Config
 
@@ -75,7 +79,7 @@ func New(id string, cfg *coordinator.Config) *Group {
 func (g *Group) reset() {
 	*g = Group{
 		id: g.id, cfg: g.cfg, responses: g.responses, phase: preparing, firstRebalance: true,
-		persistent: g.persistent, rebalances: g.rebalances,
+		persistent: g.persistent, rebalances: g.rebalances, OnOverdue: g.OnOverdue,
 	}
 }
 

@@ -40,7 +40,7 @@ func (p Plugins) Options(cfg coordinator.Config) ([]Option, error) {
 		options = append(options, WithDowntime(p.Downtime))
 	}
 	if p.Log != nil {
-		options = append(options, func(h *Host) { h.env.AssignorFailed = p.logFailure })
+		options = append(options, func(h *Host) { h.env.AssignorFailed, h.env.OnOverdue = p.logFailure, p.logOverdue })
 	}
 	return options, nil
 }
@@ -48,4 +48,10 @@ func (p Plugins) Options(cfg coordinator.Config) ([]Option, error) {
 func (p Plugins) logFailure(group, assignor string, err error) {
 	p.Log.Named("groups").Error("assignor failed; members keep their previous assignments",
 		zap.String("group", group), zap.String("assignor", assignor), zap.Error(err))
+}
+
+func (p Plugins) logOverdue(group string, m coordinator.MemberDescription) {
+	p.Log.Named("groups").Warn("removed a member that a rebalance waited for; it has stopped polling, or is unreachable",
+		zap.String("group", group), zap.String("member", m.MemberID), zap.Stringp("instance", m.InstanceID),
+		zap.String("client_id", m.ClientID), zap.String("host", m.ClientHost))
 }

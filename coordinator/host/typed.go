@@ -55,7 +55,7 @@ func classicOf(m machine.Machine) *group.Group {
 // machineEnv returns the configuration and callbacks for a share or streams state machine. They
 // are copied from the Env of consumer groups, in which the field Persistent is named Keep.
 func (c *Host) machineEnv() machine.Env {
-	return machine.Env{Config: c.env.Config, Persistent: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
+	return machine.Env{Config: c.env.Config, Persistent: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve, OnOverdue: c.env.OnOverdue}
 }
 
 // restore decodes a group's saved state. The snapshot of a share or streams group begins with the

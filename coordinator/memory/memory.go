@@ -6,9 +6,11 @@ package memory
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/host"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Coordinator keeps groups in memory. Create one with [New].
@@ -38,6 +40,12 @@ func WithFirstEpoch(next func() int32) Option { return host.WithFirstEpoch(next)
 // New returns a coordinator without groups. The configuration must be valid.
 func New(cfg coordinator.Config, opts ...Option) *Coordinator {
 	return &Coordinator{host.New(cfg, append([]Option{WithFirstEpoch(randomEpoch)}, opts...)...)}
+}
+
+// AwaitedMembers implements [coordinator.RebalanceWatcher].
+func (c *Coordinator) AwaitedMembers(group string) (awaited map[string]time.Time) {
+	c.InspectGroup(group, func(g host.Summary) { awaited = g.(machine.Machine).AwaitedMembers() })
+	return awaited
 }
 
 // randomEpoch returns the first epoch of a consumer group. Members of the consumer protocol

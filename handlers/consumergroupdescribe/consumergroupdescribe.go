@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/awaited"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
@@ -61,17 +63,25 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 		return topics.Denied(ctx, call, m.Assignment) || topics.Denied(ctx, call, m.Target)
 	}
 	for i := range found {
-		switch from := &found[i]; {
+		from := &found[i]
+		switch {
 		case from.State == coordinator.Dead: // there is no consumer group with this ID
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, groupapi.NotFound(from.Group, from.Type, coordinator.TypeConsumer)))
 		case slices.ContainsFunc(from.Members, hasDeniedTopic):
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(groupapi.HiddenTopics)))
+			continue
 		default:
 			g := group(from)
 			if req.IncludeAuthorizedOperations {
 				g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.Group)
 			}
 			resp.Groups = append(resp.Groups, g)
+		}
+		if awaited.Asks(req) { // even for a group of another type
+			size := awaited.Of(d.groups, from.Group, time.Now()).AddTo(&resp.Groups[len(resp.Groups)-1])
+			if err := call.Reserve(ctx, int64(size)); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return resp, nil

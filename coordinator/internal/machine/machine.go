@@ -46,6 +46,8 @@ type Machine interface {
 	List() coordinator.Listing
 	// History returns the last rebalances, oldest first.
 	History() []coordinator.Rebalance
+	// AwaitedMembers returns the members that a rebalance waits for; see [coordinator.RebalanceWatcher].
+	AwaitedMembers() map[string]time.Time
 	// Generation returns the generation or the group epoch.
 	Generation() int32
 
@@ -87,4 +89,6 @@ type Env struct {
 	// Reserve is called before a group grows. It counts the additional members and bytes towards
 	// the limits for all groups, and returns false if they do not fit.
 	Reserve func(group.Usage) bool
+	// OnOverdue is [group.Group.OnOverdue]. It may be nil.
+	OnOverdue func(group string, m coordinator.MemberDescription)
 }

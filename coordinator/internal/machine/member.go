@@ -1,6 +1,10 @@
 package machine
 
-import "time"
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
 
 // Progress is a member's stage in reconciliation: the process of moving from the partitions or
 // tasks that it holds to its target, which is the set that the assignor has chosen for it.
@@ -83,6 +87,19 @@ func (c *Core) Reconcile(m *Member, h Holdings, rebalanceTimeout time.Duration, 
 // IsReconciled reports whether a member has reached the target assignment.
 func (c *Core) IsReconciled(m *Member) bool {
 	return m.Epoch == c.AssignmentEpoch && m.Progress == Settled
+}
+
+// awaitedUntil returns the time until which a rebalance waits for a member, or zero if none does.
+// A member that has been told to revoke or to rejoin has its rebalance timeout for that. One that
+// has not yet sent the heartbeat that would tell it has the rest of its session.
+func (c *Core) awaitedUntil(m *Member) time.Time {
+	switch {
+	case c.Type == coordinator.TypeShare, c.State() == coordinator.Stable: // a share group revokes nothing
+		return time.Time{}
+	case m.rebalanceEnd.IsZero() && m.Epoch != c.AssignmentEpoch:
+		return m.sessionEnd
+	}
+	return m.rebalanceEnd
 }
 
 // SetProgress sets a member's epoch and progress.

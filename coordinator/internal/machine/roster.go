@@ -105,6 +105,11 @@ func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
 		m := entry.AsMember()
 		if why := m.expiryReason(now); why != "" {
 			reason = why
+			if id := entry.AsIdentity(); r.Env.OnOverdue != nil && !r.awaitedUntil(m).IsZero() {
+				r.Env.OnOverdue(r.ID, coordinator.MemberDescription{
+					MemberID: id.ID, InstanceID: NilIfZero(id.Instance), ClientID: id.ClientID, ClientHost: id.ClientHost,
+				})
+			}
 			remove(entry)
 		} else {
 			r.scheduleExpiry(m.sessionEnd)
@@ -115,6 +120,17 @@ func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
 		r.BumpEpoch(now, reason)
 	}
 	return true
+}
+
+// AwaitedMembers implements [Machine].
+func (r *Roster[M]) AwaitedMembers() map[string]time.Time {
+	awaited := map[string]time.Time{}
+	for _, m := range r.Members {
+		if until := r.awaitedUntil(m.AsMember()); !until.IsZero() {
+			awaited[m.AsIdentity().ID] = until
+		}
+	}
+	return awaited
 }
 
 // Postpone implements [Machine]. It need not change r.nextExpiry, which is only a lower bound for
