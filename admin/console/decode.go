@@ -12,14 +12,12 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/feature/lag"
 )
 
 const (
 	// consumerType is the protocol type whose metadata the console can decode.
 	consumerType = "consumer"
-	// longestDecoded is the size limit for decoding a member's data, which takes
-	// about forty times as much memory.
-	longestDecoded = 128 << 10
 	// shownTopics is how many topics of one member are listed.
 	shownTopics = 20
 	// shownRanges is how many ranges of partitions of one topic are listed.
@@ -45,7 +43,7 @@ func decode(ctx context.Context, protocolType string, data []byte) assigned {
 	switch {
 	case len(data) == 0:
 		return assigned{}
-	case protocolType != consumerType, len(data) > longestDecoded, a.ReadFrom(data) != nil:
+	case protocolType != consumerType, len(data) > lag.MaxDecoded, a.ReadFrom(data) != nil:
 		return assigned{Raw: raw(data)}
 	}
 	topics := make([]coordinator.TopicPartitions, len(a.Topics))
@@ -73,7 +71,7 @@ func summarize(ctx context.Context, topics []coordinator.TopicPartitions) assign
 // subscribed decodes the topics of a consumer protocol subscription.
 func subscribed(ctx context.Context, protocolType string, metadata []byte) []string {
 	var m kmsg.ConsumerMemberMetadata
-	if protocolType != consumerType || len(metadata) > longestDecoded || m.ReadFrom(metadata) != nil {
+	if protocolType != consumerType || len(metadata) > lag.MaxDecoded || m.ReadFrom(metadata) != nil {
 		return nil
 	}
 	slices.Sort(m.Topics)

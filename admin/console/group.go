@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/awaited"
 )
 
 type groupPage struct {
@@ -20,15 +21,24 @@ type groupPage struct {
 	Epoch, AssignmentEpoch int32 // 0 in a classic group
 	Members                int
 	MemberRows             []memberRow
+	Awaited                awaited.Members // by a rebalance
 	MemberSort             sorting
 	MemberPager            pager
-	Lag                    lag
+	Lag                    totalLag
 	Offsets                []offsetRow
 	OffsetSort             sorting
 	OffsetPager            pager
 	History                []coordinator.Rebalance
 	HistorySort            sorting
 	Actions                []choice
+}
+
+// TimeLeft returns for how long a rebalance still waits for a member, or "" if none does.
+func (p groupPage) TimeLeft(member string) string {
+	if left, ok := p.Awaited[member]; ok {
+		return left.Round(time.Second).String()
+	}
+	return ""
 }
 
 type memberRow struct {
@@ -100,7 +110,7 @@ func (c *Console) describeGroup(ctx context.Context, r *http.Request) (p groupPa
 	if err != nil {
 		return p, nil, err
 	}
-	p = groupPage{Name: name, State: coordinator.Dead}
+	p = groupPage{Name: name, State: coordinator.Dead, Awaited: awaited.Of(c.Groups, name, c.Now())}
 	switch {
 	case len(found) == 0:
 	case found[0].Type == coordinator.TypeConsumer:
@@ -145,6 +155,7 @@ func heldBytes(l coordinator.Lengths) int64 { return int64(l.Members) * 256 }
 type identity struct{ client, host, id string }
 
 // pageOfMembers sorts the members of either group protocol, and returns those of the page.
+// The members that a rebalance waits for come first, so that they are on the first page.
 func pageOfMembers[Member any](r *http.Request, p *groupPage, members []Member, identify func(Member) identity) []Member {
 	order := columns[Member]{
 		"client": by(func(m Member) string { return identify(m).client }),
@@ -153,6 +164,9 @@ func pageOfMembers[Member any](r *http.Request, p *groupPage, members []Member, 
 	}
 	members = slices.SortedFunc(slices.Values(members), order["id"])
 	p.MemberSort = order.sortAll(r, sortable{page: "members", section: "members", initial: "client"}, members)
+	isAwaited := func(m Member) bool { return p.TimeLeft(identify(m).id) != "" }
+	first := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !isAwaited(m) })
+	members = append(first, slices.DeleteFunc(members, isAwaited)...)
 	p.MemberPager = paged(r, "members", "members", len(members), longPageSize)
 	return members[p.MemberPager.From:p.MemberPager.To]
 }

@@ -2,20 +2,18 @@ package console
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/google/uuid"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/feature/lag"
 )
 
-// lag is a group's total lag.
-type lag struct {
+// totalLag is a group's total lag.
+type totalLag struct {
 	Sum        int64
 	Partitions int
 	// Left counts partitions that are not in the sum, because they exceed the
@@ -42,9 +40,8 @@ func indexOf(topics []backend.Topic) topicIndex {
 	return index
 }
 
-// positions returns a group's position in each partition, unordered. As in the command
-// "groups describe", a partition without a committed offset is included if the group reads
-// its topic or has committed in it. Topics that the user may not describe are left out.
+// positions returns a group's position in each partition that counts toward its lag, unordered.
+// Topics that the user may not describe are left out.
 func (c *Console) positions(ctx context.Context, topics topicIndex, group, groupType string) (rows []offsetRow, err error) {
 	if groupType == coordinator.TypeShare {
 		rows, err = c.sharePositions(ctx, group)
@@ -59,23 +56,16 @@ func (c *Console) committedPositions(ctx context.Context, topics topicIndex, gro
 	if err != nil {
 		return nil, err
 	}
-	names, err := c.topicsRead(ctx, group, groupType)
-	read := map[uuid.UUID]bool{}
-	for _, name := range names {
-		read[topics.byName[name].ID] = true
-	}
-	rows := make([]offsetRow, 0, len(commits))
+	g, rows := lag.NewGroup(), make([]offsetRow, 0, len(commits))
 	for p, commit := range commits {
-		read[p.Topic] = true
-		rows = append(rows, offsetRow{Topic: topics.byID[p.Topic].Name, Partition: p, Offset: commit.Offset, Metadata: commit.Metadata, At: commit.CommitTime})
+		name := topics.byID[p.Topic].Name
+		g.Commit(lag.Partition{Topic: name, Index: p.Index}, commit.Offset)
+		rows = append(rows, offsetRow{Topic: name, Partition: p, Offset: commit.Offset, Metadata: commit.Metadata, At: commit.CommitTime})
 	}
-	for id := range read {
-		t := topics.byID[id] // without partitions if it does not exist
-		for index := range t.Partitions {
-			p := backend.Partition{Topic: t.ID, Index: index}
-			if _, committed := commits[p]; !committed {
-				rows = append(rows, offsetRow{Topic: t.Name, Partition: p, Offset: -1})
-			}
+	err = g.AddMembers(ctx, c.Groups, group, groupType)
+	for p, offset := range g.Positions(func(topic string) int32 { return topics.byName[topic].Partitions }) {
+		if _, listed := g.Committed[p]; !listed {
+			rows = append(rows, offsetRow{Topic: p.Topic, Partition: backend.Partition{Topic: topics.byName[p.Topic].ID, Index: p.Index}, Offset: offset})
 		}
 	}
 	return rows, err
@@ -94,37 +84,6 @@ func (c *Console) sharePositions(ctx context.Context, group string) ([]offsetRow
 		}
 	}
 	return rows, err
-}
-
-// topicsRead returns the topics that a group's members subscribe to or are assigned. Names
-// may repeat. groupType is "" for a group that the coordinator does not know.
-func (c *Console) topicsRead(ctx context.Context, group, groupType string) ([]string, error) {
-	if groupType != coordinator.TypeClassic {
-		if groups, ok := coordinator.As[coordinator.Subscriptions](c.Groups); ok && groupType != "" {
-			return groups.SubscribedTopics(ctx, group), nil
-		}
-		return nil, nil
-	}
-	found, err := c.Groups.Describe(ctx, []string{group}, coordinator.DescribeBudget{Limit: describeLimit, Price: heldBytes})
-	if err != nil || len(found) == 0 || found[0].ProtocolType != consumerType {
-		return nil, err
-	}
-	names := map[string]bool{}
-	for _, m := range found[0].Members {
-		var metadata kmsg.ConsumerMemberMetadata
-		if len(m.Metadata) <= longestDecoded && metadata.ReadFrom(m.Metadata) == nil {
-			for _, name := range metadata.Topics {
-				names[name] = true
-			}
-		}
-		var assignment kmsg.ConsumerMemberAssignment
-		if len(m.Assignment) <= longestDecoded && assignment.ReadFrom(m.Assignment) == nil {
-			for _, t := range assignment.Topics {
-				names[t.Topic] = true
-			}
-		}
-	}
-	return slices.Collect(maps.Keys(names)), nil
 }
 
 // loadLags sums the lag of each group. It works sequentially, so that only one group's offsets
@@ -148,8 +107,7 @@ func (c *Console) loadLags(ctx context.Context, groups []groupRow, sorted bool) 
 	return nil
 }
 
-// loadEnds fills in the end offset and the lag of each row. Without a committed offset, the
-// lag is the whole partition.
+// loadEnds fills in the end offset and the lag of each row.
 func loadEnds(ctx context.Context, e *ends, rows []offsetRow) error {
 	partitions := make([]backend.Partition, len(rows))
 	for i := range rows {
@@ -161,12 +119,8 @@ func loadEnds(ctx context.Context, e *ends, rows []offsetRow) error {
 		if bounds == nil {
 			continue
 		}
-		switch {
-		case row.shared:
-		case row.Offset < 0:
-			row.Lag = bounds.End - bounds.Start
-		default:
-			row.Lag = max(bounds.End-row.Offset, 0)
+		if !row.shared {
+			row.Lag = lag.Records(row.Offset, bounds.Start, bounds.End)
 		}
 		row.End, row.Known = bounds.End, row.Lag >= 0
 	}
@@ -174,8 +128,8 @@ func loadEnds(ctx context.Context, e *ends, rows []offsetRow) error {
 }
 
 // sum adds up rows that have passed through loadEnds.
-func sum(e *ends, rows []offsetRow) lag {
-	l := lag{Partitions: len(rows)}
+func sum(e *ends, rows []offsetRow) totalLag {
+	l := totalLag{Partitions: len(rows)}
 	for _, row := range rows {
 		if row.Known {
 			l.Sum += row.Lag

@@ -29,7 +29,7 @@ type groupRow struct {
 	coordinator.Listing
 	Type    string
 	Members int
-	Lag     lag
+	Lag     totalLag
 	Share   float64 // of the largest lag on the page
 }
 

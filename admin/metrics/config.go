@@ -6,7 +6,8 @@ import "time"
 type Config struct {
 	// LagSeriesMax is the maximum number of consumer lag series (default 10000; 0: lag
 	// is not reported). A group has one series for each partition with a committed
-	// offset. Over the limit, the least recently used groups are omitted and counted.
+	// offset, and as many are allowed for those without one. Over the limit,
+	// the least recently used groups are omitted and counted.
 	LagSeriesMax int `koanf:"lag_series_max,zero"`
 	// LagInterval is how long consumer lag is cached, so that frequent scrapes add no
 	// load to the storage backend (default 10s).

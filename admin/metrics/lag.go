@@ -4,16 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/google/uuid"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
@@ -34,8 +32,8 @@ type store interface {
 	LogDir(context.Context) (backend.LogDir, error)
 }
 
-// lag is how far a group is behind the end of a partition, in records.
-type lag struct {
+// series is how far a group is behind the end of a partition, in records.
+type series struct {
 	group, topic string
 	partition    int32
 	records      int64
@@ -43,17 +41,20 @@ type lag struct {
 
 // lags holds the lags that one scan found.
 type lags struct {
-	series  []lag
-	text    []byte // series in the text format
-	omitted int    // groups
+	committed, uncommitted []series
+	text                   []byte // both in the text format
+	omitted                int    // groups
 }
 
-// lagsOf computes the lag of every group. It adds whole groups, the most recently used first,
-// until max series are reached, an error occurs or ctx ends, and counts the remaining
-// groups as omitted. With several gateways, a leader that does not respond omits only
-// the groups of its partitions.
-func lagsOf(ctx context.Context, s store, shares shares, live coordinator.Lister, topics []backend.Topic, max int) (lags, error) {
-	var out lags
+// liveGroups reads the groups that have members. The zero value has none.
+type liveGroups struct {
+	list     coordinator.Lister // without the abandoned ones
+	describe coordinator.Describer
+}
+
+// lagsOf computes the lag of every group, the most recently used first. Partitions without a commit
+// come last and have their own limit, so that they never displace the others.
+func lagsOf(ctx context.Context, s store, shares shares, live liveGroups, topics []backend.Topic, max int) (out lags, err error) {
 	if max == 0 {
 		return out, nil
 	}
@@ -68,76 +69,22 @@ func lagsOf(ctx context.Context, s store, shares shares, live coordinator.Lister
 	if len(shareGroups) > 0 {
 		groups = slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups, shareGroups))))
 	}
-	groups = byRecentUse(ctx, s, live, groups)
-	gateways := topology.GatewaysOf(s)
-	if gateways != nil {
-		if s, err = prefetch(ctx, gateways, s, groups, max); err != nil {
-			return lags{omitted: len(groups)}, err
-		}
-	}
-	var unreachable error
-	look := look{store: s, names: make(map[uuid.UUID]string, len(topics)), ends: map[backend.Partition]int64{}}
-	for _, t := range topics {
-		look.names[t.ID] = escape.Unique(t.Name)
-	}
-	for i, group := range groups {
-		if len(group) > maxName {
-			out.omitted++
-			continue
-		}
-		lagOf := look.group
+	types := live.types(ctx)
+	groups = byRecentUse(ctx, s, types, groups)
+	scan := newLagScan(s, topics, max)
+	committed := scan.reader(ctx, groups, func(group string) (positions, error) { return scan.committed(ctx, group) })
+	out.committed, err = scan.collect(ctx, groups, func(group string) ([]series, error) {
 		if _, isShare := slices.BinarySearch(shareGroups, group); isShare {
-			lagOf = shares.lags
+			return shares.lags(ctx, group)
 		}
-		of, err := lagOf(ctx, group)
-		if gateways != nil && leaders.Unreachable(err) && ctx.Err() == nil {
-			out.omitted, unreachable = out.omitted+1, err
-			continue
-		}
-		if err != nil || len(out.series)+len(of) > max {
-			out.omitted += len(groups) - i
-			return out, cmp.Or(err, unreachable)
-		}
-		out.series = append(out.series, of...)
-	}
-	return out, unreachable
-}
-
-// look is one scan of all groups. It reads each log end offset only once.
-type look struct {
-	store store
-	names map[uuid.UUID]string
-	ends  map[backend.Partition]int64
-}
-
-// group returns the lags of one group, by topic and partition.
-func (l *look) group(ctx context.Context, group string) ([]lag, error) {
-	committed, err := l.store.FetchOffsets(ctx, group, nil)
-	if err != nil {
-		return nil, err
-	}
-	group = escape.Unique(group)
-	out := make([]lag, 0, len(committed))
-	for p, c := range committed {
-		topic, known := l.names[p.Topic]
-		if !known { // deleted, or created during the scan
-			continue
-		}
-		end, err := l.end(ctx, p)
-		if errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, lag{group, topic, p.Index, max(0, end-c.Offset)})
-	}
-	slices.SortFunc(out, byPartition)
-	return out, nil
-}
-
-func byPartition(a, b lag) int {
-	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+		return committed(group)
+	})
+	groups = slices.Sorted(maps.Keys(types))
+	uncommitted, uncommittedErr := scan.collect(ctx, groups, scan.reader(ctx, groups, func(group string) (positions, error) {
+		return scan.uncommitted(ctx, live.describe, group, types[group])
+	}))
+	out.uncommitted, out.omitted = uncommitted, len(scan.omitted)
+	return out, cmp.Or(err, uncommittedErr)
 }
 
 // shares reads the lag of share groups. The zero value has none.
@@ -162,31 +109,15 @@ func (s shares) list(ctx context.Context) (ids []string, err error) {
 	return ids, err
 }
 
-// lags returns the lags of one group, by topic and partition.
-func (s shares) lags(ctx context.Context, group string) (out []lag, err error) {
+// lags returns the lags of one group.
+func (s shares) lags(ctx context.Context, group string) (out []series, err error) {
 	offsets, err := s.partitions.Offsets(ctx, group)
 	for _, o := range offsets {
 		if o.Lag >= 0 {
-			out = append(out, lag{escape.Unique(group), escape.Unique(o.Topic), o.Partition, o.Lag})
+			out = append(out, series{escape.Unique(group), escape.Unique(o.Topic), o.Partition, o.Lag})
 		}
 	}
-	slices.SortFunc(out, byPartition)
 	return out, err
-}
-
-func (l *look) end(ctx context.Context, p backend.Partition) (int64, error) {
-	if end, known := l.ends[p]; known {
-		return end, nil
-	}
-	if err := ctx.Err(); err != nil {
-		return 0, err
-	}
-	bounds, err := l.store.Bounds(ctx, p)
-	if err != nil {
-		return 0, err
-	}
-	l.ends[p] = bounds.End
-	return bounds.End, nil
 }
 
 // found is the result of one scan of the store.
@@ -202,7 +133,7 @@ type found struct {
 }
 
 // find scans the store.
-func find(ctx context.Context, s store, shares shares, live coordinator.Lister, seriesMax int) found {
+func find(ctx context.Context, s store, shares shares, live liveGroups, seriesMax int) found {
 	f := found{at: time.Now(), cluster: topology.IsController(topology.GatewaysOf(s))}
 	topics, err := s.AllTopics(ctx)
 	f.topics = len(topics)
@@ -216,28 +147,34 @@ func find(ctx context.Context, s store, shares shares, live coordinator.Lister, 
 	if err == nil && f.cluster {
 		f.lags, err = lagsOf(ctx, s, shares, live, topics, seriesMax)
 	}
-	f.err, f.lags.text = err, textOf(f.lags.series)
+	f.err, f.lags.text = err, f.lags.encode()
 	f.took = time.Since(f.at)
 	return f
 }
 
-// textOf encodes the lag metric in the text format.
-func textOf(lags []lag) []byte {
-	family := familyOf(lags)
-	if family == nil {
-		return nil
-	}
+// encode returns the lag metrics in the text format.
+func (l lags) encode() []byte {
 	var out bytes.Buffer
-	out.Grow(128 * len(lags))
-	if _, err := expfmt.MetricFamilyToText(&out, family); err != nil {
-		return nil // only for a failing writer or an unnamed family
+	out.Grow(128 * (len(l.committed) + len(l.uncommitted)))
+	for _, family := range l.families() {
+		_, _ = expfmt.MetricFamilyToText(&out, family) // fails only for a failing writer or an unnamed family
 	}
 	return out.Bytes()
 }
 
-// familyOf builds the lag metric, or returns nil without lags. It bypasses the
+// families returns the lag metrics that have series.
+func (l lags) families() []*dto.MetricFamily {
+	return slices.DeleteFunc([]*dto.MetricFamily{
+		familyOf("consumer_lag_records",
+			"Consumer lag: the partition's log end offset minus the group's committed offset; for a share group, the records still to be processed.", l.committed),
+		familyOf("consumer_uncommitted_lag_records",
+			"Records in a partition that a live member holds, and in which its group has no committed offset.", l.uncommitted),
+	}, func(f *dto.MetricFamily) bool { return f == nil })
+}
+
+// familyOf builds a lag metric, or returns nil without lags. It bypasses the
 // registry, which takes longer to check and sort 10,000 series than a scan takes.
-func familyOf(lags []lag) *dto.MetricFamily {
+func familyOf(name, help string, lags []series) *dto.MetricFamily {
 	if len(lags) == 0 {
 		return nil
 	}
@@ -249,8 +186,8 @@ func familyOf(lags []lag) *dto.MetricFamily {
 		}
 	}
 	return &dto.MetricFamily{
-		Name:   new(ns + "_consumer_lag_records"),
-		Help:   new("Consumer lag: the partition's log end offset minus the group's committed offset; for a share group, the records still to be processed."),
+		Name:   new(ns + "_" + name),
+		Help:   &help,
 		Type:   dto.MetricType_GAUGE.Enum(),
 		Metric: metrics,
 	}

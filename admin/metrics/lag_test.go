@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
@@ -149,6 +150,32 @@ type listed []coordinator.Listing
 
 func (l listed) List(context.Context, coordinator.Filter) []coordinator.Listing { return l }
 
+// holding has classic groups with one member, and the partitions of "orders" that it holds.
+type holding map[string][]int32
+
+func (h holding) Describe(_ context.Context, ids []string, _ coordinator.DescribeBudget) ([]coordinator.Description, error) {
+	held := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "orders", Partitions: h[ids[0]]}, {Topic: "gone", Partitions: []int32{0}}}}
+	return []coordinator.Description{{ProtocolType: "consumer", Members: []coordinator.MemberDescription{{Assignment: held.AppendTo(nil)}}}}, nil
+}
+
+func TestLagWithoutACommit(t *testing.T) {
+	t.Parallel()
+	f := newFake()
+	f.commit("billing", 100)
+	f.commit("stopped", 1)
+	live := liveGroups{
+		listed{{Group: "billing", State: coordinator.Stable}, {Group: "new", State: coordinator.Stable}},
+		holding{"billing": {0, 1}, "new": {-1, 0, 1, 2}},
+	}
+	for limit, want := range map[int][]string{3: {"billing/1/orders 200", "new/0/orders 100", "new/1/orders 200"}, 2: {"billing/1/orders 200"}} {
+		s := opened(f, Config{LagSeriesMax: limit, LagInterval: time.Hour})
+		s.live = live
+		require.Equal(t, want, scrape(t, s, "consumer_uncommitted_lag_records"))
+		require.Equal(t, []string{"billing/0/orders 0", "stopped/0/orders 99"}, scrape(t, s, "consumer_lag_records"), "these are not displaced")
+		require.Equal(t, []string{fmt.Sprint(3 - limit)}, scrape(t, s, "consumer_lag_omitted_groups"))
+	}
+}
+
 func TestLeastRecentlyUsedGroupsAreOmittedFirst(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -158,7 +185,7 @@ func TestLeastRecentlyUsedGroupsAreOmittedFirst(t *testing.T) {
 	byUse := []string{"stuck/0/orders 1", "recent/0/orders 1", "b/0/orders 1", "a/0/orders 1"}
 	for limit := 1; limit <= len(byUse); limit++ {
 		s := opened(f, Config{LagSeriesMax: limit, LagInterval: time.Hour})
-		s.live = listed{{Group: "a", State: coordinator.Empty}, {Group: "stuck", State: coordinator.Stable}}
+		s.live = liveGroups{listed{{Group: "a", State: coordinator.Empty}, {Group: "stuck", State: coordinator.Stable}}, holding{}}
 		require.ElementsMatch(t, byUse[:limit], scrape(t, s, "consumer_lag_records"))
 		require.Equal(t, []string{fmt.Sprint(len(byUse) - limit)}, scrape(t, s, "consumer_lag_omitted_groups"))
 	}

@@ -34,7 +34,7 @@ type optional struct {
 // backend's and stops before it.
 func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, meter *traffic.Meter, opt optional) (admin.Out, error) {
 	s := newStored(offsetsview.Stored(b), c)
-	s.shares, s.live = shares{groups, opt.Shares}, livegroups.Of(groups)
+	s.shares, s.live = shares{groups, opt.Shares}, liveGroups{livegroups.Of(groups), groups}
 	lc.Append(fx.Hook{
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,

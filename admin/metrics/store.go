@@ -9,7 +9,6 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/iggykafka/gateway/admin/internal/gate"
-	"github.com/iggykafka/gateway/coordinator"
 )
 
 // storeTimeout limits one scan of the store, because an Iggy server may be slow.
@@ -23,7 +22,7 @@ type stored struct {
 	descriptions
 	store  store
 	shares shares
-	live   coordinator.Lister // the groups without the abandoned ones; may be nil
+	live   liveGroups
 	config Config
 	gate   gate.Gate
 
@@ -73,7 +72,7 @@ func (s *stored) Collect(out chan<- prometheus.Metric) {
 func (s *stored) gatherer(r prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := r.Gather()
-		if lags := familyOf(s.lags().series); lags != nil {
+		for _, lags := range s.lags().families() {
 			families = addFamily(families, lags)
 		}
 		return families, err

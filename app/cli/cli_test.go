@@ -211,7 +211,7 @@ func TestBootstrapFromTheEnvironment(t *testing.T) {
 	addr := gatewaytest.Start(t)
 	var out, errs bytes.Buffer
 	require.NoError(t, cli.Run(context.Background(), []string{"topics", "list"}, []string{cli.BootstrapVar + "=127.0.0.1:1," + addr}, &out, &errs))
-	require.Equal(t, "TOPIC  PARTITIONS  REPLICAS  RECORDS  SIZE\n", out.String())
+	require.Equal(t, "TOPIC  PARTITIONS  REPLICAS  RECORDS  SIZE  LAG\n", out.String())
 }
 
 func TestHelp(t *testing.T) {

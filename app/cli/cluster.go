@@ -2,13 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -89,24 +87,6 @@ func (c adminClient) DescribeTopicConfigs(ctx context.Context, topics ...string)
 		func(one kadm.ResourceConfigs) { found = append(found, one...) },
 		func(topic string, err error) { found = append(found, kadm.ResourceConfig{Name: topic, Err: err}) })
 	return found, err
-}
-
-// Lag wraps the kadm method. It sets DescribeErr on a group if the user is not authorized to
-// describe the group or its topics, instead of failing as a whole.
-func (c adminClient) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
-	found, err := c.Client.Lag(ctx, groups...)
-	if !denied(err) || len(groups) == 0 {
-		return found, addNamesIfDenied(err)
-	}
-	found = kadm.DescribedGroupLags{}
-	return found, requestOneByOne(ctx, groups, c.Client.Lag,
-		func(one kadm.DescribedGroupLags) { maps.Copy(found, one) },
-		func(group string, err error) {
-			if errors.Is(err, kerr.TopicAuthorizationFailed) {
-				err = fmt.Errorf("its topics: %w", err)
-			}
-			found[group] = kadm.DescribedGroupLag{Group: group, DescribeErr: err}
-		})
 }
 
 // The following methods wrap kadm's, and add the requested names to authorization errors. Callers

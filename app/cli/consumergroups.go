@@ -4,25 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// describeByType describes a consumer (KIP-848), share or streams group. DescribeGroups covers none of
-// these types, so it tries each type's own API. It returns nil if the group does not exist.
-func describeByType(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
-	for _, describe := range []func(context.Context, adminClient, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
-		if details, err := describe(ctx, admin, name); details != nil || err != nil {
-			return details, err
-		}
-	}
-	return nil, nil
-}
+	"github.com/iggykafka/gateway/internal/common/awaited"
+)
 
 // supportsAPI reports whether the cluster supports an API. It returns true if ApiVersions fails.
 func supportsAPI(ctx context.Context, admin adminClient, api kmsg.Key) bool {
@@ -48,43 +37,38 @@ func describeConsumerGroup(ctx context.Context, admin adminClient, name string) 
 	} else if err != nil {
 		return nil, err
 	}
-	details, err := detailsWithLag(ctx, admin, name, g.AssignedPartitions().Topics())
-	if err != nil {
-		return nil, err
-	}
+	details := newGroupDetails(name)
 	details.State, details.ProtocolType, details.Protocol, details.Type, details.Epoch = g.State, "consumer", g.AssignorName, "consumer", g.Epoch
 	for _, m := range g.Members {
-		details.Members = append(details.Members, memberRow{
-			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment),
-		})
+		details.reads.Subscribe(m.SubscribedTopics...)
+		details.reads.Subscribe(m.TargetAssignment.Topics()...) // these include what a pattern matches
+		details.addMember(memberRow{Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost}, m.Assignment)
 	}
-	details.setOwners()
 	return details, nil
 }
 
-// detailsWithLag returns a description of a group that has only its lag filled in. It covers every
-// partition of the assigned topics, and of the topics in which the group has committed offsets. The
-// caller adds the state and the members.
-func detailsWithLag(ctx context.Context, admin adminClient, name string, assigned []string) (*groupDetails, error) {
-	committed, err := admin.FetchOffsets(ctx, name)
-	if err != nil {
-		return nil, err
+// markAwaited marks the members that a rebalance waits for. It marks none if the cluster does not report them.
+func (g *groupDetails) markAwaited(ctx context.Context, admin adminClient) {
+	if g.State == "Stable" || len(g.Members) == 0 || !supportsAPI(ctx, admin, kmsg.ConsumerGroupDescribe) {
+		return
 	}
-	var starts, ends kadm.ListedOffsets
-	if topics := append(committed.Partitions().Topics(), assigned...); len(topics) > 0 {
-		if starts, ends, err = offsetBounds(ctx, admin, slices.Compact(slices.Sorted(slices.Values(topics)))); err != nil {
-			return nil, err
+	found := admin.FindGroupCoordinators(ctx, g.Group)[g.Group]
+	if found.Err != nil {
+		return
+	}
+	req := kmsg.NewPtrConsumerGroupDescribeRequest()
+	req.Groups = []string{g.Group}
+	awaited.Ask(req)
+	resp, err := req.RequestWith(ctx, admin.kgoClient.Broker(int(found.NodeID))) // the client's own routing drops tagged fields
+	if err != nil || len(resp.Groups) != 1 {
+		return
+	}
+	members := awaited.In(&resp.Groups[0])
+	for i, m := range g.Members {
+		if left, ok := members[m.Member]; ok {
+			g.Members[i].Awaited = new(left.Milliseconds())
 		}
 	}
-	ends.Each(func(end kadm.ListedOffset) {
-		if _, ok := committed.Lookup(end.Topic, end.Partition); !ok && end.Partition >= 0 {
-			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: end.Topic, Partition: end.Partition, At: -1}}) // -1: nothing is committed
-		}
-	})
-	// kadm computes the lag of classic groups only, so pass it an empty classic group.
-	return new(describeClassicGroup(kadm.DescribedGroupLag{
-		Group: name, Lag: kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{Group: name, State: "Empty"}, committed, starts, ends),
-	})), nil
 }
 
 // setOwners fills in each partition's Member with the members that the partition is assigned to.
@@ -96,19 +80,13 @@ func (g *groupDetails) setOwners() {
 			owners[partition] = append(owners[partition], m.Member)
 		}
 	}
+	exists := map[string]bool{}
 	for i, l := range g.Offsets {
-		g.Offsets[i].Member = strings.Join(owners[l.name()], ",")
+		g.Offsets[i].Member, exists[l.name()] = strings.Join(owners[l.name()], ","), true
 	}
-}
-
-func (l lagRow) name() string { return fmt.Sprintf("%s/%d", l.Topic, l.Partition) }
-
-func partitionNames(set kadm.TopicsSet) []string {
-	names := []string{}
-	for _, topic := range set.Sorted() {
-		for _, p := range topic.Partitions {
-			names = append(names, fmt.Sprintf("%s/%d", topic.Topic, p))
-		}
+	// A subtopology has as many tasks as its largest topic has partitions, so a task's partition
+	// may not exist in a smaller topic. Remove those partitions from the assignments.
+	for i := 0; i < len(g.Members) && g.Type == "streams"; i++ {
+		g.Members[i].Assigned = slices.DeleteFunc(g.Members[i].Assigned, func(partition string) bool { return !exists[partition] })
 	}
-	return names
 }

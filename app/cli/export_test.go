@@ -1,18 +1,9 @@
 package cli
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// Lag returns the lag as groups describe requests it.
-func Lag(ctx context.Context, client *kgo.Client, groups ...string) (kadm.DescribedGroupLags, error) {
-	return adminClient{kadm.NewClient(client), client}.Lag(ctx, groups...)
-}
 
 // Who describes the identity of a client.
 func (c Connection) Who() string { return c.describeUser() }

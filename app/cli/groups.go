@@ -8,11 +8,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/internal/feature/lag"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -28,14 +31,15 @@ type groupRow struct {
 	Type         string `json:"type"`
 	ProtocolType string `json:"protocol_type"`
 	State        string `json:"state"`
+	Lag          int64  `json:"lag"` // −1: unknown, or the group reads no partition
 }
 
 type groupRows []groupRow
 
 func (rows groupRows) table(t *table) {
-	t.row("GROUP", "TYPE", "PROTOCOL", "STATE")
+	t.row("GROUP", "TYPE", "PROTOCOL", "STATE", "LAG")
 	for _, r := range rows {
-		t.row(r.Group, r.Type, r.ProtocolType, r.State)
+		t.row(r.Group, r.Type, r.ProtocolType, r.State, formatNumber(r.Lag))
 	}
 }
 
@@ -43,7 +47,7 @@ var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance
 
 func groupsList(o *options) *cobra.Command {
 	var states []string
-	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
+	c := &cobra.Command{Use: "list", Short: "List all groups, with their lag", Args: none,
 		Example: "  kafka-gateway groups list --state Stable,Empty",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
@@ -52,16 +56,17 @@ func groupsList(o *options) *cobra.Command {
 				}
 			}
 			found, err := admin.ListGroups(ctx, states...)
+			lags := lagsForList(ctx, admin, func(context.Context) ([]string, error) { return found.Groups(), nil })
 			rows := groupRows{}
 			for _, g := range found.Sorted() {
-				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State})
+				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State, lagIn(lags.groups, g.Group)})
 			}
 			// A gateway with groups.coordinator set to memory deletes a group when its last member leaves.
 			// Add a note that such groups are not listed.
 			if inMemory, _ := usesMemoryCoordinator(ctx, admin); inMemory && (len(states) == 0 || slices.Contains(states, "Empty")) {
-				return resultWithNote{rows, stoppedGroupsNote}, err
+				return resultWithNote{lags.noted(rows), stoppedGroupsNote}, err
 			}
-			return rows, err
+			return lags.noted(rows), err
 		})}
 	c.Flags().StringSliceVar(&states, "state", nil, "list only groups in these states, such as Stable,Empty")
 	return c
@@ -78,6 +83,23 @@ type groupDetails struct {
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
 	Lag          int64       `json:"lag"` // the sum over all partitions with a known lag
+	reads        lag.Group
+}
+
+func newGroupDetails(name string) *groupDetails {
+	return &groupDetails{Group: name, Members: []memberRow{}, Offsets: []lagRow{}, reads: lag.NewGroup()}
+}
+
+// addMember adds a member with the partitions that it holds.
+func (g *groupDetails) addMember(m memberRow, assigned kadm.TopicsSet) {
+	m.Assigned = []string{}
+	for _, topic := range assigned.Sorted() {
+		g.reads.Hold(topic.Topic, topic.Partitions...)
+		for _, p := range topic.Partitions {
+			m.Assigned = append(m.Assigned, fmt.Sprintf("%s/%d", topic.Topic, p))
+		}
+	}
+	g.Members = append(g.Members, m)
 }
 
 type memberRow struct {
@@ -88,24 +110,8 @@ type memberRow struct {
 	Assigned []string `json:"assigned"`               // topic/partition
 	Active   []string `json:"active_tasks,omitempty"` // in a streams group
 	Standby  []string `json:"standby_tasks,omitempty"`
-}
-
-type lagRow struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"` // −1: no committed offset
-	Start     int64  `json:"start"`     // −1: unknown
-	End       int64  `json:"end"`       // −1: unknown
-	Lag       int64  `json:"lag"`       // −1: unknown
-	Member    string `json:"member,omitempty"`
-	Error     string `json:"error,omitempty"`
-	failed    bool   // the lag is unknown because of an error that fails the command
-}
-
-// setError records why a partition's lag is unknown. A deleted topic does not fail the command.
-func (l *lagRow) setError(err error) {
-	l.Error = simplifyError(err).Error()
-	l.failed = errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
+	// Awaited is the time in milliseconds for which a rebalance still waits for the member. Only a gateway reports it.
+	Awaited *int64 `json:"awaited_ms,omitempty"`
 }
 
 type groupDetailsList []groupDetails
@@ -138,15 +144,23 @@ func (all groupDetailsList) table(t *table) {
 }
 
 func (g *groupDetails) memberTable(t *table) {
-	columns := 5 // all but ACTIVE and STANDBY
-	if g.Type == "streams" {
-		columns += 2
+	rebalancing := slices.ContainsFunc(g.Members, func(m memberRow) bool { return m.Awaited != nil })
+	row := func(cells []any, active, standby, rebalance string) {
+		if g.Type == "streams" {
+			cells = append(cells, active, standby)
+		}
+		if rebalancing {
+			cells = append(cells, rebalance)
+		}
+		t.row(cells...)
 	}
-	t.row([]any{"MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED", "ACTIVE", "STANDBY"}[:columns]...)
+	row([]any{"MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED"}, "ACTIVE", "STANDBY", "REBALANCE")
 	for _, m := range g.Members {
-		t.row([]any{
-			m.Member, m.Instance, m.Client, m.Host, strings.Join(m.Assigned, " "), strings.Join(m.Active, " "), strings.Join(m.Standby, " "),
-		}[:columns]...)
+		rebalance := ""
+		if m.Awaited != nil {
+			rebalance = fmt.Sprintf("awaited, %v left", (time.Duration(*m.Awaited) * time.Millisecond).Round(time.Second))
+		}
+		row([]any{m.Member, m.Instance, m.Client, m.Host, strings.Join(m.Assigned, " ")}, strings.Join(m.Active, " "), strings.Join(m.Standby, " "), rebalance)
 	}
 }
 
@@ -174,103 +188,106 @@ func groupsDescribe(o *options) *cobra.Command {
 // describeGroups describes the named groups, of any type, with their lag. It returns the groups
 // that it could describe together with the errors of the others.
 func describeGroups(ctx context.Context, admin adminClient, names []string) (result, error) {
-	if len(names) == 0 { // kadm would take an empty list to mean all groups
-		return groupDetailsList{}, nil
-	}
-	lags, err := admin.Lag(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	details, failures := groupDetailsList{}, error(nil)
-	for _, g := range lags.Sorted() {
-		if noClassicGroup(g) {
-			// Try the APIs for consumer, share and streams groups.
-			switch found, err := describeByType(ctx, admin, g.Group); {
-			case found != nil:
-				details = append(details, *found)
-				continue
-			case err != nil:
-				g.DescribeErr = err
-			default:
-				g = withCommittedOffsets(ctx, admin, g)
-			}
+	details, failed := readGroups(ctx, admin, names)
+	var failures error
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		err := failed[name]
+		if len(details) == 0 && (coordinatorNotReady(err) || !errors.As(err, new(*kerr.Error))) {
+			return nil, err // not about this group
 		}
-		if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
-			failures = errors.Join(failures, fmt.Errorf("%s: %w", g.Group, simplifyError(err)))
-			continue
-		}
-		details = append(details, describeClassicGroup(g))
+		failures = errors.Join(failures, fmt.Errorf("%s: %w", name, err))
 	}
-	for _, g := range details {
-		if i := slices.IndexFunc(g.Offsets, func(l lagRow) bool { return l.failed }); i >= 0 {
-			failures = errors.Join(failures, fmt.Errorf("%s: the lag is incomplete: %s: %s", g.Group, g.Offsets[i].name(), g.Offsets[i].Error))
-		}
-	}
+	inParallel(len(details), func(i int) { details[i].markAwaited(ctx, admin) })
 	return details, failures
 }
 
-// noClassicGroup reports whether the coordinator has no classic group of that name.
-func noClassicGroup(g kadm.DescribedGroupLag) bool {
-	return errors.Is(g.DescribeErr, kerr.GroupIDNotFound) || g.DescribeErr == nil && g.State == "Dead"
+// groupsAtOnce is how many groups are read concurrently, so that many groups do not cost many round trips each.
+const groupsAtOnce = 32
+
+// inParallel calls do for each of n groups.
+func inParallel(n int, do func(i int)) {
+	var workers errgroup.Group
+	workers.SetLimit(groupsAtOnce)
+	for i := range n {
+		workers.Go(func() error { do(i); return nil })
+	}
+	_ = workers.Wait()
 }
 
-// withCommittedOffsets builds the description of a group from its committed offsets alone. It is
-// for groups that the coordinator does not know: with groups.coordinator set to memory, only the
-// offsets remain after the last member leaves. Without offsets, it sets the error GROUP_ID_NOT_FOUND.
-func withCommittedOffsets(ctx context.Context, admin adminClient, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
-	committed, err := admin.FetchOffsets(ctx, g.Group)
-	if err != nil || len(committed) == 0 {
-		g.DescribeErr = cmp.Or[error](err, kerr.GroupIDNotFound)
-		return g
+// readGroups returns groups with their members and lag, sorted by name. failed has the errors of those
+// that it leaves out, and of those whose lag is incomplete.
+func readGroups(ctx context.Context, admin adminClient, names []string) (details groupDetailsList, failed map[string]error) {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	found, errs := make([]*groupDetails, len(names)), make([]error, len(names))
+	inParallel(len(names), func(i int) { found[i], errs[i] = readGroup(ctx, admin, names[i]) })
+	topics := map[string]bool{}
+	for i, g := range found {
+		if errs[i] == nil {
+			maps.Copy(topics, g.reads.Topics)
+		}
 	}
-	starts, ends, err := offsetBounds(ctx, admin, committed.Partitions().Topics())
-	if err != nil {
-		g.DescribeErr = err
-		return g
+	bounds, boundsErr := readLogBounds(ctx, admin, slices.Sorted(maps.Keys(topics)))
+	details, failed = groupDetailsList{}, map[string]error{}
+	for i, g := range found {
+		err := cmp.Or(errs[i], boundsErr)
+		if err == nil {
+			err = g.addLag(bounds)
+		}
+		if err == nil {
+			details, err = append(details, *g), g.lagError()
+		}
+		if err != nil {
+			failed[names[i]] = simplifyError(err)
+		}
 	}
-	g.DescribeErr, g.State = nil, noMembers
-	g.Lag = kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{Group: g.Group, State: "Empty"}, committed, starts, ends)
-	return g
+	return details, failed
 }
 
 // noMembers is the state shown for a group that has only committed offsets.
 const noMembers = "no members"
 
-// describeClassicGroup converts kadm's description of a classic group to the command's output.
-func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
-	details := groupDetails{
-		Group: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
-		Members: []memberRow{}, Offsets: []lagRow{},
+// readGroup returns a group's members and committed offsets. Each type of group has its own API.
+func readGroup(ctx context.Context, admin adminClient, name string) (g *groupDetails, err error) {
+	for _, describe := range []func(context.Context, adminClient, string) (*groupDetails, error){
+		describeClassicGroup, describeConsumerGroup, describeShareGroup, describeStreamsGroup,
+	} {
+		if g, err = describe(ctx, admin, name); err != nil || g != nil && g.Type == "share" {
+			return g, err
+		} else if g != nil {
+			return g, g.addCommits(ctx, admin)
+		}
 	}
+	// With groups.coordinator set to memory, only the offsets remain after the last member leaves.
+	g = newGroupDetails(name)
+	g.State = noMembers
+	if err = g.addCommits(ctx, admin); err == nil && len(g.reads.Committed) == 0 {
+		err = kerr.GroupIDNotFound
+	}
+	return g, err
+}
+
+// describeClassicGroup describes a classic group. It returns nil for any other group.
+func describeClassicGroup(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
+	described, err := admin.Client.DescribeGroups(ctx, name)
+	g := described[name]
+	if err = cmp.Or(err, g.Err); errors.Is(err, kerr.GroupIDNotFound) || err == nil && g.State == "Dead" {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	details := newGroupDetails(name)
+	details.State, details.ProtocolType, details.Protocol = g.State, g.ProtocolType, g.Protocol
+	details.reads.Subscribe(g.JoinTopics()...)
 	for _, m := range g.Members {
-		row := memberRow{Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: []string{}}
-		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			for _, topic := range assigned.Topics {
-				for _, p := range topic.Partitions {
-					row.Assigned = append(row.Assigned, fmt.Sprintf("%s/%d", topic.Topic, p))
-				}
+		assigned := kadm.TopicsSet{}
+		if assignment, ok := m.Assigned.AsConsumer(); ok {
+			for _, topic := range assignment.Topics {
+				assigned.Add(topic.Topic, topic.Partitions...)
 			}
 		}
-		details.Members = append(details.Members, row)
+		details.addMember(memberRow{Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost}, assigned)
 	}
-	for _, l := range g.Lag.Sorted() {
-		row := lagRow{Topic: l.Topic, Partition: l.Partition, Committed: l.Commit.At, Start: -1, End: -1, Lag: l.Lag}
-		if l.Start.Err == nil {
-			row.Start = l.Start.Offset
-		}
-		if l.End.Err == nil {
-			row.End = l.End.Offset
-		}
-		if l.Member != nil {
-			row.Member = l.Member.MemberID
-		}
-		if l.Err != nil {
-			row.setError(l.Err)
-		}
-		details.Lag += max(l.Lag, 0)
-		details.Offsets = append(details.Offsets, row)
-	}
-	return details
+	return details, nil
 }
 
 func groupsDelete(o *options) *cobra.Command {

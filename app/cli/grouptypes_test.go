@@ -60,10 +60,13 @@ func (f *groupFixture) page(path string) string {
 	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(body), " ")), " ")
 }
 
-// requireLag checks that the command and both console pages agree.
+// requireLag checks that the commands and both console pages agree.
 func (f *groupFixture) requireLag(group, state string, lag int) {
 	f.t.Helper()
 	require.Contains(f.t, f.words("groups describe "+group), fmt.Sprintf(" lag %d ", lag))
+	if state != "No members" {
+		require.Regexp(f.t, fmt.Sprintf(`(?m)^%s .* %d$`, group, lag), f.run(f.t, []string{"groups", "list"}))
+	}
 	require.Contains(f.t, f.page("/console/group?name="+group), fmt.Sprintf(" %d lag in ", lag))
 	require.Contains(f.t, f.page("/console/groups"), fmt.Sprintf(" %s %s %d ", group, state, lag))
 }
@@ -85,6 +88,14 @@ func TestConsoleLagAgreesWithDescribe(t *testing.T) {
 	defer classic.Close()
 	require.NoError(t, classic.PollRecords(t.Context(), 1).Err())
 	f.requireLag("classic", "Stable", 7)
+
+	f.words("topics create unread")
+	require.Regexp(t, `LAG orders .* 7 unread .* -$`, f.words("topics list"), "the largest lag, not the sum")
+	metrics := f.page("/metrics")
+	for _, group := range []string{"classic", "modern"} {
+		require.Contains(t, metrics, `kafka_gateway_consumer_uncommitted_lag_records{group="`+group+`",partition="0",topic="orders"} 5`)
+	}
+	require.NotContains(t, metrics, `uncommitted_lag_records{group="stopped"`)
 }
 
 func TestStreamsGroup(t *testing.T) {
@@ -109,7 +120,7 @@ func TestStreamsGroup(t *testing.T) {
 		require.Zero(t, joined.ErrorCode)
 	}
 
-	require.Equal(t, "GROUP TYPE PROTOCOL STATE app streams streams Stable waiting streams streams NotReady", f.words("groups list"))
+	require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG app streams streams Stable 3 waiting streams streams NotReady -", f.words("groups list"))
 	require.Contains(t, f.words("groups describe app"), "MEMBER INSTANCE CLIENT HOST ASSIGNED ACTIVE STANDBY a - - - orders/0 orders/1 0_0 0_1 - "+
 		"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 4 0 5 1 a orders 1 - 0 2 2 a")
 	require.Contains(t, f.words("groups describe waiting"), "state NotReady")
@@ -118,6 +129,7 @@ func TestStreamsGroup(t *testing.T) {
 	require.Contains(t, f.page("/console/group?name=app"), "process p orders Active tasks: 0: 0–1")
 	require.Contains(t, f.page("/metrics"), `kafka_gateway_groups{state="NotReady"} 1`)
 	require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="app",partition="0",topic="orders"} 1`)
+	require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_uncommitted_lag_records{group="app",partition="1",topic="orders"} 2`)
 	require.Contains(t, f.words("groups reset app --to-latest --execute"), "has members")
 	require.Contains(t, f.words("groups forget app --topic orders"), "GROUP_SUBSCRIBED_TO_TOPIC")
 	require.Contains(t, f.words("groups delete app"), "NON_EMPTY_GROUP")
@@ -132,7 +144,7 @@ func TestShareGroup(t *testing.T) {
 			offsets.AddOffset("orders", 0, 1, -1)
 			_, err := kadm.NewClient(f.client).AlterShareGroupOffsets(t.Context(), "queue", offsets)
 			require.NoError(t, err)
-			require.Equal(t, "GROUP TYPE PROTOCOL STATE queue share share Empty", f.words("groups list"))
+			require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG queue share share Empty 4", f.words("groups list"))
 			require.Contains(t, f.words("groups reset queue --shift-by 2 --execute"), "orders 0 1 3 reset")
 			f.requireLag("queue", "Empty", 2)
 			require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="queue",partition="0",topic="orders"} 2`)

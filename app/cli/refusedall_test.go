@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 
-	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
@@ -47,18 +46,15 @@ func TestRefusalOfAllTopics(t *testing.T) {
 	}
 }
 
-func TestRefusalOfAllGroups(t *testing.T) {
+// A denied topic hides only the groups that read it, and fails no list.
+func TestRefusalOfOneGroupsTopics(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
-	client, err := cli.Connect(t.Context(), []string{g.flags[1]},
-		cli.Connection{User: "carol", PasswordFile: g.flags[5], Mechanism: "SCRAM-SHA-256"})
-	require.NoError(t, err)
-	defer client.Close()
-	lags, err := cli.Lag(t.Context(), client)
+	out, err := execute(t, append([]string{"groups", "describe", "her-herorders", "her-members"}, g.flags...)...)
 	require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
-	require.Empty(t, lags)
-	lags, err = cli.Lag(t.Context(), client, "her-herorders", "her-members")
+	require.Contains(t, out, "her-herorders")
+	require.NotContains(t, out, "her-members")
+	out, err = execute(t, append([]string{"groups", "list"}, g.flags...)...)
 	require.NoError(t, err)
-	require.NoError(t, lags["her-herorders"].DescribeErr)
-	require.ErrorIs(t, lags["her-members"].DescribeErr, kerr.TopicAuthorizationFailed)
+	require.Regexp(t, `her-members .* -\n`, out)
 }

@@ -22,7 +22,7 @@ import (
 // requiredPermissions describes the ACL operations and resources that each command needs, by
 // command name.
 var requiredPermissions = map[string]string{
-	"topics list":       "DESCRIBE on each topic to show",
+	"topics list":       "DESCRIBE on each topic to show, and on its groups for LAG",
 	"topics describe":   "DESCRIBE on the topic, and DESCRIBE_CONFIGS for its configs",
 	"topics create":     "CREATE on the topic or on the cluster",
 	"topics alter":      "ALTER_CONFIGS on the topic for --set and --unset, ALTER on it for --partitions",
@@ -115,6 +115,7 @@ func (r resultWithNote) MarshalJSON() ([]byte, error) { return json.Marshal(r.re
 // printNotes writes the notes about a result, such as what it omits, to w.
 func (o *options) printNotes(w io.Writer, output result) {
 	if n, ok := output.(resultWithNote); ok {
+		o.printNotes(w, n.result)
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
 	}
 	if topics, _ := output.(topicDetailsList); topics.withHiddenConfigs() != nil {

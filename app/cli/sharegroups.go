@@ -36,10 +36,8 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 	if g == nil || err != nil {
 		return nil, err
 	}
-	details := groupDetails{
-		Group: name, State: g.GroupState, ProtocolType: "share", Protocol: g.Assignor, Type: "share", Epoch: g.GroupEpoch,
-		Members: []memberRow{}, Offsets: []lagRow{},
-	}
+	details := newGroupDetails(name)
+	details.State, details.ProtocolType, details.Protocol, details.Type, details.Epoch = g.GroupState, "share", g.Assignor, "share", g.GroupEpoch
 	offsets, err := shareOffsets(ctx, admin, name)
 	if err != nil {
 		return nil, err
@@ -49,32 +47,22 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 		partitions.Add(topic, slices.Collect(maps.Keys(byPartition))...)
 	}
 	for _, m := range g.Members {
-		details.Members = append(details.Members, memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)})
+		details.addMember(memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost}, m.Assignment)
 		partitions.Merge(m.Assignment)
 	}
-	if len(partitions) == 0 {
-		return &details, nil
-	}
-	starts, ends, err := offsetBounds(ctx, admin, partitions.Topics())
-	if err != nil {
-		return nil, err
-	}
+	details.reads.Subscribe(partitions.Topics()...)
 	for _, topic := range partitions.Sorted() {
 		for _, p := range topic.Partitions {
 			row := lagRow{Topic: topic.Topic, Partition: p, Committed: -1, Lag: -1}
-			row.Start, _ = offsetIn(starts, topic.Topic, p) // errors are ignored: the broker reports the lag itself
-			row.End, _ = offsetIn(ends, topic.Topic, p)
 			if o, ok := offsets[topic.Topic][p]; o.Err != nil {
 				row.setError(o.Err)
 			} else if ok {
 				row.Committed, row.Lag = o.StartOffset, o.Lag
 			}
-			details.Lag += max(row.Lag, 0)
 			details.Offsets = append(details.Offsets, row)
 		}
 	}
-	details.setOwners()
-	return &details, nil
+	return details, nil
 }
 
 func shareOffsets(ctx context.Context, admin adminClient, group string) (kadm.ShareOffsets, error) {

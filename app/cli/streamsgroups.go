@@ -45,7 +45,13 @@ func describeStreamsGroup(ctx context.Context, admin adminClient, name string) (
 		return nil, err
 	}
 	sources := sourceTopics(g.Topology)
-	members, assigned := []memberRow{}, kadm.TopicsSet{}
+	details := newGroupDetails(name)
+	details.State, details.ProtocolType, details.Protocol, details.Type, details.Epoch = g.State, "streams", orEmpty(g.AssignorName), "streams", g.Epoch
+	for _, topics := range sources {
+		if len(g.Members) > 0 { // an empty group keeps its topology, but reads nothing
+			details.reads.Subscribe(topics...)
+		}
+	}
 	for _, m := range g.Members {
 		partitions := kadm.TopicsSet{}
 		for _, tasks := range m.Assignment.ActiveTasks {
@@ -53,28 +59,11 @@ func describeStreamsGroup(ctx context.Context, admin adminClient, name string) (
 				partitions.Add(topic, tasks.Partitions...)
 			}
 		}
-		assigned.Merge(partitions)
-		members = append(members, memberRow{
-			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(partitions),
+		details.addMember(memberRow{
+			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost,
 			Active: taskNames(m.Assignment.ActiveTasks), Standby: taskNames(m.Assignment.StandbyTasks),
-		})
+		}, partitions)
 	}
-	details, err := detailsWithLag(ctx, admin, name, assigned.Topics())
-	if err != nil {
-		return nil, err
-	}
-	details.State, details.ProtocolType, details.Type, details.Epoch, details.Members = g.State, "streams", "streams", g.Epoch, members
-	details.Protocol = orEmpty(g.AssignorName)
-	// A subtopology has as many tasks as its largest topic has partitions, so a task's partition
-	// may not exist in a smaller topic. Remove those partitions from the assignments.
-	exists := map[string]bool{}
-	for _, l := range details.Offsets {
-		exists[l.name()] = true
-	}
-	for i := range members {
-		members[i].Assigned = slices.DeleteFunc(members[i].Assigned, func(partition string) bool { return !exists[partition] })
-	}
-	details.setOwners()
 	return details, nil
 }
 

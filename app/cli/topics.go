@@ -30,14 +30,15 @@ type topicRow struct {
 	Replicas   int    `json:"replicas"`
 	Records    int64  `json:"records"` // end − start, over all partitions; −1 unknown
 	Bytes      int64  `json:"bytes"`   // on the disks of all brokers; −1 unknown
+	Lag        int64  `json:"lag"`     // of the listed group that is furthest behind; −1 unknown, or no such group
 }
 
 type topicRows []topicRow
 
 func (rows topicRows) table(t *table) {
-	t.row("TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "SIZE")
+	t.row("TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "SIZE", "LAG")
 	for _, r := range rows {
-		t.row(r.Topic, r.Partitions, r.Replicas, formatNumber(r.Records), formatSize(r.Bytes))
+		t.row(r.Topic, r.Partitions, r.Replicas, formatNumber(r.Records), formatSize(r.Bytes), formatNumber(r.Lag))
 	}
 }
 
@@ -64,7 +65,8 @@ const columnsHelp = "RECORDS counts offsets, so it includes records that compact
 
 func topicsList(o *options) *cobra.Command {
 	internal := false
-	c := &cobra.Command{Use: "list [--regex PATTERN...]", Short: "List topics", Long: "List all topics, or those that match a pattern.\n\n" + columnsHelp,
+	c := &cobra.Command{Use: "list [--regex PATTERN...]", Short: "List topics", Long: "List all topics, or those that match a pattern.\n\n" + columnsHelp +
+		"\nLAG is that of the group that is furthest behind, among those that groups list shows.",
 		Args: func(c *cobra.Command, args []string) error {
 			if o.regex {
 				return nil
@@ -101,16 +103,20 @@ func topicsList(o *options) *cobra.Command {
 	return c
 }
 
-// summarize returns a row for each topic, with its number of records and its size.
+// summarize returns a row for each topic, with its number of records, its size and its lag.
 func summarize(ctx context.Context, admin adminClient, found kadm.TopicDetails) (result, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
 	}
 	sizes := diskSizes(ctx, admin, found)
+	lags := lagsForList(ctx, admin, func(ctx context.Context) ([]string, error) {
+		listed, err := admin.ListGroups(ctx)
+		return listed.Groups(), err
+	})
 	rows := topicRows{}
 	for _, topic := range found.Sorted() {
-		row := topicRow{Topic: topic.Topic, Partitions: len(topic.Partitions), Bytes: -1}
+		row := topicRow{Topic: topic.Topic, Partitions: len(topic.Partitions), Bytes: -1, Lag: lagIn(lags.topics, topic.Topic)}
 		for _, p := range topic.Partitions {
 			row.Replicas = max(row.Replicas, len(p.Replicas))
 			start, startErr := offsetIn(starts, topic.Topic, p.Partition)
@@ -126,7 +132,7 @@ func summarize(ctx context.Context, admin adminClient, found kadm.TopicDetails) 
 		}
 		rows = append(rows, row)
 	}
-	return rows, nil
+	return lags.noted(rows), nil
 }
 
 // offsetBounds returns the start and end offsets of all partitions of the topics.

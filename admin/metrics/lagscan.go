@@ -1,0 +1,175 @@
+package metrics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/feature/lag"
+	"github.com/iggykafka/gateway/internal/util/escape"
+)
+
+// lagScan is one scan of all groups. It reads the bounds of each partition only once.
+type lagScan struct {
+	store     store
+	gateways  backend.Gateways // nil for a single gateway
+	maxSeries int              // of each metric
+	names     map[uuid.UUID]string
+	topics    map[string]backend.Topic
+	bounds    map[backend.Partition]leaders.Bounds
+	omitted   map[string]bool // the groups that lack series
+}
+
+func newLagScan(s store, topics []backend.Topic, maxSeries int) *lagScan {
+	scan := &lagScan{
+		store: s, gateways: topology.GatewaysOf(s), maxSeries: maxSeries, names: map[uuid.UUID]string{}, topics: map[string]backend.Topic{},
+		bounds: map[backend.Partition]leaders.Bounds{}, omitted: map[string]bool{},
+	}
+	for _, t := range topics {
+		scan.names[t.ID], scan.topics[t.Name] = escape.Unique(t.Name), t
+	}
+	return scan
+}
+
+// positions has a group's committed offset, or lag.NoCommit, in the partitions that a metric covers.
+type positions map[backend.Partition]int64
+
+// committed returns the positions in which a group has a commit.
+func (s *lagScan) committed(ctx context.Context, group string) (positions, error) {
+	commits, err := s.store.FetchOffsets(ctx, group, nil)
+	found := make(positions, len(commits))
+	for p, c := range commits {
+		if _, known := s.names[p.Topic]; known { // otherwise deleted, or created during the scan
+			found[p] = c.Offset
+		}
+	}
+	return found, err
+}
+
+// uncommitted returns the positions that a group's members hold without a commit.
+func (s *lagScan) uncommitted(ctx context.Context, groups coordinator.Describer, group, groupType string) (positions, error) {
+	g := lag.NewGroup()
+	if err := g.AddMembers(ctx, groups, group, groupType); err != nil {
+		return nil, err
+	}
+	committed, err := s.committed(ctx, group)
+	found := positions{}
+	for held := range g.Held {
+		t := s.topics[held.Topic]
+		p := backend.Partition{Topic: t.ID, Index: held.Index}
+		if _, has := committed[p]; !has && p.Index >= 0 && p.Index < t.Partitions {
+			found[p] = lag.NoCommit
+		}
+	}
+	return found, err
+}
+
+// collect returns the series of one metric. It adds whole groups until the limit is reached, an error
+// occurs or ctx ends, and omits the remaining groups. With several gateways, a leader that does not
+// respond omits only the groups of its partitions.
+func (s *lagScan) collect(ctx context.Context, groups []string, seriesOf func(group string) ([]series, error)) (all []series, unreachable error) {
+	for i, group := range groups {
+		if len(group) > maxName {
+			s.omitted[group] = true
+			continue
+		}
+		found, err := seriesOf(group)
+		if s.gateways != nil && leaders.Unreachable(err) && ctx.Err() == nil {
+			s.omitted[group], unreachable = true, err
+			continue
+		}
+		if err != nil || len(all)+len(found) > s.maxSeries {
+			for _, rest := range groups[i:] {
+				s.omitted[rest] = true
+			}
+			return all, cmp.Or(err, unreachable)
+		}
+		slices.SortFunc(found, func(a, b series) int {
+			return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+		})
+		all = append(all, found...)
+	}
+	return all, unreachable
+}
+
+// reader returns a function that computes the series of one of the groups from its positions. With
+// several gateways, it first asks all leaders at once for the bounds that fit within the limit.
+func (s *lagScan) reader(ctx context.Context, groups []string, positionsOf func(group string) (positions, error)) func(string) ([]series, error) {
+	prefetched, unknown, left := map[string]positions{}, map[backend.Partition]bool{}, s.maxSeries
+	for i := 0; s.gateways != nil && i < len(groups) && left >= 0; i++ {
+		if len(groups[i]) > maxName {
+			continue
+		}
+		found, err := positionsOf(groups[i])
+		if err != nil {
+			break // the group's turn reports it
+		}
+		prefetched[groups[i]], left = found, left-len(found)
+		for p := range found {
+			if _, known := s.bounds[p]; !known {
+				unknown[p] = true
+			}
+		}
+	}
+	s.askLeaders(ctx, slices.Collect(maps.Keys(unknown)))
+	return func(group string) (_ []series, err error) {
+		found, ok := prefetched[group]
+		if !ok {
+			if found, err = positionsOf(group); err != nil {
+				return nil, err
+			}
+		}
+		return s.seriesOf(ctx, escape.Unique(group), found)
+	}
+}
+
+// askLeaders reads bounds, and leaves a quarter of the scan's remaining time for what follows.
+func (s *lagScan) askLeaders(ctx context.Context, partitions []backend.Partition) {
+	if len(partitions) == 0 {
+		return
+	}
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)*3/4)
+	defer cancel()
+	for i, bounds := range leaders.AskBounds(ctx, s.gateways, s.store, partitions) {
+		s.bounds[partitions[i]] = bounds
+	}
+}
+
+func (s *lagScan) seriesOf(ctx context.Context, label string, at positions) ([]series, error) {
+	found := make([]series, 0, len(at))
+	for p, committed := range at {
+		switch b := s.boundsOf(ctx, p); {
+		case errors.Is(b.Err, backend.ErrUnknownTopic), errors.Is(b.Err, backend.ErrUnknownPartition):
+		case b.Err != nil:
+			return nil, b.Err
+		default:
+			found = append(found, series{label, s.names[p.Topic], p.Index, lag.Records(committed, b.Bounds.Start, b.Bounds.End)})
+		}
+	}
+	return found, nil
+}
+
+func (s *lagScan) boundsOf(ctx context.Context, p backend.Partition) leaders.Bounds {
+	b, known := s.bounds[p]
+	switch {
+	case known:
+	case s.gateways != nil: // beyond the limit, so no leader was asked
+		b.Err = backend.ErrUnavailable
+	case ctx.Err() != nil:
+		b.Err = ctx.Err()
+	default:
+		b.Bounds, b.Err = s.store.Bounds(ctx, p)
+		s.bounds[p] = b
+	}
+	return b
+}

@@ -1,0 +1,90 @@
+package lag
+
+import (
+	"context"
+	"math"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// AddMembers adds what the members of a group in this gateway subscribe to and hold. It adds nothing
+// for a share group, or if groupType is empty.
+func (g Group) AddMembers(ctx context.Context, groups coordinator.Describer, id, groupType string) error {
+	switch groupType {
+	case coordinator.TypeClassic:
+		d, err := describeClassic(ctx, groups, id)
+		if d.ProtocolType == coordinator.TypeConsumer {
+			for _, m := range d.Members {
+				g.addClassicMember(m.Metadata, m.Assignment)
+			}
+		}
+		return err
+	case coordinator.TypeConsumer:
+		return g.addConsumers(ctx, groups, id)
+	case coordinator.TypeStreams:
+		return g.addStreams(ctx, groups, id)
+	}
+	return nil
+}
+
+// describeClassic leaves the memory coordinator's group as it is. Describe would expire its members,
+// so that what ListGroups returns would depend on when metrics are scraped.
+func describeClassic(ctx context.Context, groups coordinator.Describer, id string) (d coordinator.Description, _ error) {
+	if memory, ok := coordinator.As[interface {
+		Look(string, func(*group.Group))
+	}](groups); ok {
+		memory.Look(id, func(g *group.Group) { d = g.Describe() })
+		return d, nil
+	}
+	found, err := groups.Describe(ctx, []string{id}, coordinator.DescribeBudget{Price: func(coordinator.Lengths) int64 { return 0 }})
+	if len(found) > 0 {
+		d = found[0]
+	}
+	return d, err
+}
+
+func (g Group) addConsumers(ctx context.Context, groups coordinator.Describer, id string) error {
+	consumers, ok := coordinator.As[coordinator.ConsumerGroups](groups)
+	if !ok {
+		return nil
+	}
+	found, err := consumers.DescribeConsumers(ctx, []string{id}, coordinator.DescribeConsumersBudget{Price: func(coordinator.ConsumerLengths) int64 { return 0 }})
+	for _, d := range found {
+		g.Subscribe(d.Topics...)
+		for _, m := range d.Members {
+			for _, t := range m.Assignment {
+				g.Hold(t.Name, t.Partitions...)
+			}
+		}
+	}
+	return err
+}
+
+func (g Group) addStreams(ctx context.Context, groups coordinator.Describer, id string) error {
+	streams, ok := coordinator.As[coordinator.StreamsGroups](groups)
+	if !ok {
+		return nil
+	}
+	found, err := streams.DescribeStreams(ctx, []string{id}, coordinator.Budget{Limit: math.MaxInt64})
+	for _, d := range found {
+		active := map[string][]int32{} // the partitions of the active tasks, by subtopology
+		for _, m := range d.Members {
+			for _, tasks := range m.Assignment.Active {
+				active[tasks.Subtopology] = append(active[tasks.Subtopology], tasks.Partitions...)
+			}
+		}
+		for _, s := range d.Topology.Subtopologies {
+			if len(d.Members) == 0 { // an empty group keeps its topology, but reads nothing
+				break
+			}
+			for _, topic := range s.Sources {
+				g.Hold(topic, active[s.ID]...)
+			}
+			for _, topic := range s.RepartitionSources {
+				g.Hold(topic.Name, active[s.ID]...)
+			}
+		}
+	}
+	return err
+}
