@@ -657,8 +657,8 @@ admin:
 metrics:
   # The maximum number of consumer lag series (default 10000; 0: lag is not
   # reported). A group has one series for each partition with a committed
-  # offset. Over the limit, the least recently used groups are omitted and
-  # counted.
+  # offset, and as many are allowed for those without one. Over the limit, the
+  # least recently used groups are omitted and counted.
   lag_series_max: 10000
 
   # How long consumer lag is cached, so that frequent scrapes add no load to the
