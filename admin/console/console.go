@@ -35,6 +35,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -113,6 +114,7 @@ type Console struct {
 	readers  semaphore              // for all that reads records
 	registry *schemas.Registry      // nil: records are not decoded
 	replicas replicastatus.Reporter // may be nil
+	problems problem.Lister         // may be nil
 	// These are nil if this gateway is the only active one.
 	gateways backend.Gateways
 	leaders  *browse.Leaders
@@ -125,6 +127,7 @@ func New(s Sources) (*Console, error) {
 		s.Now = time.Now
 	}
 	c := &Console{Sources: s, views: newViews(s.Now), mux: http.NewServeMux(), gateways: topology.GatewaysOf(s.Store)}
+	c.problems, _ = backend.As[problem.Lister](s.Store)
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
 	c.readers = readers
 	records := func(build builder) builder {

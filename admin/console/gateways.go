@@ -21,8 +21,7 @@ type gatewayTable struct {
 	Rows []gatewayRow
 	Sort sorting
 	// Counted is false if the topics are not known.
-	Counted    bool
-	Leaderless int
+	Counted bool
 }
 
 type gatewayRow struct {
@@ -40,7 +39,7 @@ var gatewayColumns = columns[gatewayRow]{
 
 // newGatewayTable takes the result of leaders.Count, or nil.
 func newGatewayTable(r *http.Request, m backend.Membership, led map[int32]int) *gatewayTable {
-	t := &gatewayTable{Counted: led != nil, Leaderless: led[backend.NoGateway]}
+	t := &gatewayTable{Counted: led != nil}
 	for _, g := range m.Gateways {
 		row := gatewayRow{ID: g.ID, Self: g.ID == m.Self, Controller: g.ID == m.Controller, Leaving: g.Leaving, Partitions: led[g.ID]}
 		for _, e := range g.Endpoints {

@@ -58,13 +58,7 @@ func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 	found := slices.DeleteFunc(all, func(l coordinator.Listing) bool {
 		return !contains(l.Group, p.Name) || p.State != "" && l.State != p.State
 	})
-	rows := make([]groupRow, len(found))
-	for i, l := range found {
-		rows[i].Listing = l
-		if l.State != offsetsOnly {
-			rows[i].Type = l.GroupType()
-		}
-	}
+	rows := groupRows(found)
 	p.Sort = groupColumns.requested(r, sortable{page: "page", initial: "name"})
 	p.Pager = paged(r, "groups", "page", len(rows), pageSize)
 	byLag := p.Sort.Column == "lag"
@@ -85,6 +79,17 @@ func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 	}
 	setShares(len(p.Groups), func(i int) (int64, *float64) { return p.Groups[i].Lag.Sum, &p.Groups[i].Share })
 	return p, nil
+}
+
+func groupRows(groups []coordinator.Listing) []groupRow {
+	rows := make([]groupRow, len(groups))
+	for i, l := range groups {
+		rows[i].Listing = l
+		if l.State != offsetsOnly {
+			rows[i].Type = l.GroupType()
+		}
+	}
+	return rows
 }
 
 // allGroups returns the groups that the coordinator has, and those that have only

@@ -28,6 +28,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/common/inprocess"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/roles"
@@ -73,7 +74,7 @@ var Module = fx.Module("console", fx.Provide(
 		if err != nil {
 			return nil, err
 		}
-		pages.registry, pages.replicas = registry, opt.Replica
+		pages.registry, pages.replicas, pages.problems = registry, opt.Replica, problem.Of(b)
 		if r, fetch := roles.Of(b), pages.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
 			pages.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})
 		}

@@ -10,10 +10,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/admin/internal/livegroups"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 )
 
@@ -51,8 +54,23 @@ type overviewPage struct {
 	Rebalances uint64
 	Mix        mix
 	APIs       int
+	// Problems is valid if Checked is set.
+	Problems []problem.Problem
+	Checked  bool
+	Traffic  throughput
+	Lagging  lagging
+	Open     *openTransactions // nil if unknown
 
-	StateSort, NodeSort, RateSort sorting
+	topics []backend.Topic
+	groups []coordinator.Listing
+
+	NodeSort, RateSort sorting
+}
+
+// Fine reports whether the page has checked for problems, and shows nothing that is wrong.
+func (p overviewPage) Fine() bool {
+	return p.Checked && len(p.Problems) == 0 && p.Away == "" && (p.Replica == nil || len(p.Replica.Problems) == 0) &&
+		(p.Open == nil || p.Open.Long == nil) && p.Nodes.Reachable() == len(p.Nodes)
 }
 
 // shownListener is one of several listeners.
@@ -66,12 +84,6 @@ type shownListener struct {
 type stateCount struct {
 	State coordinator.State
 	Count int
-	Share float64
-}
-
-var stateColumns = columns[stateCount]{
-	"state":  by(func(s stateCount) int { return slices.Index(states, s.State) }),
-	"groups": by(func(s stateCount) int { return s.Count }),
 }
 
 var nodeColumns = columns[backend.StorageNode]{
@@ -93,6 +105,11 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs), Elsewhere: c.elsewhere(ctx, Root+"groups")}
 	if p.Cluster = mayDescribeCluster(ctx); p.Cluster {
 		p.Nodes = slices.Clone(backend.StorageNodesOf(c.Store))
+	}
+	// These two may wait for other gateways, so they run beside the rest.
+	report, problems := c.askTraffic(ctx, uuid.Nil), make(chan []problem.Problem, 1)
+	if p.Checked = p.Cluster && c.problems != nil; p.Checked {
+		go func() { problems <- c.problems.ClusterProblems(ctx) }()
 	}
 	p.NodeSort = nodeColumns.sortAll(r, sortable{section: "storage", initial: "name"}, p.Nodes)
 	if host, port := c.Node.Address(); port >= 0 {
@@ -126,17 +143,19 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 		p.Gateways = newGatewayTable(r, c.gateways.Membership(), p.led)
 	}
 	for _, s := range states {
-		if s != offsetsOnly || p.Away == "" {
-			p.States = append(p.States, stateCount{State: s, Count: shown[s]})
+		if shown[s] > 0 {
+			p.States = append(p.States, stateCount{s, shown[s]})
 			p.Groups += shown[s]
 		}
 	}
-	for i := range p.States {
-		if p.Groups > 0 {
-			p.States[i].Share = float64(p.States[i].Count) / float64(p.Groups)
-		}
+	if p.Elsewhere == nil && p.Away == "" {
+		p.Open = c.openTransactions(ctx)
+		p.Lagging = c.lagging(ctx, r, p.groups)
 	}
-	p.StateSort = stateColumns.sortAll(r, sortable{section: "groups", initial: "state"}, p.States)
+	p.Traffic = c.throughput(r, report(), p.topics)
+	if p.Checked {
+		p.Problems = <-problems
+	}
 	return p, nil
 }
 
@@ -145,8 +164,8 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 	if p.ClusterID, err = c.Store.ClusterID(ctx); err != nil {
 		return err
 	}
-	topics, err := c.visibleTopics(ctx)
-	for _, t := range topics {
+	p.topics, err = c.visibleTopics(ctx)
+	for _, t := range p.topics {
 		p.Topics++
 		p.Partitions += int64(t.Partitions)
 	}
@@ -154,17 +173,16 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 		return err
 	}
 	if c.gateways != nil {
-		p.led = leaders.Count(c.gateways, topics)
+		p.led = leaders.Count(c.gateways, p.topics)
 	}
-	var all []coordinator.Listing
 	if p.Elsewhere == nil {
-		all, err = c.allGroups(ctx)
+		p.groups, err = c.allGroups(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	clear(groups)
-	for _, l := range all {
+	for _, l := range p.groups {
 		groups[l.State]++
 	}
 	// This comes last, because only it needs a request to an Iggy server.

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/iggykafka/gateway/admin/internal/unstable"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator/transaction"
@@ -72,9 +70,7 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 		return nil, err
 	}
 	partitions = viewer.Filter(ctx, partitions, func(p unstable.Partition) security.Resource { return viewer.Topic(p.Topic) })
-	all = viewer.Filter(ctx, all, func(d transaction.Description) security.Resource {
-		return security.Resource{Type: kmsg.ACLResourceTypeTransactionalId, Name: d.ID}
-	})
+	all = viewer.Filter(ctx, all, transactionalID)
 	topics, err := c.topicIndex(ctx)
 	if err != nil {
 		return nil, err

@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/feature/traffic"
 )
@@ -35,10 +36,14 @@ var demoNow = time.Date(2026, time.March, 9, 14, 30, 0, 0, time.UTC)
 
 // demoStore is a store of a small shop, the same at every run.
 type demoStore struct {
-	topics  []backend.Topic
-	bounds  map[backend.Partition]backend.Bounds
-	commits map[string]map[backend.Partition]backend.CommittedOffset
+	topics   []backend.Topic
+	bounds   map[backend.Partition]backend.Bounds
+	commits  map[string]map[backend.Partition]backend.CommittedOffset
+	problems []problem.Problem
 }
+
+func (s *demoStore) Problems(context.Context) []problem.Problem        { return s.problems }
+func (s *demoStore) ClusterProblems(context.Context) []problem.Problem { return s.problems }
 
 func (s *demoStore) ClusterID(context.Context) (string, error) { return "Zm9vYmFyMTIzNDU2Nzg5MA", nil }
 

@@ -54,8 +54,10 @@ func TestOverviewShowsGateways(t *testing.T) {
 	t.Parallel()
 	require.NotContains(t, pageOf(t, demoSources(t), "/console/"), "Gateways")
 	s, _ := sharedSources(t, 1)
-	page := pageOf(t, s, "/console/")
-	require.Contains(t, page, "1 partition has no leader")
+	var page string
+	synctest.Test(t, func(t *testing.T) { page = pageOf(t, s, "/console/") })
+	require.Contains(t, page, "The lag of some groups is unknown.")
+	require.Contains(t, words(page), "nightly-export No members at least")
 	require.Regexp(t, `>1</th><td>controller .*this gateway.*gateway-1:9092.*>0</td>`, page)
 	require.Regexp(t, `>3</th><td>member, leaving</td>.*external: <code>gateway-3:9093.*>1</td>`, page)
 	require.Contains(t, page, "Rebalances since startup")

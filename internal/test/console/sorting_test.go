@@ -66,9 +66,10 @@ func TestTablesWithoutPagesAreSorted(t *testing.T) {
 	s.Store = replicated{s.Store, nodes}
 	const overview, security, group = "/console/?", "/console/security?", "/console/group?name=billing&"
 	for _, c := range []struct{ page, section, order, want string }{
-		{overview, "groups", "", "Stable, Preparing rebalance"},
-		{overview, "groups", "-state", "No members, Empty"},
-		{overview, "groups", "groups", "Completing rebalance, Assigning"},
+		{overview, "busiest", "", "clickstream, orders"},
+		{overview, "busiest", "name", "clickstream, customers"},
+		{overview, "lagging", "", "nightly-export, analytics, billing"},
+		{overview, "lagging", "lag", "billing, analytics"},
 		{overview, "storage", "", "n0, n1, n2"},
 		{overview, "storage", "address", "n2, n0, n1"},
 		{overview, "storage", "state", "n1, n2, n0"},

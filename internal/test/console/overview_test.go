@@ -1,0 +1,77 @@
+package console
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/problem"
+)
+
+func TestOverviewOfAHealthyGateway(t *testing.T) {
+	t.Parallel()
+	page := words(pageOf(t, demoSources(t), "/console/"))
+	require.Contains(t, page, "No problems.")
+	require.Regexp(t, `\d+ KiB/s in, [\d,]+ records/s \d+ KiB/s out, [\d,]+ records/s 311 GiB free of 480 GiB`, page)
+	require.Regexp(t, `Bytes out clickstream .* orders .* payments .* shipments .* customers `, page)
+	require.Regexp(t, `Lag nightly-export No members 379,920 analytics Stable [\d,]+ billing Stable \d+ Stable: 3 , Preparing rebalance: 1 , No members: 1 Node`, page)
+}
+
+// hanging is a store that knows its problems, and nothing else.
+type hanging struct{ *demoStore }
+
+func (hanging) AllTopics(ctx context.Context) ([]backend.Topic, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestOverviewShowsProblems(t *testing.T) {
+	t.Parallel()
+	s, store := demoSources(t), demoData(t)
+	store.problems = []problem.Problem{{
+		Cause:      problem.Cause{Kind: problem.DiskFull, Message: "takes no records <b>", Remedy: "free disk space"},
+		Partitions: []problem.Partition{{Topic: "orders", Index: 3}}, Since: demoNow.Add(-5 * time.Minute),
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		for _, hangs := range []bool{false, true} {
+			if s.Store = store; hangs {
+				s.Store = hanging{store}
+			}
+			page := pageOf(t, s, "/console/")
+			require.Regexp(t, `1 problem orders/3 ?: takes no records .*Since 2026-03-09 14:25:00 UTC \(5 minutes ago\) ?\. Remedy: free disk space`, words(page))
+			require.NotContains(t, page, "<b>")
+			require.NotContains(t, page, "No problems")
+			require.NotContains(t, page, "No group lags")
+		}
+	})
+}
+
+type listedTransactions struct {
+	transaction.Describer
+	all []transaction.Description
+}
+
+func (l listedTransactions) List(context.Context) ([]transaction.Description, transaction.Code) {
+	return l.all, transaction.None
+}
+
+func TestOverviewPointsOutALongTransaction(t *testing.T) {
+	t.Parallel()
+	s := demoSources(t)
+	all := []transaction.Description{
+		{ID: "done", State: transaction.CompleteCommit, Started: demoNow.Add(-2 * time.Hour)},
+		{ID: "brief", State: transaction.Ongoing, Started: demoNow.Add(-time.Second)},
+		{ID: "stuck", State: transaction.Ongoing, Started: demoNow.Add(-time.Hour)},
+	}
+	s.Transactions.Coordinator = listedTransactions{all: all[:2]}
+	require.Regexp(t, `No problems.* 1 open transaction `, words(pageOf(t, s, "/console/")))
+	s.Transactions.Coordinator = listedTransactions{all: all}
+	page := words(pageOf(t, s, "/console/"))
+	require.Regexp(t, `The transaction of stuck has been open since .* 2 open transactions `, page)
+	require.NotContains(t, page, "No problems")
+}
