@@ -112,6 +112,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/startuptopics"
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 	"github.com/iggykafka/gateway/internal/feature/transactions"
+	"github.com/iggykafka/gateway/internal/feature/watchdog"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 	"github.com/iggykafka/gateway/security/acls"
@@ -258,8 +259,8 @@ func Coordinator() fx.Option {
 // says: in files, in memory, or in an Apache Iggy server. Another one is a module
 // that provides a backend.Backend; exactly one may be in the list.
 //
-// It adds the read-only topic __consumer_offsets to whichever backend is chosen.
-func Backend() fx.Option { return fx.Options(chosen.Module, offsetsview.Module) }
+// It adds the list of problems and the read-only topic __consumer_offsets to whichever backend is chosen.
+func Backend() fx.Option { return fx.Options(chosen.Module, watchdog.Module, offsetsview.Module) }
 
 // Registry is the schema registry, which is off until registry.listen is set. It
 // comes after the backend and the users, so that it starts after them.

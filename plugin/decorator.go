@@ -10,6 +10,9 @@ import (
 //
 // The optional capabilities of next, such as backend.Health, remain available through
 // backend.As. A decorator overrides a capability by implementing it.
+//
+// After a call has failed, the gateway probes the backend through its decorators. It repeats reads,
+// and appends a transactional batch without a guard, which the backend refuses.
 type BackendDecorator func(next backend.Backend) backend.Backend
 
 // CoordinatorDecorator is like [BackendDecorator], for the group coordinator and

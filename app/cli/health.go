@@ -26,9 +26,9 @@ var errUnhealthy = errors.New("the cluster has problems, or not all of it could 
 func clusterHealth(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Find gateways that are down, and what cannot be served", Args: none,
-		Long: "Name the gateways that are down, the partitions that cannot be served, the transactions\n" +
-			"that hang, and the problems of a replica. The exit code is 1 if there is any, or if\n" +
-			"something could not be checked. --timeout limits each check of the cluster.",
+		Long: "Name the gateways that are down, the partitions that cannot take or serve records, the\n" +
+			"transactions that hang, and the problems of a replica. The exit code is 1 if there is any,\n" +
+			"or if something could not be checked. --timeout limits each check of the cluster.",
 		Example: "  kafka-gateway cluster health --timeout 10s",
 	}
 	watch := c.Flags().BoolP("watch", "w", false, "check until Ctrl-C, print each change, and exit with the last result")
@@ -128,7 +128,8 @@ type healthReport clusterhealth.Report
 func (r healthReport) table(t *table) {
 	subjects, rows := map[clusterhealth.Finding][]string{}, []clusterhealth.Finding{}
 	for _, f := range r.Findings {
-		row := clusterhealth.Finding{Check: f.Check, Status: f.Status, Message: f.Message}
+		row := f
+		row.Subject = ""
 		if subjects[row] == nil {
 			rows = append(rows, row)
 		}
@@ -136,6 +137,9 @@ func (r healthReport) table(t *table) {
 	}
 	for _, row := range rows {
 		t.row(strings.ToUpper(string(row.Status)), row.Check, strings.TrimPrefix(list(subjects[row])+": "+row.Message, ": "))
+		if !row.Since.IsZero() {
+			t.row(" ", " ", "since "+row.Since.Format(time.RFC3339)+"; "+row.Remedy)
+		}
 	}
 }
 

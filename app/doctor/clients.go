@@ -54,7 +54,13 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		checks.Go(func() { advertised[i] = s.advertised(ctx, *meta.ClusterID, broker) })
 	}
 	checks.Wait()
-	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta), s.replica(ctx, client))
+	var reachable []kmsg.MetadataResponseBroker
+	for i, broker := range meta.Brokers {
+		if advertised[i].Status != Fail {
+			reachable = append(reachable, broker)
+		}
+	}
+	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta), s.problems(ctx, client, reachable), s.replica(ctx, client))
 	admin := kadm.NewClient(client)
 	usesIggy := s.Local && s.Storage == "iggy"
 	if s.wouldBeDenied() {

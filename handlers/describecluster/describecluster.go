@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
@@ -45,15 +46,17 @@ func refuse(resp *kmsg.DescribeClusterResponse, code int16) {
 }
 
 // checks lists the authorization checks. A client needs DESCRIBE on the cluster only to get the
-// response's list of authorized operations, or a replica's status. Any client may read the rest.
+// response's list of authorized operations, the gateway's problems or a replica's status. Any client
+// may read the rest.
 var checks = []handler.Check{
 	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster, When: "authorized operations are asked for"},
 	handler.AsksOperations(kmsg.ACLResourceTypeCluster, ""),
 }
 
 type describer struct {
-	cluster *cluster.Cluster
-	replica replicastatus.Reporter // may be nil
+	cluster  *cluster.Cluster
+	replica  replicastatus.Reporter // may be nil
+	problems problem.Lister         // may be nil
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
@@ -67,6 +70,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		refuse(resp, code)
 		resp.ErrorMessage = &message
 		return resp, nil
+	}
+	if d.problems != nil && problem.Asked(req) {
+		return resp, d.addProblems(ctx, call, resp)
 	}
 	id, err := d.cluster.ID(ctx)
 	if err != nil {
@@ -94,6 +100,15 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return resp, d.addReplica(ctx, call, resp)
 	}
 	return resp, nil
+}
+
+// addProblems responds with nothing but the gateway's problems, because the rest needs a working store.
+func (d describer) addProblems(ctx context.Context, call handler.Call, resp *kmsg.DescribeClusterResponse) error {
+	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
+		refuse(resp, kerr.ClusterAuthorizationFailed.Code)
+		return nil
+	}
+	return problem.AddTo(resp, d.problems.Problems(ctx))
 }
 
 // addReplica adds the status of the gateway's replica, if it is one.

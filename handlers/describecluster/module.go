@@ -7,12 +7,13 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 )
 
 // Module serves DescribeCluster.
 var Module = fx.Module("describecluster", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: describer{cluster.New(p.Backend, p.Node), p.Replica}.handler()}
+	return handler.Out{Handler: describer{cluster.New(p.Backend, p.Node), p.Replica, problem.Of(p.Backend)}.handler()}
 }))
 
 type params struct {

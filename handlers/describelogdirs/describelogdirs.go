@@ -27,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/damage"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -116,13 +117,15 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 
 // damaged returns the partitions with unreadable records, if the request asks for them.
 func (d describer) damaged(req *kmsg.DescribeLogDirsRequest) map[backend.Partition]bool {
-	lister, ok := backend.As[damage.Lister](d.store)
+	source, ok := backend.As[problem.Source](d.store)
 	if !ok || !damage.Marked(&req.UnknownTags) {
 		return nil
 	}
 	found := map[backend.Partition]bool{}
-	for _, p := range lister.DamagedPartitions() {
-		found[p] = true
+	for _, o := range source.Outages() {
+		if o.Kind == problem.UnreadableRecords {
+			found[o.Partition] = true
+		}
 	}
 	return found
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/internal/common/capability"
+	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
@@ -50,6 +51,7 @@ type params struct {
 	Listed     listed
 	Decorators chain.In[backend.Backend]
 	Outermost  chain.Outermost[backend.Backend] `optional:"true"`
+	Watch      problem.Wrap                     `optional:"true"`
 	Metrics    prometheus.Registerer            `optional:"true"`
 	Log        *zap.Logger                      `optional:"true"`
 	Tracer     *tracing.Tracer                  `optional:"true"`
@@ -84,6 +86,11 @@ func provide(p params) (results, error) {
 			return results{}, err
 		}
 		capability.LogTurnedOff(p.Log, link.Plugin, capability.Hidden(inner, b)...)
+	}
+	if p.Watch != nil { // outside the decorators, because clients depend on them too
+		if b, err = p.Watch(b); err != nil {
+			return results{}, err
+		}
 	}
 	if p.Outermost != nil {
 		b = p.Outermost(b)

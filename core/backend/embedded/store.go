@@ -26,6 +26,7 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 	conditionalAppender
+	*reporter
 
 	// After a disk error, the store reopens itself (reopen.go). The fields in this group survive a
 	// reopen.
@@ -74,6 +75,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 	}
 	s.conditionalAppender = s.appendAt
+	s.reporter = &reporter{of: s}
 	s.producerID.Store(producerid.Start())
 	return s
 }

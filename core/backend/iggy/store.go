@@ -27,8 +27,8 @@ type Store struct {
 	// Start sets the parts. They may be used once state is not stateNew.
 	parts
 	mirrors
-	damageLister
 	conditionalAppender
+	reporter
 
 	state     atomic.Int32
 	closeOnce sync.Once
@@ -81,7 +81,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	if opts.ScaleOut != nil {
 		s.mode = newGateway(e)
 	}
-	s.mirrors, s.damageLister, s.conditionalAppender = newMirrors(s), damageLister{s}, s.appendAt
+	s.mirrors, s.reporter, s.conditionalAppender = newMirrors(s), reporter{s}, s.appendAt
 	return s
 }
 

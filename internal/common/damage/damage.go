@@ -1,23 +1,16 @@
 // Package damage lets a client learn which partitions have records that cannot be read. Such a
 // partition returns its offsets as usual, while its consumers wait before those records.
 //
-// A request of DescribeLogDirs asks with a tagged field, which Kafka and earlier releases ignore.
-// The response then has the same field on each damaged partition.
+// A request of DescribeLogDirs asks with a tagged field, which Kafka ignores. The response then has
+// the same field on each damaged partition. Only the gateways and the commands of release 0.6 need
+// it, because later ones have the list of package problem.
 package damage
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/util/tagged"
 )
-
-// Lister is an optional capability of a backend.
-type Lister interface {
-	// DamagedPartitions returns the partitions of this gateway in which a read has met such
-	// records. It does no I/O.
-	DamagedPartitions() []backend.Partition
-}
 
 // tag is the tagged field. Kafka numbers its own from 0.
 const tag = 20000

@@ -2,11 +2,12 @@
 //
 // A backend reports what it knows as a [Source]. Package watchdog adds the calls that keep failing
 // for any other reason, and is the [Lister]. `cluster health`, doctor, the console and the metric
-// kafka_gateway_problem_seconds only present that list, so a new kind of problem needs no change there.
+// kafka_gateway_problems only present that list, so a new kind of problem needs no change there.
 package problem
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -30,6 +31,9 @@ const (
 	// Unknown is a gateway whose problems could not be listed. Only ClusterProblems returns it.
 	Unknown Kind = "unknown"
 )
+
+// Kinds are those that a gateway can have itself.
+var Kinds = []Kind{DiskFull, StorageFailed, LostRecords, UnreadableRecords, NoLeader, GatewayDown, FailingWrites, FailingReads}
 
 // Cause says what is wrong, and what to do about it.
 type Cause struct {
@@ -109,3 +113,15 @@ type Outage struct {
 
 // AllPartitions is the subject of an outage of the whole store. No topic has its ID.
 var AllPartitions backend.Partition
+
+// Prober is the capability of a backend to test its storage.
+type Prober interface {
+	// ProbeWrite tests whether a partition's records could be written, and leaves nothing behind.
+	ProbeWrite(context.Context, backend.Partition) error
+}
+
+// ErrUntested means that a write has failed in a way that only another one can test.
+var ErrUntested = errors.New("only a write can tell")
+
+// Wrap puts the [Lister] around a backend and its decorators.
+type Wrap func(backend.Backend) (backend.Backend, error)

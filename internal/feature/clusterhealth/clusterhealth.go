@@ -1,5 +1,8 @@
 // Package clusterhealth examines a cluster as an ordinary Kafka client, and changes nothing.
 //
+// It presents the problems that the gateways list (see package problem), and adds what a client can
+// find out by itself. That is all there is for Kafka and for earlier releases.
+//
 // A check is OK only if it has seen all that it is about. What a refusal or a timeout keeps from it
 // is Unknown, which is not healthy.
 package clusterhealth
@@ -51,6 +54,9 @@ type Finding struct {
 	// Subject is a gateway, a partition or a topic. It is empty if the finding is about all.
 	Subject string `json:"subject"`
 	Message string `json:"message"`
+	// Since and Remedy are set for a problem that a gateway lists.
+	Since  time.Time `json:"since,omitzero"`
+	Remedy string    `json:"remedy,omitempty"`
 }
 
 // Unhealthy reports whether something is wrong, or could not be checked.
@@ -86,7 +92,10 @@ func Check(ctx context.Context, client *kgo.Client, requestTimeout time.Duration
 	for again := false; ; again = true {
 		e := &examination{client: client, timeout: requestTimeout}
 		if err := e.run(ctx); err != nil {
-			return Unreachable(err)
+			_, _ = e.listProblems(ctx, e.seed()) // they may be why it fails
+			r := Unreachable(err)
+			r.Findings = append(r.Findings, e.findings...)
+			return r
 		}
 		if again || !e.moving || backoff.Sleep(ctx, moveTime) != nil {
 			return e.report()
@@ -99,17 +108,19 @@ type examination struct {
 	client  *kgo.Client
 	timeout time.Duration
 
-	mu       sync.Mutex
-	findings []Finding
-	summary  map[string]string // the message of each check if it finds nothing
-	up       map[int32]string  // the addresses of the gateways that responded, by ID
-	stored   map[string]bool   // the topics that those have, whether or not the user may see them
-	held     []partition       // the partitions in which a transaction is open
-	moving   bool              // a partition may only be changing its leader
+	mu        sync.Mutex
+	findings  []Finding
+	summary   map[string]string // the message of each check if it finds nothing
+	up        map[int32]string  // the addresses of the gateways that responded, by ID
+	stored    map[string]bool   // the topics that those have, whether or not the user may see them
+	explained map[string]bool   // the partitions for which a gateway lists a problem
+	held      []partition       // the partitions in which a transaction is open
+	moving    bool              // a partition may only be changing its leader
 }
 
 func (e *examination) run(ctx context.Context) error {
 	e.summary, e.up, e.stored = map[string]string{}, map[int32]string{}, map[string]bool{}
+	e.explained = map[string]bool{}
 	before, err := e.metadata(ctx)
 	if err != nil {
 		return err
@@ -157,7 +168,7 @@ func (e *examination) gateway(id int32) timed { return timed{e.client.Broker(int
 func (e *examination) add(check string, status Status, subject, format string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if f := (Finding{check, status, subject, fmt.Sprintf(format, args...)}); subject != "" || !slices.Contains(e.findings, f) {
+	if f := (Finding{Check: check, Status: status, Subject: subject, Message: fmt.Sprintf(format, args...)}); subject != "" || !slices.Contains(e.findings, f) {
 		e.findings = append(e.findings, f)
 	}
 }

@@ -24,7 +24,11 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 	for _, b := range m.Brokers {
 		all.Go(func() {
 			address := net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
-			resp, err := (&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeFencedBrokers: true}).RequestWith(ctx, e.gateway(b.NodeID))
+			var resp *kmsg.DescribeClusterResponse
+			listed, err := e.listProblems(ctx, e.gateway(b.NodeID))
+			if err == nil || denied(err) { // listStored reports a missing permission
+				resp, err = (&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeFencedBrokers: true}).RequestWith(ctx, e.gateway(b.NodeID))
+			}
 			if err == nil {
 				err = kerr.ErrorForCode(resp.ErrorCode)
 			}
@@ -32,7 +36,7 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 				e.add(gateways, Fail, gatewayName(b.NodeID), "does not respond at %s: %s", address, brief(err))
 				return
 			}
-			e.listStored(ctx, b.NodeID)
+			e.listStored(ctx, b.NodeID, listed)
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			e.up[b.NodeID] = address
@@ -53,10 +57,13 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 func gatewayName(id int32) string { return fmt.Sprint("gateway ", id) }
 
 // listStored notes the topics that a gateway has. Metadata silently leaves out those that the user
-// may not describe, but DescribeLogDirs does not. It also shows damage, which offsets do not.
-func (e *examination) listStored(ctx context.Context, id int32) {
+// may not describe, but DescribeLogDirs does not. It also shows the damage of a gateway that lists
+// no problems.
+func (e *examination) listStored(ctx context.Context, id int32, listsProblems bool) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
-	damage.Mark(&req.UnknownTags)
+	if !listsProblems {
+		damage.Mark(&req.UnknownTags)
+	}
 	resp, err := req.RequestWith(ctx, e.gateway(id))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)

@@ -30,16 +30,13 @@ func (l *Logs) Refused() (n int64) {
 }
 
 // Damaged returns the number of partitions that have a pending hole.
-func (l *Logs) Damaged() int64 { return int64(len(l.DamagedIDs())) }
-
-// DamagedIDs returns those partitions.
-func (l *Logs) DamagedIDs() (ids []backend.Partition) {
+func (l *Logs) Damaged() (n int64) {
 	for p := range l.all() {
 		if len(p.hidden.Holes.Pending()) > 0 {
-			ids = append(ids, p.ID)
+			n++
 		}
 	}
-	return ids
+	return n
 }
 
 // PendingLoss implements backend.LossRecovery.

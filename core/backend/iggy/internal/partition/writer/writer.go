@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -90,6 +91,8 @@ type Writer struct {
 	Deps
 	// Appends has the positions and times of the writer's sends.
 	Appends clock.Appends
+	// SendFailed is true if the latest send has failed.
+	SendFailed atomic.Bool
 
 	queue  *queue
 	state  *appendState
@@ -174,6 +177,7 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	w.Bounds.BeginSend(r.first.Offset)
 	defer w.Bounds.EndSend()
 	at, err := w.sender.Store(ctx, &r.Request)
+	w.SendFailed.Store(err != nil)
 	switch {
 	case errors.Is(err, recovery.ErrResend):
 		return [][]*pending{r.unresolved()}

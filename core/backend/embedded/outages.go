@@ -1,0 +1,109 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/problem"
+)
+
+// reporter is the part of a Store that says which partitions cannot take or serve records.
+type reporter struct {
+	of    *Store
+	table atomic.Pointer[topicTable] // the latest that was seen
+}
+
+var (
+	_ problem.Source = (*Store)(nil)
+	_ problem.Prober = (*Store)(nil)
+)
+
+const (
+	freeSpace   = "free space or enlarge the volume, or delete records by lowering retention.ms or retention.bytes"
+	checkVolume = "check the device and the kernel's log; the store recovers when the volume works"
+	repairStore = "check the disk, then stop the gateway, and restore a backup or run kafka-gateway storage repair"
+)
+
+// Outages implements problem.Source.
+func (r *reporter) Outages() (outages []problem.Outage) {
+	s := r.of
+	add := func(p backend.Partition, kind problem.Kind, message, remedy string) {
+		outages = append(outages, problem.Outage{Partition: p, Cause: problem.Cause{Kind: kind, Message: message, Remedy: remedy}})
+	}
+	err := s.Healthy(context.Background())
+	if s.dir.space.full.Load() || vfs.IsNoSpaceError(err) {
+		add(problem.AllPartitions, problem.DiskFull, "takes no records, because the disk is full", freeSpace)
+	}
+	switch {
+	case err == nil, err == backend.ErrUnavailable, vfs.IsNoSpaceError(err): // without a cause, the store is just opening or closing
+	case errors.Is(err, errMetaDamaged), errors.Is(err, errRemoved):
+		add(problem.AllPartitions, problem.StorageFailed, fmt.Sprint("takes no records: ", oneLine{err}), repairStore)
+	default:
+		add(problem.AllPartitions, problem.StorageFailed, fmt.Sprint("takes no records: ", oneLine{err}), checkVolume)
+	}
+	topics := r.allTopics()
+	if err != nil { // the store reopens, which decides which partitions stay offline
+		return outages
+	}
+	for _, t := range topics {
+		for _, p := range *t.partitions.Load() {
+			if err := p.checkUsable(); errors.Is(err, backend.ErrStorage) {
+				add(p.id(), problem.StorageFailed, fmt.Sprint("is not served: KAFKA_STORAGE_ERROR, after a ", oneLine{err}), repairStore)
+			}
+		}
+	}
+	return outages
+}
+
+// KnownTopics implements problem.Source.
+func (r *reporter) KnownTopics() (known []backend.Topic) {
+	for _, t := range r.allTopics() {
+		known = append(known, *t.info.Load())
+	}
+	return known
+}
+
+// allTopics does not wait while the store is reopened, which can take as long as its volume hangs.
+func (r *reporter) allTopics() []*topic {
+	if r.of.lifecycle.TryRLock() {
+		r.table.Store(cmp.Or(r.of.topics, r.table.Load()))
+		r.of.lifecycle.RUnlock()
+	}
+	if table := r.table.Load(); table != nil {
+		return table.all()
+	}
+	return nil
+}
+
+// ProbeWrite implements problem.Prober. It creates a file beside the partition's segments, as the
+// append after a failed one does.
+func (r *reporter) ProbeWrite(_ context.Context, id backend.Partition) error {
+	p, err := r.of.enterPartition(id)
+	if err != nil {
+		return err
+	}
+	defer r.of.lifecycle.RUnlock()
+	p.w.Lock() // keeps the topic from being deleted
+	defer p.w.Unlock()
+	if err := p.checkUsable(); err != nil {
+		return err
+	}
+	if !p.topic.dirCreated.Load() {
+		if err := p.topic.makeDir(p.fs, p.syncWrites); err != nil {
+			return storageError(err)
+		}
+	}
+	name := p.fs.PathJoin(p.topic.dir, fmt.Sprint(probeFile, id.Index))
+	file, err := p.fs.Create(name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return storageError(err)
+	}
+	_, err = file.WriteAt(make([]byte, diskBlock), 0)
+	return storageError(cmp.Or(err, file.Close(), p.fs.Remove(name)))
+}

@@ -1,0 +1,45 @@
+package iggy
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/problem"
+)
+
+// reporter is the part of a Store that says which partitions cannot take or serve records. A server
+// that is unreachable is left to Healthy, because that is normal during a failover.
+type reporter struct{ of *Store }
+
+var (
+	_ problem.Source = (*Store)(nil)
+	_ problem.Prober = (*Store)(nil)
+)
+
+// Outages implements problem.Source.
+func (r reporter) Outages() []problem.Outage {
+	if r.of.serving() != nil {
+		return nil
+	}
+	return r.of.logs.Outages()
+}
+
+// KnownTopics implements problem.Source.
+func (r reporter) KnownTopics() (topics []backend.Topic) {
+	if r.of.state.Load() != stateUp {
+		return nil
+	}
+	for _, t := range r.of.catalog.Cached() {
+		topics = append(topics, t.Info)
+	}
+	return topics
+}
+
+// ProbeWrite implements problem.Prober. Iggy has no send that leaves nothing behind.
+func (r reporter) ProbeWrite(ctx context.Context, id backend.Partition) error {
+	p, err := r.of.partition(ctx, id)
+	if err == nil && p.SendFailed.Load() {
+		return problem.ErrUntested
+	}
+	return err
+}

@@ -1,0 +1,29 @@
+package clusterhealth
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/common/problem"
+)
+
+// listProblems presents the problems of a gateway. listed is false for Kafka and for an earlier
+// release, of which only the other checks can tell anything.
+func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) (listed bool, err error) {
+	problems, listed, err := problem.Ask(ctx, gateway)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, p := range problems {
+		f := Finding{Check: partitions, Status: Fail, Message: p.Message, Since: p.Since.UTC(), Remedy: p.Remedy}
+		for _, subject := range p.Partitions {
+			f.Subject = subject.String()
+			e.findings, e.explained[f.Subject] = append(e.findings, f), true
+		}
+		if len(p.Partitions) == 0 && p.Kind != problem.GatewayDown { // checkGateways finds those at once
+			f.Check, f.Subject = gateways, p.Subject()
+			e.findings = append(e.findings, f)
+		}
+	}
+	return listed, err
+}

@@ -1,0 +1,156 @@
+package watchdog
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+)
+
+// watched is a backend whose calls a watchdog sees.
+type watched struct {
+	backend.Backend
+	*watchdog
+	capabilities []backend.Backend
+}
+
+func newWatched(inner backend.Backend, w *watchdog) *watched {
+	b := &watched{inner, w, []backend.Backend{inner}}
+	if txns, ok := backend.As[backend.Transactions](inner); ok {
+		b.capabilities = []backend.Backend{transactions{inner, txns, w.net}, inner}
+	}
+	return b
+}
+
+// Unwrap lets backend.As find the capabilities of the inner backend.
+func (b *watched) Unwrap() []backend.Backend { return b.capabilities }
+
+// Concurrency implements backend.Concurrent.
+func (b *watched) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*watched); own != b {
+		return backend.Concurrency{}
+	}
+	return backend.ConcurrencyOf(b.Backend)
+}
+
+// Append implements backend.Logs.
+func (b *watched) Append(ctx context.Context, batches []backend.Append) (results []backend.Appended) {
+	c := call{subject: subject{op: opAppend}, began: b.net.now.Load(), batches: batches}
+	shard, slot := b.net.calls.add(&c)
+	defer func() {
+		shard.remove(slot)
+		c.batches = nil
+		for i := range batches {
+			err := errPanicked
+			if i < len(results) {
+				err = results[i].Err
+			}
+			c.partition = batches[i].Partition
+			b.net.observe(ctx, &c, err)
+		}
+	}()
+	return b.Backend.Append(ctx, batches)
+}
+
+// Read implements backend.Logs.
+func (b *watched) Read(ctx context.Context, r backend.Read) (batches []byte, bounds backend.Bounds, err error) {
+	b.net.watch(ctx, &call{subject: subject{opRead, r.Partition}, offset: r.Offset, maxBytes: r.MaxBytes}, func() error {
+		if batches, bounds, err = b.Backend.Read(ctx, r); err == nil && len(batches) == 0 && r.Offset < bounds.End {
+			return errInconclusive // the response has no space left
+		}
+		return err
+	})
+	return batches, bounds, err
+}
+
+// RangeReader implements rangelog.Provider.
+func (b *watched) RangeReader(self backend.Logs) rangelog.Reader {
+	read := rangelog.Of(b.Backend)
+	if own, _ := self.(*watched); own != b || read == nil {
+		return nil
+	}
+	return func(ctx context.Context, p backend.Partition, offset int64, maxBytes int) (batches rangelog.Batches, ok bool) {
+		b.net.watch(ctx, &call{subject: subject{opRead, p}, offset: offset, maxBytes: maxBytes}, func() error {
+			if batches, ok = read(ctx, p, offset, maxBytes); !ok {
+				return errInconclusive // a Read follows
+			}
+			return nil
+		})
+		return batches, ok
+	}
+}
+
+// Available implements backend.Logs.
+func (b *watched) Available(ctx context.Context, p backend.Partition, offset, most int64) (n int64, bounds backend.Bounds, err error) {
+	b.net.watch(ctx, &call{subject: subject{opAvailable, p}, offset: offset}, func() error {
+		n, bounds, err = b.Backend.Available(ctx, p, offset, most)
+		return err
+	})
+	return n, bounds, err
+}
+
+// Bounds implements backend.Logs.
+func (b *watched) Bounds(ctx context.Context, p backend.Partition) (backend.Bounds, error) {
+	return result(ctx, b.net, &call{subject: subject{opBounds, p}}, func() (backend.Bounds, error) { return b.Backend.Bounds(ctx, p) })
+}
+
+// Topic implements backend.Topics.
+func (b *watched) Topic(ctx context.Context, name string) (backend.Topic, error) {
+	return result(ctx, b.net, &call{subject: subject{op: opTopics}}, func() (backend.Topic, error) { return b.Backend.Topic(ctx, name) })
+}
+
+// TopicByID implements backend.Topics.
+func (b *watched) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
+	return result(ctx, b.net, &call{subject: subject{op: opTopics}}, func() (backend.Topic, error) { return b.Backend.TopicByID(ctx, id) })
+}
+
+// NewProducerID implements backend.Producers.
+func (b *watched) NewProducerID(ctx context.Context) (int64, error) {
+	return result(ctx, b.net, &call{subject: subject{op: opNewProducerID}}, func() (int64, error) { return b.Backend.NewProducerID(ctx) })
+}
+
+// CommitOffsets implements backend.Offsets.
+func (b *watched) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) (err error) {
+	b.net.watch(ctx, &call{subject: subject{op: opCommitOffsets}, name: group}, func() error {
+		err = b.Backend.CommitOffsets(ctx, group, commits)
+		return err
+	})
+	return err
+}
+
+// ChangeEntries implements backend.Entries. The transaction coordinator stores its state with it.
+func (b *watched) ChangeEntries(ctx context.Context, kind string, changes map[string][]byte) (err error) {
+	b.net.watch(ctx, &call{subject: subject{op: opChangeEntries}, name: kind}, func() error {
+		if err = b.Backend.ChangeEntries(ctx, kind, changes); err == nil && len(changes) == 0 {
+			return errInconclusive
+		}
+		return err
+	})
+	return err
+}
+
+// transactions is the watched form of that capability.
+type transactions struct {
+	backend.Backend
+	backend.Transactions
+	net *net
+}
+
+func (t transactions) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
+	return result(ctx, t.net, &call{subject: subject{opGuardAppend, w.Partition}}, func() (backend.Guard, error) { return t.Transactions.GuardAppend(ctx, w) })
+}
+
+func (t transactions) Stable(ctx context.Context, p backend.Partition) (backend.Stable, error) {
+	return result(ctx, t.net, &call{subject: subject{opStable, p}}, func() (backend.Stable, error) { return t.Transactions.Stable(ctx, p) })
+}
+
+func (t transactions) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
+	began := t.net.now.Load()
+	errs := t.Transactions.WriteMarkers(ctx, markers)
+	for i, err := range errs {
+		t.net.observe(ctx, &call{subject: subject{opWriteMarkers, markers[i].Partition}, began: began}, err)
+	}
+	return errs
+}
