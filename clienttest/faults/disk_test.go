@@ -1,12 +1,15 @@
 package faults
 
 import (
+	"io"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
@@ -18,9 +21,14 @@ func TestFullDiskOfIggy09(t *testing.T) {
 
 func testFullDisk(t *testing.T, iggy iggytest.DiskServer) {
 	s := startScene(t, iggy, durable)
-	for range 2 {
+	for round := range 2 {
 		iggy.FillDisk()
 		s.awaitStall()
+		if round == 0 { // it takes over half a minute
+			s.awaitHealth("cluster health does not name a partition", func(out string, err error) bool {
+				return err != nil && strings.Contains(out, `"subject": "`+once+`/0"`)
+			})
+		}
 		iggy.FreeDisk()
 		iggy.Kill()
 		if real, ok := iggy.(*iggytest.Process); ok {
@@ -31,8 +39,19 @@ func testFullDisk(t *testing.T, iggy iggytest.DiskServer) {
 		iggy.Start()
 		s.progress("restart after a full disk")
 		s.commitsKept()
+		s.awaitHealth("cluster health still fails", func(_ string, err error) bool { return err == nil })
 	}
 	s.end()
+}
+
+// awaitHealth runs cluster health until it has a result.
+func (s *scene) awaitHealth(otherwise string, so func(out string, err error) bool) {
+	s.await(otherwise, func() bool {
+		time.Sleep(time.Second)
+		var out strings.Builder
+		err := cli.Run(s.t.Context(), []string{"cluster", "health", "--json", "--timeout", "10s", "-b", s.gateway.addr}, nil, &out, io.Discard)
+		return so(out.String(), err)
+	})
 }
 
 // awaitStall waits until a producer gets no acknowledgement for two seconds.

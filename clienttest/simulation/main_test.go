@@ -52,7 +52,7 @@ const (
 )
 
 // totals counts what the seeds have done.
-var totals struct{ seeds, faults, failures, cpu atomic.Int64 }
+var totals struct{ seeds, faults, failures, cpu, judged, named, abandoned atomic.Int64 }
 
 func TestMain(m *testing.M) {
 	flag.Func("format", "record or batch, for all seeds (default: IGGY_TEST_FORMAT, or each seed draws its own)", forceFormat)
@@ -60,6 +60,10 @@ func TestMain(m *testing.M) {
 		if totals.seeds.Load() > 0 {
 			fmt.Printf("%d seeds, %d faults, %d failures in %v of CPU time\n",
 				totals.seeds.Load(), totals.faults.Load(), totals.failures.Load(), time.Duration(totals.cpu.Load()).Round(time.Second))
+		}
+		if totals.judged.Load() > 0 {
+			fmt.Printf("cluster health was judged in %d outages of a minute: it had to name the partitions in %d, and to fail without clients in %d\n",
+				totals.judged.Load(), totals.named.Load(), totals.abandoned.Load())
 		}
 		os.Exit(code)
 	}))
@@ -98,6 +102,9 @@ func runChild(t *testing.T, seed uint64) error {
 	totals.seeds.Add(1)
 	totals.faults.Add(int64(faults))
 	totals.cpu.Add(int64(cpu))
+	for marker, total := range map[string]*atomic.Int64{judged: &totals.judged, named: &totals.named, abandoned: &totals.abandoned} {
+		total.Add(int64(bytes.Count(log, []byte(marker))))
+	}
 	if err == nil && faults == 0 {
 		err = errors.New("no fault has struck")
 	}

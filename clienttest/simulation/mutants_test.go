@@ -28,6 +28,7 @@ const misread = "lost: |duplicated: |reordered: |skipped: |conflict: |aborted re
 // mutants joins the tables. A subject with several mutants has its own, in mutants_SUBJECT_test.go.
 var mutants = slices.Concat(
 	generalMutants,
+	healthMutants,
 	journalMutants,
 	partitionMutants,
 	replicaMutants,

@@ -56,6 +56,9 @@ func (m mutant) test() string {
 	if strings.HasPrefix(m.name, "volume: ") {
 		return "TestVolume"
 	}
+	if strings.HasPrefix(m.name, "health: ") {
+		return "TestHealth"
+	}
 	return "TestSeeds"
 }
 

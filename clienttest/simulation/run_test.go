@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,10 +61,12 @@ type run struct {
 	// pair is true if the round has two faults, and hit has the processes that they have hit.
 	pair bool
 	hit  []any
+	// sabotage is the fault of the saboteur, if the plan has that plugin.
+	sabotage atomic.Pointer[sabotage]
 }
 
-func simulate(t *testing.T, seed uint64, dir string) {
-	p := newPlan(seed, forcedFormat)
+// startRun starts the deployment of a plan, without clients.
+func startRun(t *testing.T, seed uint64, p plan) *run {
 	fmt.Printf("seed %d: %+v\n", seed, p)
 	spec := sim.Spec{
 		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Format: p.Format, IggySkew: p.IggySkew, Cluster: p.Cluster, Embedded: p.Embedded,
@@ -75,11 +78,21 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	if *debug {
 		spec.LogLevel = zapcore.DebugLevel
 	}
-	r := &run{Deployment: sim.Start(t, spec), t: t, plan: p, random: rand.New(rand.NewPCG(seed, 1))}
+	r := &run{t: t, plan: p, random: rand.New(rand.NewPCG(seed, 1))}
+	if sabotaged(p) {
+		spec.Modules = append(spec.Modules, saboteurPlugin(&r.sabotage))
+	}
+	r.Deployment = sim.Start(t, spec)
 	r.log = r.Log.Named("simulator").Sugar()
 	if p.Mode == sim.Active {
 		r.Add() // it joins later
 	}
+	return r
+}
+
+func simulate(t *testing.T, seed uint64, dir string) {
+	p := newPlan(seed, forcedFormat)
+	r := startRun(t, seed, p)
 	options := []kgo.Opt{
 		kgo.Dialer(r.Clients.DialContext), kgo.FetchMaxWait(time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return clientPause / 2 }),
 	}
@@ -129,6 +142,7 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		r.loseUnsyncedWrites(config)
 	}
 	r.checkErrors()
+	r.judge(outages, p.Embedded) // an idle minute costs much more on Iggy
 }
 
 func (r *run) saveHistory(dir string) {
@@ -192,10 +206,14 @@ func (r *run) round() {
 	if r.idle != nil {
 		r.idle.resume(r.t)
 	}
+	if !promised.needsHealing && promised.tenths <= silent.tenths {
+		r.requireNoProblemsWithin(0, "a failover")
+	}
 	healing := effects
 	effects = nil
 	r.heal(healing)
 	r.recover(promised)
+	r.requireNoProblemsWithin(time.Minute, "the recovery")
 }
 
 func (r *run) heal(effects []effect) {

@@ -30,7 +30,7 @@ const (
 )
 
 // TestVolume runs the production setup of the embedded store, whose volume fails in every way, in
-// an order that the seed chooses. It judges /readyz besides the history.
+// an order that the seed chooses. It judges /readyz besides the history, and at the end cluster health.
 func TestVolume(t *testing.T) {
 	runSeeds(t, func(t *testing.T) {
 		s := newVolumeScene(t, *first)
@@ -45,6 +45,8 @@ func TestVolume(t *testing.T) {
 		s.gateway.Start()
 		s.recover()
 		s.workload.Verify(t)
+		only := plan{Mode: sim.Single, Gateways: 1, Embedded: true, Sync: true}
+		(&run{Deployment: s.Deployment, t: t, plan: only, random: s.random, log: s.Log.Sugar()}).judge(outages, s.random.IntN(2) == 0)
 	})
 }
 

@@ -117,6 +117,16 @@ func (g *Gateway) FailSyncs(path string) (failed <-chan struct{}, heal func()) {
 	})
 }
 
+// FailSegments fails one kind of operation on the files in the topics' directories.
+func (g *Gateway) FailSegments(kind errorfs.OpKind, err error) (heal func()) {
+	return g.disk.inject(func(_ *process, op errorfs.Op) error {
+		if op.Kind == kind && strings.Contains(op.Path, "/topics/") {
+			return err
+		}
+		return nil
+	})
+}
+
 // DelaySyncs makes each sync take a time, or last until heal is called. It spares the metadata
 // store, and must not meet a roll, a compaction or a shutdown, because their mutexes would stop the clock.
 func (g *Gateway) DelaySyncs(delay time.Duration) (heal func()) {

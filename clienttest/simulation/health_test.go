@@ -1,0 +1,191 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/feature/clusterhealth"
+	"github.com/iggykafka/gateway/internal/util/network"
+)
+
+// This file judges `cluster health`. Whenever a correct client that reaches the gateways has been
+// unable to produce or fetch for a minute, it must fail and name the partition, also after the client
+// has given up. A minute after the fault has ended, it must pass.
+
+const (
+	// These mark what the summary counts, in the log.
+	judged    = "an outage of a minute has been judged"
+	named     = "health has named its partitions"
+	abandoned = "health still fails without clients"
+
+	// longFaults is the number of faults in a seed of TestHealth.
+	longFaults = 8
+)
+
+// TestHealth has only faults that last over a minute, and no other client than a witness. Half of
+// them are outages. The others are those of TestSeeds, which a failover may mend.
+func TestHealth(t *testing.T) {
+	runSeeds(t, func(t *testing.T) {
+		p := newPlan(*first, forcedFormat)
+		p.Extras, p.Compaction, p.Lease = nil, false, max(p.Lease, 4*time.Second) // renewals are what a seed costs
+		if *first%2 == 0 {
+			p.Extras = []string{saboteurName}
+		}
+		r := startRun(t, *first, p)
+		r.probe = newProbe(t, r.Deployment)
+		for range longFaults {
+			from := outages
+			if r.random.IntN(2) == 0 {
+				from = prolonged()
+			}
+			r.judge(from, r.random.IntN(2) == 0)
+		}
+	})
+}
+
+// prolonged returns the faults of TestSeeds that last until they are healed, and need no workload.
+func prolonged() (all []outage) {
+	for _, f := range faults {
+		if !slices.Contains([]string{"partitions reassigned", "topic recreated", "join"}, f.name) {
+			all = append(all, outage{name: f.name, applies: f.applies, inject: func(t target, _ string) func() { return f.inject(t).heal }})
+		}
+	}
+	return all
+}
+
+// judge injects one of some faults into a deployment that has no other. With givesUp, a client that
+// is stuck leaves, and the fault lasts another minute.
+func (r *run) judge(from []outage, givesUp bool) {
+	random := rand.New(rand.NewPCG(r.random.Uint64(), 0))
+	o := pick(random, slices.DeleteFunc(slices.Clone(from), func(o outage) bool { return !o.applies(r.plan) })...)
+	r.forgetSpare()
+	r.awaitHealthy("the previous fault")
+	topic := r.createWitnessTopic()
+	w := r.startWitness(topic)
+	r.awaitWitness(w)
+	r.Settle()
+	time.Sleep(r.plan.Lease)
+
+	at := target{run: r, Gateway: pick(random, r.Running()...), random: random, controller: r.Controller()}
+	r.pair, r.hit = true, nil // the faults then promise nothing about leases
+	r.log.Infof("inject fault: %s (%v, controller %v)", o.name, at.Gateway, at.controller)
+	heal := o.inject(at, topic)
+	defer func() { heal() }()                // also after a failure, so that everything can stop
+	time.Sleep(time.Minute + 2*witnessPause) // the consumer may have had records left
+	if unwritten, unread := w.stuck(time.Now().Add(-time.Minute)); unwritten != nil || unread != nil {
+		r.log.Info(judged)
+		if r.requireUnhealthy(o.name, unwritten, unread) {
+			r.log.Info(named)
+		}
+		if givesUp {
+			w.stop()
+			time.Sleep(time.Minute)
+			r.requireUnhealthy(o.name+", after the client has given up", unwritten, unread)
+			r.log.Info(abandoned)
+		}
+	}
+	r.log.Info(struck)
+	r.log.Info("heal")
+	heal()
+	heal = func() {}
+	if givesUp && o.needsWrite {
+		w.stop()
+		w = r.startWitness(topic)
+	}
+	r.awaitHealthy(o.name)
+
+	// It must have been right to pass.
+	w.stop()
+	w = r.startWitness(topic)
+	r.awaitWitness(w)
+	w.stop()
+}
+
+// health runs the command.
+func (r *run) health() (report clusterhealth.Report) {
+	var out bytes.Buffer
+	args := []string{"cluster", "health", "--json", "--timeout", "10s", "-b", strings.Join(r.Brokers(), ",")}
+	err := cli.Run(network.With(r.t.Context(), r.Clients), args, nil, &out, io.Discard)
+	require.NoError(r.t, json.Unmarshal(out.Bytes(), &report), "%v: %s", err, &out)
+	require.Equal(r.t, report.Healthy, err == nil, "the exit code: %v", err)
+	return report
+}
+
+// requireUnhealthy reports whether any gateway could be asked. Health must then name all unwritten
+// partitions, and one of the unread ones: a read that hangs holds up the others of its Fetch.
+func (r *run) requireUnhealthy(fault string, unwritten, unread []string) (reached bool) {
+	report := r.health()
+	require.False(r.t, report.Healthy, "false health: it passes during the fault %q, which stops %v %v", fault, unwritten, unread)
+	if slices.ContainsFunc(report.Findings, func(f clusterhealth.Finding) bool { return f.Message == "no gateway can be asked" }) {
+		return false
+	}
+	names := func(partition string) bool {
+		return slices.ContainsFunc(report.Findings, func(f clusterhealth.Finding) bool { return f.Subject == partition && f.Status == clusterhealth.Fail })
+	}
+	for _, partition := range unwritten {
+		require.True(r.t, names(partition), "false health: it does not name %s during the fault %q: %+v", partition, fault, report.Findings)
+	}
+	require.True(r.t, unwritten != nil || slices.ContainsFunc(unread, names), "false health: it names none of %v during the fault %q: %+v", unread, fault, report.Findings)
+	return true
+}
+
+func (r *run) awaitHealthy(fault string) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(min(5*time.Second, time.Until(deadline))) {
+		r.restartExited()
+		late, report := !time.Now().Before(deadline), r.health()
+		if report.Healthy {
+			return
+		}
+		require.False(r.t, late, "false alarm: health fails a minute after %q: %+v", fault, report.Findings)
+	}
+}
+
+// forgetSpare unregisters the gateway that has joined and left, which would count as down.
+func (r *run) forgetSpare() {
+	if !active(r.plan) {
+		return
+	}
+	spare := r.Gateways[r.plan.Gateways].ID
+	r.Settle()
+	_, err := r.Controller().Call(r.t.Context(), &kmsg.UnregisterBrokerRequest{BrokerID: spare})
+	require.NoError(r.t, err)
+}
+
+// problems returns those that the gateways list, except for specimens and gateways that are down.
+func (r *run) problems() (found []string) {
+	for _, g := range r.Running() {
+		list := problem.Of(g.Backend())
+		if list == nil { // a standby
+			continue
+		}
+		for _, p := range list.Problems(r.t.Context()) {
+			others := slices.ContainsFunc(p.Partitions, func(p problem.Partition) bool { return !reportsSpecimen(p.Topic) })
+			if others || p.Partitions == nil && p.Kind != problem.GatewayDown {
+				found = append(found, fmt.Sprintf("%v lists %s: %s", g, p.Subject(), p.Message))
+			}
+		}
+	}
+	return found
+}
+
+// requireNoProblemsWithin is for the rounds of TestSeeds, whose faults are too short for the whole check.
+func (r *run) requireNoProblemsWithin(limit time.Duration, after string) {
+	for deadline := time.Now().Add(limit); r.problems() != nil && time.Now().Before(deadline); {
+		time.Sleep(time.Second)
+	}
+	require.Empty(r.t, r.problems(), "false alarm: %v after %s", limit, after)
+}

@@ -1,0 +1,129 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+	"github.com/iggykafka/gateway/plugin"
+)
+
+// outage is a fault that no failover mends, so that it stops the clients of a topic until it is healed.
+type outage struct {
+	name    string
+	applies func(plan) bool
+	inject  func(t target, topic string) (heal func())
+	// needsWrite is true if only a real write can show whether the fault has ended.
+	needsWrite bool
+}
+
+// strangeStatus is an error code that no Iggy server has.
+const strangeStatus = 59_999
+
+func sabotaged(p plan) bool { return p.has(saboteurName) }
+
+// quietDisk is for faults that would stop the clock if they met a compaction.
+func quietDisk(p plan) bool {
+	return onSyncedDisk(p) && !p.Compaction && !p.has("changelog") && !p.has("retention")
+}
+
+var outages = []outage{
+	{name: "disk full", applies: onDisk, inject: func(t target, _ string) func() { return t.FillDisk() }},
+	{name: "syncs keep failing", applies: onSyncedDisk, inject: func(t target, _ string) func() {
+		_, heal := t.FailSyncs(pick(t.random, "/topics/", "/"))
+		return heal
+	}},
+	{name: "the volume hangs", applies: quietDisk, inject: func(t target, _ string) func() { return t.DelaySyncs(time.Hour) }},
+	{name: "Iggy is paused for long", applies: singleServer, inject: func(t target, _ string) func() {
+		t.run.Iggy.Pause()
+		return t.run.Iggy.Resume
+	}},
+	{name: "Iggy loses records", applies: both(storesBatches, singleServer), inject: loseWitnessed},
+
+	// The gateway has no special case for the following ones.
+	{name: "segments cannot be written", applies: onDisk, inject: func(t target, _ string) func() {
+		return t.FailSegments(errorfs.OpFileWriteAt, pick(t.random, syscall.EPERM, syscall.EFBIG, syscall.ESTALE))
+	}},
+	{name: "segments cannot be read", applies: onDisk, inject: func(t target, _ string) func() {
+		return t.FailSegments(errorfs.OpFileReadAt, pick(t.random, syscall.EIO, syscall.ESTALE))
+	}},
+	{name: "Iggy refuses sends", applies: onIggy, inject: failRequests(wiretest.SendMessages, standintest.Refuse), needsWrite: true},
+	{name: "sends break their connections", applies: singleServer, inject: failRequests(wiretest.SendMessages, standintest.CutBefore), needsWrite: true},
+	{name: "Iggy refuses polls", applies: uncached, inject: failRequests(wiretest.PollMessages, standintest.Refuse)},
+	{name: "a plugin fails", applies: sabotaged, inject: func(t target, _ string) func() {
+		t.run.sabotage.Store(&sabotage{writes: t.random.IntN(2) == 0, hangs: t.random.IntN(2) == 0})
+		return func() { t.run.sabotage.Store(nil) }
+	}},
+}
+
+func failRequests(code uint32, kind standintest.Kind) func(target, string) func() {
+	return func(t target, topic string) func() {
+		return t.run.Iggy.Inject(standintest.Fault{Code: code, Topic: topic, Kind: kind, Status: strangeStatus, Times: -1}).Release
+	}
+}
+
+func loseWitnessed(t target, topic string) (heal func()) {
+	time.Sleep(checkpointAge) // in case the partition moves meanwhile
+	t.run.Iggy.Kill()
+	require.NoError(t.run.t, t.run.Iggy.Server.Lose(t.run.stream(), topic, 0, int(checkpointAge/witnessPause)))
+	t.run.Iggy.Start()
+	return func() { (&specimen{run: t.run, name: topic, timeout: time.Minute}).acceptLoss() }
+}
+
+const saboteurName = "saboteur"
+
+// sabotage is what a faulty decorator does: it fails the writes or the reads, or lets them hang.
+type sabotage struct{ writes, hangs bool }
+
+type saboteur struct {
+	backend.Backend
+	current *atomic.Pointer[sabotage]
+}
+
+func saboteurPlugin(current *atomic.Pointer[sabotage]) sim.Module {
+	return plugin.New(saboteurName, plugin.BackendDecorator(func(next backend.Backend) backend.Backend { return saboteur{next, current} }))
+}
+
+func (s saboteur) strike(ctx context.Context, writes bool) error {
+	for fault := s.current.Load(); fault != nil && fault.writes == writes; fault = s.current.Load() {
+		if !fault.hangs {
+			return errors.New("the key service is unreachable")
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+	return nil
+}
+
+func (s saboteur) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	err := s.strike(ctx, true)
+	if err == nil {
+		return s.Backend.Append(ctx, batches)
+	}
+	results := make([]backend.Appended, len(batches))
+	for i := range results {
+		results[i].Err = err
+	}
+	return results
+}
+
+func (s saboteur) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	if err := s.strike(ctx, false); err != nil {
+		return nil, backend.Bounds{}, err
+	}
+	return s.Backend.Read(ctx, r)
+}
