@@ -152,8 +152,8 @@ mutants: ## plant each bug whose name matches MUTANT (default: all), and fail un
 STORE_CODE := sync.go flush.go checkpoint.go checkpointer.go recover.go scan.go writeback.go append.go:roll,write partition.go:syncFiles,checkSync files.go:sync \
 	load.go:loadAll,load,listFiles reopen.go volume.go datadir.go:probe,syncTopicDir epochs.go:storeEpoch remover.go \
 	compactswap.go:rewrite,write,commitChange,remove,replace,swapMetadata compactwrite.go:prepare compacttxn.go:syncMarkers \
-	meta.go:openMeta,pauseStatistics,apply,fail,rejectsCommits,close,abandon metacheck.go:initialize,inspectMeta \
-	unsynced.go entries.go:change walfs.go failstop.go
+	meta.go:openMeta,apply,fail,rejectsCommits,close,abandon metacheck.go:initialize,inspectMeta \
+	unsynced.go entries.go:change walfs.go failstop.go pausefs.go
 
 mutate-store: ## make every small change to the embedded store's syncs and recovery, and fail unless a test notices it
 	cd core/backend/embedded && $(GO) run ../../../internal/test/mutate -split 'Scenarios|Durability' -only '$(MUTANT)' $(STORE_CODE)

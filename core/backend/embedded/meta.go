@@ -1,12 +1,10 @@
 package embedded
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math"
 	"os"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,8 +57,8 @@ type meta struct {
 	layoutMu sync.Mutex
 	// panicked is set after a panic in Pebble, which may never release its locks.
 	panicked atomic.Bool
-	// closing is closed before Pebble is, which waits for its background work.
-	closing chan struct{}
+	// pauses delays background work that cannot read a table.
+	pauses pauseFS
 }
 
 // durability is what a commit guarantees when it returns. The level "acknowledged" is for changes
@@ -105,9 +103,10 @@ const pebbleFormat = pebble.FormatColumnarBlocks
 // freed space.
 func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func() bool) (*meta, error) {
 	m := &meta{log: log, sync: how == writeSynced, volatile: how == volatile, readOnly: how == readOnly,
-		cache: pebble.NewCache(memTable + blockCache), closing: make(chan struct{})}
+		cache: pebble.NewCache(memTable + blockCache)}
 	m.disk = newFailStopFS(fs, m.fail, freeSpace)
 	m.fs = &walFS{FS: m.disk}
+	m.pauses = pauseFS{FS: m.fs, closing: make(chan struct{})}
 	if how == dryRun {
 		m.fail(errDetached) // start as a failed store, whose writes stay in memory
 	}
@@ -118,7 +117,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 		}
 	}
 	opts := &pebble.Options{
-		FS:                 m.fs,
+		FS:                 m.pauses,
 		ReadOnly:           how == readOnly,
 		DisableWAL:         m.volatile,
 		Cache:              m.cache,
@@ -135,7 +134,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.flushWaiters.Add(1) },
 		WriteStallEnd:   func() { m.flushWaiters.Add(-1) },
 		BackgroundError: func(err error) {
-			defer m.pauseStatistics()
+			defer m.pauses.pauseIn(collectingStatistics) // the other callers hold the database's lock
 			if m.flushWaiters.Load() > 0 {
 				m.fail(err)
 				return
@@ -162,18 +161,6 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 	}
 	m.db = db
 	return m, nil
-}
-
-// pauseStatistics pauses the goroutine in which Pebble reads the statistics of tables, because it
-// retries a failed read at once. Only the stack tells it from the other sources of background errors,
-// which must not pause: they hold the database's lock.
-func (m *meta) pauseStatistics() {
-	if bytes.Contains(debug.Stack(), []byte(".collectTableStats(")) {
-		select {
-		case <-time.After(retryPause):
-		case <-m.closing:
-		}
-	}
 }
 
 // apply writes a batch and closes it. After an error the store has failed, and
@@ -339,7 +326,7 @@ func (m *meta) close() (err error) {
 			err = m.failure()
 		}
 	}
-	close(m.closing)
+	close(m.pauses.closing)
 	err = errors.Join(err, m.db.Close())
 	m.cache.Unref()
 	return err

@@ -113,6 +113,27 @@ func TestFailedReadOfStatisticsIsRetriedAfterAPause(t *testing.T) {
 	})
 }
 
+func TestCompactionThatCannotReadIsRetriedAfterAPause(t *testing.T) {
+	for _, kind := range []errorfs.OpKind{errorfs.OpOpen, errorfs.OpFileReadAt, errorfs.OpLink} { // no table is ever linked
+		onMeta(t, writeUnsynced, func(t *testing.T, b *metaBox) {
+			b.failTables(kind)
+			for range 5 {
+				require.NoError(t, b.put("new", acknowledged))
+				require.NoError(t, b.db.Flush())
+			}
+			synctest.Wait()
+			if kind == errorfs.OpLink {
+				assert.Positive(t, b.db.Metrics().Compact.Count, "a working disk causes no pause")
+				return
+			}
+			time.Sleep(5 * retryPause)
+			failed := b.db.Metrics().Compact.FailedCount
+			assert.Positive(t, failed)
+			assert.Less(t, failed, int64(30))
+		})
+	}
+}
+
 func TestFailedFlushEndsAStartAndAClose(t *testing.T) {
 	for _, how := range []access{writeUnsynced, volatile} {
 		onMeta(t, how, func(t *testing.T, b *metaBox) {
