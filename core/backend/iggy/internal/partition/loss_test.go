@@ -96,6 +96,22 @@ func TestOutdatedFindingIsNotAccepted(t *testing.T) {
 	}
 }
 
+// A send takes stored.ErrTruncatedMeanwhile to mean that the loss is accepted, and may then be acknowledged.
+func TestSendIsRefusedWhileItsLossGrows(t *testing.T) {
+	t.Parallel()
+	f := newWrittenLog(t)
+	p := f.part(0)
+	require.Zero(t, f.pendingLoss())
+	f.records.change(0, func(l *fakeLog) { l.last = 2 })
+	require.ErrorIs(t, p.loss.PollBounds(t.Context()), backend.ErrStorage)
+	before := p.bounds.Sends.BeforeSend()
+	f.records.change(0, func(l *fakeLog) { l.last = 1 })
+	require.ErrorIs(t, p.loss.PollBounds(t.Context()), backend.ErrStorage)
+	var refusal loss.Refusal
+	require.ErrorAs(t, p.loss.Examine(t.Context(), loss.Reuse{Before: before, First: 1, End: 2}), &refusal)
+	require.Equal(t, backend.Loss{From: 1, To: 4}, refusal.Finding.Loss)
+}
+
 func TestHealedHoleIsNotAccepted(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
 		f.appendPairs(3)

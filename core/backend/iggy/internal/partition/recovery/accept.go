@@ -63,6 +63,10 @@ func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, princip
 		return found, err
 	}
 	err := r.pauseAll(ctx, func() (err error) {
+		// A finding with offsets has been shown to somebody, whose consent covers no others.
+		if !found.Empty() && r.Bounds.Lineage().From != found.Shortfall.From {
+			return errOutdated
+		}
 		if found.Shortfall, err = r.record(found.Shortfall); err != nil {
 			return err
 		}

@@ -54,8 +54,8 @@ func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
 // record adds a shortfall to the lineage, and returns all that is lost so far; truncating is held. It fails
 // if the shortfall says nothing about the log as it is now.
 func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
-	then, now := s.Before.Lineage, r.Bounds.Lineage()
-	if r.Bounds.TruncationCount() != s.Before.Truncations || then.Lost && (!now.Lost || now.From != then.From) {
+	then := s.Before.Lineage
+	if r.Bounds.TruncationCount() != s.Before.Truncations || then.Lost && !r.Bounds.Lineage().Lost {
 		return s, stored.ErrTruncatedMeanwhile
 	}
 	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
