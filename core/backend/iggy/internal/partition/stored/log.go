@@ -7,6 +7,7 @@
 package stored
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,6 +97,12 @@ func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggco
 	return polled, err
 }
 
+// Peek is Poll for the handling of a loss. The response does not affect the bounds.
+func (l *Log) Peek(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := l.send(ctx, from, count)
+	return polled, l.PollError(err)
+}
+
 // PollEnd asks only for the log end position.
 func (l *Log) PollEnd(ctx context.Context) error {
 	_, err := l.Poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
@@ -144,6 +151,25 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.P
 	return l.Loss.Examine(ctx, loss.Poll{Before: before, End: end})
 }
 
+// expiryMargin allows for an error in the estimate of the server's time.
+const expiryMargin = time.Minute
+
+// keepsFirst reports whether retention cannot have deleted the message at position 0. Nothing else tells
+// a log that has lost its only message from one whose only message has expired: both look like a new log.
+func (l *Log) keepsFirst(ctx context.Context, first bounds.Landmark) bool {
+	t := l.Partition.Topic()
+	switch {
+	case t == nil, t.Retention.MaxSize != driver.Unlimited:
+		return false
+	case l.Hidden.Trimmed.Load() > 0, l.Bounds.Stored().Start > 0: // the limits may have been lower
+		return false
+	case t.Retention == driver.KeepAll:
+		return true
+	}
+	now := l.Clock.Before(ctx, time.Now().Add(expiryMargin))
+	return now > 0 && now-min(now, cmp.Or(first.Appended, t.CreatedAt())) < uint64(t.Retention.Expiry)
+}
+
 // observeFullLength is observe for a log that is as long as it has ever been.
 func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end message.Position, certain, fromStart bool) error {
 	first, last := landmarks(polled)
@@ -165,6 +191,14 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 	}
 	l.denied.Store(false)
 	return nil
+}
+
+// landmarks returns the first and the last message of a response, if it has any.
+func landmarks(polled driver.Polled) (first, last bounds.Landmark) {
+	if n := len(polled.Messages); n > 0 {
+		return bounds.LandmarkOf(&polled.Messages[0]), bounds.LandmarkOf(&polled.Messages[n-1])
+	}
+	return first, last
 }
 
 // endOf returns the log end position in the response to a poll that began at the given floor,
