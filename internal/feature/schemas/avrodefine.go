@@ -30,7 +30,7 @@ func defineAvro(text string, references []source) (*Definition, error) {
 	}
 	n := avroNormalizer{defined: map[string]bool{}}
 	normal, err := json.Marshal(n.schema(node, ""))
-	return &Definition{Type: sr.TypeAvro, Text: string(compact), Fingerprint: sha256.Sum256(normal), Flaw: n.flaw, avro: root.(*avroType)}, err
+	return &Definition{Type: sr.TypeAvro, Text: string(compact), Fingerprint: sha256.Sum256(normal), Flaw: n.flaw, words: longestWords(normal), avro: root.(*avroType)}, err
 }
 
 func checkAvroLimits(n jsonNode, depth int) error {

@@ -4,7 +4,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -50,6 +52,7 @@ type Definition struct {
 	// compared. A registry refuses such a schema if it is new, but may have inherited one.
 	Flaw error
 
+	words    []string // that every spelling has
 	avro     *avroType
 	protobuf *protobufDefinition
 	json     *jsonschema.Schema
@@ -74,6 +77,22 @@ func Parse(format sr.SchemaType, text string, references []Reference) (d *Defini
 		return defineProtobuf(text, sources)
 	}
 	return defineJSON(text, sources)
+}
+
+// MayEqual is false only if a text cannot have the schema's fingerprint. It does not parse the text,
+// so it can search a whole registry. Escapes and base64, which has no braces, can hide a word.
+func (d *Definition) MayEqual(text string) bool {
+	return !slices.ContainsFunc(d.words, func(word string) bool { return !strings.Contains(text, word) }) ||
+		strings.Contains(text, `\u`) || !strings.Contains(text, "{")
+}
+
+// longestWords returns some words of a text that have no escapes.
+func longestWords(text []byte) []string {
+	const enough = 32
+	words := strings.FieldsFunc(string(text), func(r rune) bool { return r != '_' && r != '\\' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	words = lists.Set(slices.DeleteFunc(words, func(word string) bool { return strings.Contains(word, `\`) }))
+	slices.SortFunc(words, func(a, b string) int { return len(b) - len(a) })
+	return words[:min(len(words), enough)]
 }
 
 // Reads returns nil if a consumer with this schema can read all data of a producer with the schema

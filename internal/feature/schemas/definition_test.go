@@ -85,6 +85,25 @@ func TestFingerprints(t *testing.T) {
 		want := define(t, c.format, c.text).Fingerprint
 		assert.Equal(t, want, define(t, c.format, c.same).Fingerprint, c.same)
 		assert.NotEqual(t, want, define(t, c.format, c.another).Fingerprint, c.another)
+		assert.True(t, define(t, c.format, c.text).MayEqual(c.same) && define(t, c.format, c.same).MayEqual(c.text), c.same)
+	}
+}
+
+func TestMayEqual(t *testing.T) {
+	const source = proto3 + `package p; message Order { map<string, int32> by_name = 1; }`
+	for _, c := range []struct {
+		format     sr.SchemaType
+		text, same string
+	}{
+		{sr.TypeAvro, `{"type":"enum","name":"Order","symbols":["A"],"doc":"a<b\nc é"}`, `{"name":"Order","type":"enum","symbols":["A"],"doc":"a<b\nc é"}`},
+		{sr.TypeJSON, `{"title":"Order"}`, `{"title":"\u004frder"}`},
+		{sr.TypeProtobuf, source, asPython(t, compileProto(t, source))},
+		{sr.TypeProtobuf, `message Order { optional group Line = 1 {} }`, `message Order{optional group Line=1{}}`},
+	} {
+		d := define(t, c.format, c.text)
+		assert.Equal(t, d.Fingerprint, define(t, c.format, c.same).Fingerprint, c.same)
+		assert.True(t, d.MayEqual(c.same), c.same)
+		assert.False(t, d.MayEqual(strings.ReplaceAll(c.text, "Order", "Bill")), c.text)
 	}
 }
 
@@ -216,6 +235,7 @@ func FuzzParseAndCompare(f *testing.F) {
 			reader, err = Parse(format, readerText, nil)
 			if err == nil {
 				require.Equal(t, reader.Fingerprint, define(t, format, reader.Text).Fingerprint, "the stored text is the same schema")
+				require.True(t, reader.Flaw != nil || reader.MayEqual(reader.Text), "a search finds the stored text")
 			}
 		}
 		if writer, writerErr := Parse(format, writerText, nil); err == nil && writerErr == nil {

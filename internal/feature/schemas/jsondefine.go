@@ -39,7 +39,7 @@ func defineJSON(text string, references []source) (*Definition, error) {
 	if err != nil {
 		return nil, errors.New(oneLine(err))
 	}
-	return &Definition{Type: sr.TypeJSON, Text: string(compact), Fingerprint: sha256.Sum256(normal), json: root}, nil
+	return &Definition{Type: sr.TypeJSON, Text: string(compact), Fingerprint: sha256.Sum256(normal), words: longestWords(normal), json: root}, nil
 }
 
 // limitedLoader counts every document that it loads, since many URLs can lead to one reference.

@@ -89,9 +89,17 @@ func defineProtobuf(text string, references []source) (*Definition, error) {
 			f.Options = nil
 		}
 	})
+	var names []byte
+	eachMessage(file.Messages(), func(m protoreflect.MessageDescriptor) {
+		names = fmt.Append(names, m.FullName(), " ")
+		for i := range m.Fields().Len() {
+			names = fmt.Append(names, m.Fields().Get(i).TextName(), " ") // a group has that of its message
+		}
+	})
 	descriptor, err := proto.MarshalOptions{Deterministic: true}.Marshal(root)
 	return &Definition{
-		Type: sr.TypeProtobuf, Text: text, Fingerprint: sha256.Sum256(descriptor), Flaw: flaw, protobuf: &protobufDefinition{file, descriptor},
+		Type: sr.TypeProtobuf, Text: text, Fingerprint: sha256.Sum256(descriptor), Flaw: flaw,
+		words: longestWords(names), protobuf: &protobufDefinition{file, descriptor},
 	}, err
 }
 

@@ -135,7 +135,7 @@ func (c *Catalog) find(ctx context.Context, s candidate, among iter.Seq[*Version
 		if err := ctx.Err(); err != nil {
 			return nil, err // the fingerprints so far are kept for the next attempt
 		}
-		if c.fingerprint(v) == d.Fingerprint {
+		if d.MayEqual(v.Text) && c.fingerprint(v) == d.Fingerprint {
 			return v, nil
 		}
 	}

@@ -280,6 +280,15 @@ func BenchmarkCatalog(b *testing.B) {
 				require.Equal(b, versions, current(b, topic.gateway()).Len())
 			}
 		})
+		b.Run(fmt.Sprint("first-registration/", versions), func(b *testing.B) {
+			for b.Loop() {
+				b.StopTimer()
+				c := current(b, topic.gateway())
+				b.StartTimer()
+				_, _, err := c.Register(b.Context(), "new", catalog.Registration{Schema: numbered(1)})
+				require.NoError(b, err)
+			}
+		})
 		b.Run(fmt.Sprint("id/", versions), func(b *testing.B) {
 			c := current(b, topic.gateway())
 			for b.Loop() {
