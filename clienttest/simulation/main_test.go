@@ -94,7 +94,7 @@ func runChild(t *testing.T, seed uint64) error {
 	if err != nil {
 		return err
 	}
-	log, state, err := runProcess(t, os.Args[0], t.Name(), seed, forcedFormat, dir)
+	log, state, err := runProcess(t, os.Args[0], t.Name(), seed, forcedFormat, dir, "")
 	if state == nil {
 		return err
 	}
@@ -120,12 +120,12 @@ func runChild(t *testing.T, seed uint64) error {
 	return os.WriteFile(filepath.Join(dir, logFile), log, 0o600)
 }
 
-// runProcess runs one seed of a test with a binary of this package. The state is nil if it could not start.
-func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string, flags ...string) (log []byte, _ *os.ProcessState, _ error) {
+// runProcess runs one seed of a test with a binary of this package, and a mutant unless that is empty. The state is nil if it could not start.
+func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir, mutant string) (log []byte, _ *os.ProcessState, _ error) {
 	command := exec.CommandContext(t.Context(), binary, "-test.run=^"+test+"$", "-test.timeout=15m", "-child",
 		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), fmt.Sprint("-storage=", *storageOdds), "-faults="+*faultPattern, "-save="+dir)
-	command.Args = append(command.Args, flags...)
-	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
+	command.Args = append(command.Args, mutantFlags[mutant]...)
+	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all", mutantVariable+"="+mutant)
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err
 }

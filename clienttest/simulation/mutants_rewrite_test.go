@@ -29,7 +29,7 @@ var rewriteMutants = []mutant{
 	},
 	{
 		unsyncedBase, "core/backend/iggy/internal/partition/base/writer.go",
-		"driver.DurabilitySynced", "driver.DurabilityWritten",
+		"const durability = driver.DurabilitySynced", "const durability = driver.DurabilityWritten",
 		cutByPowerFailures, lostKeys,
 	},
 	{

@@ -7,8 +7,7 @@ import "slices"
 // mutant is a planted bug that the simulator must find.
 type mutant struct {
 	name string
-	// file is relative to the repository. It must contain old exactly once. A replacement
-	// with the same number of lines spares compiling most of the gateway again.
+	// file is relative to the repository. It must contain old exactly once, in the body of a function or as the declaration of a constant.
 	file, old, new string
 	// needs selects the seeds that can find the bug.
 	needs func(plan) bool

@@ -3,12 +3,8 @@
 package simulation
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -20,30 +16,6 @@ var (
 	mutate = flag.Bool("mutants", false, "build and run the mutants")
 	budget = flag.Int("budget", 40, "how many suitable seeds a mutant may survive")
 )
-
-// apply returns the absolute path of the mutant's file, and its changed text.
-func (m mutant) apply(t *testing.T) (path, mutated string) {
-	path, err := filepath.Abs(filepath.Join("..", "..", m.file))
-	require.NoError(t, err)
-	source, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(source), m.old), "%s must contain %q once; adapt the mutant", m.file, m.old)
-	return path, strings.Replace(string(source), m.old, m.new, 1)
-}
-
-// build compiles the simulator with the mutant. It takes its build tags from GOFLAGS.
-func (m mutant) build(t *testing.T) (binary string) {
-	dir := t.TempDir()
-	binary, replacement, overlay := filepath.Join(dir, "simulator"), filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json")
-	path, mutated := m.apply(t)
-	encoded, err := json.Marshal(struct{ Replace map[string]string }{map[string]string{path: replacement}})
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(replacement, []byte(mutated), 0o600))
-	require.NoError(t, os.WriteFile(overlay, encoded, 0o600))
-	output, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, ".").CombinedOutput()
-	require.NoError(t, err, "%s", output)
-	return binary
-}
 
 // test returns the test whose seeds must find the mutant.
 func (m mutant) test() string {
@@ -83,7 +55,7 @@ func (m mutant) seeds() (suitable []uint64) {
 func TestMutantsApply(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
-			m.apply(t)
+			m.plant(t)
 			require.Len(t, m.seeds(), *budget, "seeds that can find it")
 		})
 	}
@@ -93,14 +65,14 @@ func TestMutantsAreFound(t *testing.T) {
 	if !*mutate {
 		t.Skip("run make mutants")
 	}
-	selected := 0
+	binary, selected := buildWithMutants(t), 0
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			selected++
 			t.Parallel()
-			binary, finding := m.build(t), regexp.MustCompile("("+m.finding+").{0,120}")
+			finding := regexp.MustCompile("(" + m.finding + ").{0,120}")
 			for i, seed := range m.seeds() {
-				log, _, err := runProcess(t, binary, m.test(), seed, "", t.TempDir(), mutantFlags[m.name]...)
+				log, _, err := runProcess(t, binary, m.test(), seed, "", t.TempDir(), m.name)
 				if err == nil {
 					continue
 				}
