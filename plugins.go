@@ -1,19 +1,22 @@
-// Package gateway is the list of what a gateway is made of. It reads as a table
-// of contents: to learn what serves a key, follow its line.
+// Package gateway lists the fx modules that make up the gateway. To find the code
+// that serves a Kafka API, look it up in [Handlers].
 //
-// The lists are functions, so nobody can change them for others. A program
-// that wants another gateway composes its own from the same parts:
+// The standard binary is:
 //
-//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), gateway.Backend(), mycoordinator.Module)
+//	app.Main(gateway.Plugins())
 //
-// adds a key or takes one over by a module of its own, which provides a
-// handler.Out or a handler.Replacement:
+// To add or replace an API, add a module that provides a handler.Out or a
+// handler.Replacement:
 //
-//	app.Main(gateway.Plugins(), mykey.Module)
+//	app.Main(gateway.Plugins(), myapi.Module)
 //
-// or leaves keys out:
+// To remove an API:
 //
 //	app.Main(gateway.Plugins(gateway.Without(kmsg.DeleteTopics)))
+//
+// To replace a whole part, such as the group coordinator, list the parts yourself:
+//
+//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), gateway.Backend(), mycoordinator.Module)
 package gateway
 
 import (
@@ -128,14 +131,14 @@ import (
 	"github.com/iggykafka/gateway/security/users"
 )
 
-// Plugins is the whole gateway.
+// Plugins returns all modules of the standard gateway.
 func Plugins(opts ...Option) fx.Option {
 	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend(), Registry(), jsonschema.Module, schemaregistry.Module)
 }
 
-// Admin is the listener for those who run the gateway, and what it serves. It
-// comes first, so that it starts first and stops last, and health can be asked
-// for in between.
+// Admin returns the HTTP listener for operators, with metrics, health checks,
+// profiles and the console, and adds tracing. List it first, so that health checks
+// work while the other modules start and stop.
 func Admin() fx.Option {
 	return fx.Options(
 		admin.Module,
@@ -147,17 +150,17 @@ func Admin() fx.Option {
 	)
 }
 
-// Core takes requests in and answers out: listener, connections, the table of
-// handlers. It includes the transaction coordinator, which works with any group
-// coordinator and with any backend that has backend.Transactions, and
-// what the sections scale_out and startup_topics need.
+// Core returns the Kafka listeners, the dispatcher that passes each request to its
+// handler, and the services that handlers share: dynamic configs, transactions,
+// share partitions and [Security]. It also implements the configuration sections
+// scale_out and startup_topics. Transactions work with any group coordinator, and
+// with any backend that implements backend.Transactions.
 func Core() fx.Option {
 	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, scaleout.Module, startuptopics.Module, Security())
 }
 
-// Security says who may connect, who they are and what they may do: protocols of
-// listeners, mechanisms to log in, authorizers, quotas, the audit. Which of them
-// are used is the configuration's choice; all may be missing.
+// Security returns TLS, the SASL mechanisms, authorizers, quotas and the audit log.
+// The configuration selects which of them are used, and each is optional.
 func Security() fx.Option {
 	return fx.Options(
 		authorizer.Module, acls.Candidate, iggypermissions.Candidate,
@@ -170,7 +173,7 @@ func Security() fx.Option {
 	)
 }
 
-// Handlers answers the API keys, one line each.
+// Handlers returns a handler for each Kafka API, listed here by API key.
 func Handlers(opts ...Option) fx.Option {
 	return choose(opts,
 		api{0, produce.Module},
@@ -243,11 +246,11 @@ func Handlers(opts ...Option) fx.Option {
 	)
 }
 
-// Coordinator keeps the consumer groups: the one of this list that
-// groups.coordinator names. One that keeps what outlives the process asks for a
-// coordinator.Ledger, which the backend is. A module that provides a
-// coordinator.Coordinator, such as memory.Module, may stand in the place of this
-// list; exactly one may be there.
+// Coordinator returns the group coordinators, of which groups.coordinator selects
+// one. The durable one saves its groups in the backend, through coordinator.Ledger.
+//
+// To use another, leave this out and list a module that provides a
+// coordinator.Coordinator, such as memory.Module. A gateway needs exactly one.
 func Coordinator() fx.Option {
 	return fx.Options(chosencoordinator.Module, fx.Provide(coordinators.Ledger),
 		memory.Candidate,
@@ -255,37 +258,39 @@ func Coordinator() fx.Option {
 	)
 }
 
-// Backend keeps topics, records and committed offsets where storage.backend
-// says: in files, in memory, or in an Apache Iggy server. Another one is a module
-// that provides a backend.Backend; exactly one may be in the list.
+// Backend returns the storage for topics, records and committed offsets.
+// storage.backend selects local files, memory or an Apache Iggy server. The
+// selected backend also gets the list of problems that health checks report, and
+// the read-only topic __consumer_offsets.
 //
-// It adds the list of problems and the read-only topic __consumer_offsets to whichever backend is chosen.
+// To use another, leave this out and list a module that provides a
+// backend.Backend. A gateway needs exactly one.
 func Backend() fx.Option { return fx.Options(chosen.Module, watchdog.Module, offsetsview.Module) }
 
-// Registry is the schema registry, which is off until registry.listen is set. It
-// comes after the backend and the users, so that it starts after them.
+// Registry returns the schema registry, which is off unless registry.listen is set.
+// List it after [Core] and [Backend], because it needs their users and topics to start.
 func Registry() fx.Option { return registry.Module }
 
 // Option changes the list of handlers.
 type Option func(*choice)
 
-// Without leaves API keys out: the gateway closes connections that use them,
-// and does not advertise them, which is how clients know. Leaving out a key that
-// is not in the list stops the start.
+// Without removes APIs. The gateway does not advertise them in ApiVersions, and closes
+// any connection that uses one. Naming an API that [Handlers] does not list is an
+// error at startup.
 func Without(keys ...kmsg.Key) Option {
 	return func(c *choice) { c.without = append(c.without, keys...) }
 }
 
-// api is one line of the list of handlers.
+// api is an API key and the module that provides its handler.
 type api struct {
 	key    kmsg.Key
 	module fx.Option
 }
 
-// choice is what the options of a list say.
+// choice collects the options of [Handlers].
 type choice struct{ without []kmsg.Key }
 
-// choose returns the modules that the options leave.
+// choose returns the modules of the APIs that the options do not remove.
 func choose(opts []Option, apis ...api) fx.Option {
 	var c choice
 	for _, opt := range opts {
