@@ -20,7 +20,7 @@ function security({ mechanism, user, password, token, ...files }) {
 
 const settings = {
   clientId: 'clienttest', bootstrapBrokers: [addr],
-  // Where logins are tested, who is refused tells it at once. They wait behind those that fail (security/README.md), and have 5 s by default.
+  // Where logins are tested, who is refused tells it at once. They wait behind those that fail (core/sasl/doc.go), and have 5 s by default.
   ...(login === undefined ? {} : { ...security(login), retries: 0, connectTimeout: 30_000 }),
 }
 const admin = new Admin(settings)

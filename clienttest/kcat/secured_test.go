@@ -66,7 +66,7 @@ func skipIfLacking(t *testing.T, l secured.Login) {
 }
 
 // options say how to log in. Debian's librdkafka checks names of hosts only when it is told to.
-// kcat's own 5 s for metadata are too few: each step of a login may wait a second for each login that fails beside it (security/README.md).
+// kcat's own 5 s for metadata are too few: each step of a login may wait a second for each login that fails beside it (core/sasl/doc.go).
 func options(l secured.Login) []string {
 	out := []string{"-m", "60", "-X", "ssl.endpoint.identification.algorithm=https"}
 	for key, value := range l.Librdkafka(true) {

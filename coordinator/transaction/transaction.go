@@ -1,12 +1,3 @@
-// Package transaction defines the transaction coordinator, which implements InitProducerId,
-// AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn, DescribeTransactions,
-// ListTransactions and transactional Produce requests.
-//
-// Requests and results are plain values. An error is a [Code], which handlers translate for
-// old request versions. A coordinator copies any arguments that it retains, and callers must
-// not modify its results. All methods are safe for concurrent use.
-//
-// A gateway whose backend cannot store transactions has a nil Coordinator.
 package transaction
 
 import (

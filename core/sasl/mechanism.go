@@ -1,7 +1,3 @@
-// Package sasl authenticates clients with SASL. It implements a connection's
-// state machine for the first authentication and for re-authentication.
-// Credentials are verified by a pluggable [Mechanism]; the built-in ones are in
-// the packages under security/.
 package sasl
 
 import (

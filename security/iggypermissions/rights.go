@@ -145,7 +145,7 @@ func rightsOf(canManage, canRead, canPoll, canSend bool) (r rights) {
 type otherRule struct {
 	operation kmsg.ACLOperation
 	allowed   func(*grants) bool
-	// requirement describes the required permission, for the table in README.md.
+	// requirement describes the required permission, for the table in the manual.
 	requirement string
 }
 

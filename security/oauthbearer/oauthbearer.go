@@ -1,14 +1,3 @@
-// Package oauthbearer implements SASL/OAUTHBEARER (RFC 7628, KIP-255, KIP-768):
-// the client presents a signed JSON Web Token from an identity provider.
-//
-// A token is valid if it is signed with an allowed algorithm and a key from the
-// provider's JSON Web Key Set (JWKS), has not expired, and has the expected
-// issuer, audience and scopes. One of its claims names the user. The session
-// expires with the token (KIP-368).
-//
-// Rejecting an invalid token takes two steps: the server sends a JSON error as a challenge, the
-// client replies, and only then does authentication fail. A malformed message, or an authorization
-// ID that is not the token's user, fails at once.
 package oauthbearer
 
 import (

@@ -1,13 +1,3 @@
-// Package plain implements SASL/PLAIN (RFC 4616). The client sends its user
-// name and password unencrypted, so use it only on listeners with TLS.
-//
-// Passwords are verified by a pluggable [Passwords], which the configuration
-// selects from the registered candidates. "scram" checks a password against the
-// user's SCRAM credentials, so that users created with
-// AlterUserScramCredentials can use PLAIN too.
-//
-// As in Kafka, a client cannot act as another user: the authorization ID must
-// be empty or equal to the user name. Error messages are the same as Kafka's.
 package plain
 
 import (

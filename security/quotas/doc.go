@@ -42,4 +42,14 @@
 // quotas.max_accounts limits them. An account with no usage in any window is
 // removed, which has no visible effect. At the limit, a user's new clients share
 // one account, separate from those of other users.
+//
+// # Charges
+//
+// A client may use ten seconds' worth of a quota in a burst, or eleven of controller_mutation_rate, which one
+// request may overdraw. The delay for a byte quota is not capped. Authentication, time spent waiting and a
+// Fetch that is refused for its quota are not charged.
+//
+// Unlike in Kafka, an ip entity cannot be a host name, usage from before a quota was set does not count, a
+// connection beyond its rate is closed at once, and a client whose quota prevents an auto-creation is also
+// throttled.
 package quotas

@@ -14,4 +14,16 @@
 // config.go has the section tls, files.go reads and validates the files,
 // source.go reloads them, transport.go performs the handshake, conn.go closes
 // connections, and name.go and mapping.go derive principals.
+//
+// # Limits and checks
+//
+// Renegotiation, early data (0-RTT), and more than 16 consecutive records without data are rejected. Files are
+// reloaded 250 ms after they change, or within a minute on a file system without notifications. Startup warns
+// about unsafe file modes, and about a certificate that has no host names, is not valid yet or is not for
+// servers. A client CA gets expiry warnings unless the file also holds its renewal.
+//
+// An expired CA certificate that clients may not need, such as a cross-signature, only causes a warning. A
+// principal mapping rule must match the whole subject, in which an attribute without an RFC 2253 keyword
+// appears as its OID and a hexadecimal value. The first matching rule applies. Patterns are RE2, so lookarounds
+// and backreferences prevent startup.
 package ssl

@@ -1,21 +1,3 @@
-// Package host is the gateway's [transaction.Coordinator]. It runs one state machine for
-// each transactional ID on a [Store].
-//
-// A transaction ends in these steps:
-//
-//  1. The decision to commit or abort is saved, together with the partitions and the
-//     pending offsets (those from TxnOffsetCommit).
-//  2. A marker is written to each partition.
-//  3. For a commit, the pending offsets become the groups' committed offsets.
-//  4. The completion is saved.
-//
-// Steps 2 and 3 can be repeated, so a host that loads a decision after a crash simply
-// carries it out again. End runs the steps before it returns, so the producer's next
-// transaction does not have to back off. If a step after the first fails, End still
-// succeeds and the host retries in the background.
-//
-// Each ID has its own lock, which is held across I/O. The table of all IDs has a
-// separate lock, which is never held across I/O.
 package host
 
 import (

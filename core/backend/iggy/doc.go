@@ -45,8 +45,8 @@
 // Tests also use internal/faketest, which has fakes in memory. Those of several gateways are in
 // internal/deploymenttest.
 //
-// A server's faults are described where the code guards against them. Package iggytest
-// checks those descriptions against real servers.
+// The drivers v08 and vsr describe the faults of their servers. Package iggytest checks those descriptions
+// against real servers.
 //
 // # Several active gateways
 //
@@ -68,4 +68,112 @@
 // While the server is unreachable, every method that needs it returns
 // backend.ErrUnavailable at once. A write in flight returns backend.ErrOutcomeUnknown only
 // when its caller can wait no longer.
+//
+// # Round trips
+//
+// An operation takes these sequential requests:
+//
+//   - A Produce or a transaction marker takes one from Iggy 0.9 on. On 0.8 it takes two, because a poll has to
+//     find the offset, or one with iggy.sole_writer and without iggy.standby.
+//   - A Fetch of recently produced batches takes none.
+//   - An offset commit takes one, or two on 0.8.
+//   - A transaction of one Produce takes four, or eight on 0.8: its partitions are saved before its records,
+//     and its decision before its markers.
+//
+// If several batches were in progress, a partition's next send waits for their successors, for a quarter of the
+// last send's duration, or all of it after batches of 8 KiB, and at most 10 ms. Partitions are written and read
+// in parallel, on 4 to 16 connections each way and for each node. Without iggy.sole_writer, the first send to a
+// partition that has been idle for a second polls its end first, unless the topic has consumers, or so many
+// partitions need that poll that one description replaces it. On 0.9 and later, the first send to a partition
+// is read back whenever the server may have restarted since the last such check, or since the gateway created
+// the topic. The second send to a new partition polls the first message, because the end does not show whether
+// a log has lost its only one.
+//
+// # Reads
+//
+// A produced batch is copied into the cache if its partition has had a reader near its end within 10 s, or if
+// that evicts nothing recent. Cached batches of 8 KiB or more go to the socket without another copy, unless the
+// listener uses TLS or a plugin has to see them.
+//
+// A range that is not cached is polled and rebuilt once, as batches of at most 128 KiB before compression, and
+// other readers of it wait for that. The gateway reads ahead of a sequential reader: one fetch's worth on 0.8,
+// and up to 4 MiB on 0.9. With iggy.cache_bytes below 8 MiB, it does not. Rebuilt batches are compressed at the
+// fastest level, unless that would not make them smaller. Records from release 0.1.0 have no codec header, and
+// are sent uncompressed.
+//
+// A poll takes only a count, which package stored lowers before large messages and after a timeout. Large
+// messages that a native client or an earlier release wrote in the middle of a log can still cause one huge
+// response.
+//
+// # Finding native writes
+//
+// While a topic has consumers, the gateway lists each stream's topics every iggy.poll_interval, and as often as
+// every 10 ms after a native message. A check takes about 350 bytes for each topic. Those above 8 KiB are
+// limited to 2 MiB/s for the topics in which a consumer has reached the end of a partition, and to 16 KiB/s or
+// one in 30 s for the others. The poller of package bounds checks only what has changed, but also describes up
+// to ten topics a second in turn, and polls up to ten partitions of each. Lookups of known topics list all
+// topics once a second, or less often with over 40 of them, down to every 10 s. Retention does so every 2 s.
+// Only a whole message shows where a log starts, so a description confirms the start of a log whose first
+// message is large, also without consumers. That message is polled again after 10 s for each KiB. With
+// iggy.sole_writer, it checks once a second, only to find deleted segments.
+//
+// A Fetch counts the records of a consumer that lags with the known bounds, and polls an expired start only in
+// the partitions that it reads. That consumer could read from a log that was purged and refilled between two
+// checks. So unless its poll returns a message that is 2 s older than the last comparison of the log's first
+// message, the gateway polls that message again, at most once a second. It always does so on a cluster, and
+// while it has no estimate of Iggy's clock.
+//
+// On 0.10, each node also holds a waiting poll for up to 56 topics with consumers, of up to 1,000 partitions
+// each. The checks cover the rest, a consumer's first second, and topics that Kafka producers are writing to.
+// They ask every node about a topic that not all nodes store.
+//
+// # Purges
+//
+// After a purge is accepted, the partition has no log start, hidden offsets or transactions. Committed offsets
+// stay, so groups whose clients do not check leader epochs have to be reset. A rewritten partition keeps its
+// base, because a purge looks like a power failure.
+//
+// Iggy does not report a purge. If native clients have already written past the old end, consumers can skip
+// records for about a second before the partition is refused. The gateway misses such a refill if retention has
+// also deleted the new log's beginning, if a crash of Iggy has replaced only the log's end, or if it has not
+// yet stored the partition's first message, which can take 10 s of use. A refill with the same count and bytes
+// shows only when the first message is polled again: soon for a consumer that lags, and otherwise in the
+// poller's turn. Until then, sends to that partition succeed.
+//
+// A partition that has lost its only message looks like one whose only message has expired. The gateway reports
+// a loss if retention cannot have deleted that message: the topic has no size limit, and the message is younger
+// than retention.ms. Otherwise the loss shows only when Iggy gives the offset to another message.
+//
+// # Failed reads
+//
+// After an I/O error or a wrong checksum, Iggy 0.9 returns the messages before the fault, or none, and no
+// error. The gateway therefore accepts an offset gap only when the server returns a later message. After a
+// restart, 0.9.0-edge.5 can fail to read the rest of that segment too. A run of such messages is a hole.
+// Searches for offsets, times and producers go around it, and so does retention. Consumers, compaction, the
+// transaction index and a timestamp lookup whose result may lie in it wait. The journal has the holes, and the
+// gateway checks them every five seconds.
+//
+// On 0.8, torn and failed writes leave offsets that never become readable. Consumers skip them once a later
+// message is readable. If such a batch becomes readable after all, a producer's retry of it may be stored too.
+// A starting gateway skips them at the end of the journal, and accepts no commit until it has rewritten it.
+//
+// # Takeover
+//
+// Packages journal and lease have the rules of the lease. Without standbys, a gateway that was paused for 15 s
+// checks its lease before it writes. With standbys, the active gateway checks its grace before each write and
+// after each response. It acknowledges only what Iggy confirmed while it had no successor; a paused gateway can
+// deliver such an acknowledgement later, and its successor has that write. After each new connection it
+// confirms the lease with a write if the server may have restarted, and so have lost it.
+//
+// Iggy's list of clients is only a hint for standbys, because it proves no death. Server 0.8 unlists a client
+// that misses heartbeats, a cluster node lists only its own, and a live gateway can reconnect. Server 0.9 omits
+// the clients of a busy shard, which the gateway notices only if the list is slow or lacks one of its own
+// connections.
+//
+// A gateway that steps down builds a new fx graph. That needs app.Main: with a plain fx.App, Start waits for
+// the lease, and losing it ends the program.
+//
+// Before it serves clients, the new gateway reads the journal's current generation, unless it has followed it
+// as a standby. Before a partition's first use, it reads the log end offset, stores a fence, and after a crash
+// reads the transactions since the last checkpoint.
 package iggy

@@ -1,8 +1,3 @@
-// Package expiry finds out when the certificates and tokens expire with which the gateway reaches
-// other servers. Package ssl watches the files of the listeners.
-//
-// A check makes connections of its own. The gateway's connections cannot tell: they outlive the
-// credentials with which they were opened, and some servers are asked only once in months.
 package expiry
 
 import (

@@ -1,17 +1,3 @@
-// Package migrate copies topics, records, committed offsets, ACLs and quotas from one Kafka
-// cluster to another. It is an ordinary client of both, and never writes to the source.
-//
-// This package has the operations. The packages below it divide the work, and each states its invariants:
-//
-//   - [observe] reads both sides. Each fact is present, absent or unknown.
-//   - [assess] turns the facts and the state into one verdict, in a pure function.
-//   - [act] copies, each partition by itself, and changes topics and access through package provision.
-//   - [cutover] has the steps that cannot be undone.
-//   - [salvage] finds the records that a promoted replica never got.
-//   - [monitor], [plan], [verify] and [Migration.Status] present the verdict.
-//   - [pair] holds the clients of package cluster and the stored state of package state.
-//
-// Nothing but the verdict calls anything safe or healthy.
 package migrate
 
 import (

@@ -13,4 +13,33 @@
 //
 // The log exists only while it has readers. Without them, a commit costs two atomic loads.
 // Whenever the log may have missed a change, it is reset: a new snapshot starts at its end.
+//
+// # Records
+//
+//   - A commit: OffsetCommitKey version 1 and OffsetCommitValue version 3.
+//   - A commit in a transaction: The same, when the transaction commits. Aborted offsets never appear.
+//   - An offset is deleted or expires, or its group or topic is deleted: A tombstone.
+//
+// The topic is listed once an offset has been committed or a client has asked for it by name. The console and
+// the topic metrics leave it out. Writes, deletions and config changes fail with INVALID_TOPIC_EXCEPTION.
+//
+// Offsets start at a large number from the clock, and jump forward at a restart or takeover. A reader below the
+// log start offset gets the current commits again, not OFFSET_OUT_OF_RANGE. Offsets that a group commits for
+// this topic stay in memory, and do not appear as records.
+//
+// # Limits
+//
+//   - Buffer of recent changes: 16 MiB. Beyond that: A reader that falls further behind gets the current
+//     commits again.
+//   - Time without a reader: 5 minutes. Beyond that: The gateway frees the buffer and stops following commits
+//     until the next read.
+//   - Tombstones for one deleted topic: 50,000. Beyond that: There are none, and every reader gets the current
+//     commits again.
+//   - Groups with a committed position in this topic: 256. Beyond that: The oldest commit is dropped.
+//
+// # Reserved names
+//
+// Creating __transaction_state or __cluster_metadata fails with INVALID_REQUEST. If an earlier release or a
+// native Iggy client has created a topic with one of the three names, it is served as an ordinary topic, with a
+// warning. A stored __consumer_offsets hides the view until you delete it.
 package offsetsview

@@ -76,7 +76,6 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 		"README.md":             {"examples"},
 		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
 		"docs/tasks/test.md":    {"app/gatewaytest"},
-		"plugin/README.md":      {"internal/test/admin"},
 		"coordinator/README.md": {"coordinator"},
 	} {
 		var source strings.Builder

@@ -69,9 +69,6 @@ func ManualPages(t testing.TB) []string {
 // OperatorPages returns the pages that tell what to type and what to configure.
 func OperatorPages(t testing.TB) []string {
 	t.Helper()
-	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md",
-		"bench/measurements.md", "clienttest/cli/README.md", "admin/console/README.md", "security/README.md",
-		"core/backend/iggy/README.md", "core/backend/embedded/README.md", "core/server/README.md", "coordinator/transaction/README.md",
-		"internal/common/format/README.md", "internal/feature/migrate/README.md", "internal/feature/offsetsview/README.md",
-		"plugin/README.md")
+	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "clienttest/README.md", "clienttest/cli/README.md",
+		"bench/README.md", "bench/measurements.md", "admin/console/README.md", "core/backend/embedded/README.md", "internal/common/format/README.md")
 }

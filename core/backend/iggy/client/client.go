@@ -1,5 +1,3 @@
-// Package client is a connection pool for an Iggy 0.8 server, with timeouts, reconnection and
-// limits on the size of responses. It is a facade of the gateway's own driver for that server.
 package client
 
 import (

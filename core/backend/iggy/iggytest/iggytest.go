@@ -1,6 +1,3 @@
-// Package iggytest has Iggy servers for tests: the real one, started as a process
-// of its own, and a stand-in that speaks enough of the protocol for the gateway
-// and injects faults.
 package iggytest
 
 // Credentials of every server of this package.

@@ -8,7 +8,7 @@
 // valid (state.go). To compact the log, the owner copies the map to a new topic. Each such topic is
 // called a generation.
 //
-// Package lease explains when a gateway may take the journal over. README.md has the record format.
+// Package lease explains when a gateway may take the journal over.
 //
 // # Invariants
 //
@@ -63,4 +63,139 @@
 // is lost may have been stored, so the map in memory would differ from the next replay. Only a
 // record's position in the log settles both cases. The price is one poll after each send on servers
 // that do not return offsets, and commits that wait while an outcome is unknown.
+//
+// # Format
+//
+// The stream has one topic per generation, state-<n>, with one partition and no size or age limit. Each message
+// holds one record:
+//
+//   - 3 bytes: KGJ.
+//   - 1 byte: Version: 1; 2 for a lease with a duration; 3 for a lease with a peer address; 4 for changes that
+//     set KeyBatchTopics; 5 for those that set KeyRewrittenTopics.
+//   - 4 bytes: CRC-32C of all other bytes.
+//   - 1 byte: Kind.
+//   - 16 bytes: Owner: a random UUID, new at each gateway start.
+//   - 8 bytes: Sequence number, per owner and generation, starting at 1.
+//   - 8 bytes: Highest sequence number up to which all records are known to be stored.
+//   - The rest: Body.
+//
+// Integers are little-endian. v is an unsigned varint and z a signed varint. A string is a v length followed by
+// its bytes. A lease is the host (string), process id (v), start time in ms (z), number of addresses (v) and
+// the addresses (strings). In version 2 its duration in ms (v) follows; 0 means untimed. Once a journal has had
+// a timed lease, all its leases use version 2, so that gateways which know neither timed leases nor writer
+// fences refuse it. In version 3 the peer address (string) follows the duration; it is empty if the owner is
+// the only active gateway. Version 3 is permanent too, so that gateways which would not wait for the leases of
+// other active gateways refuse the journal.
+//
+//   - Kind 1, begin: This generation's number (v), the previous generation's number (v), lease. A previous
+//     number of 0 denotes the first generation, which starts empty, complete and marked.
+//   - Kind 2, claim: Offset of the last valid record that the writer has seen (u64), lease.
+//   - Kind 3, renew: Lease.
+//   - Kind 4, release: Empty.
+//   - Kind 5, changes: Count (v). For each change: the key (string), then v 0 to delete it, or the value's
+//     length + 1 (v) and the value.
+//   - Kind 6, complete: Number of pairs (v), CRC-32C (u32) of all pairs in order, including their lengths (v).
+//   - Kind 7, seal: The next generation's number (v).
+//   - Kind 8, mark: Empty.
+//
+// The message id is random and stays the same when a record is resent. A message that does not start with KGJ
+// is logged and ignored. An unknown version or a wrong CRC fails the startup before anything is written, so
+// unrecognized data is never overwritten.
+//
+// The first begin is valid. A record other than a claim is valid if its writer is the owner, the owner has not
+// released the lease, the generation is not sealed, and its sequence number has not been seen before.
+//
+// # Commits
+//
+// Queued commits are sent together, one message per commit, up to 4 MiB or 1,000 commits per send. A single
+// commit is limited to 32 MiB. Where step 4 has to read, it polls for the first message, which also returns the
+// log end offset. It then acts on the result:
+//
+//   - The response, or the message and the end offset, are as expected. The commits are stored. Only now are
+//     they applied to memory, in order.
+//   - Anything else, including an error or a lost response (after Settle). Read the log forward. Valid records
+//     found by message id are stored; the others are resent. Nothing is stored twice.
+//   - The server failed to write to its disk, and serves the records from memory. Neither read nor write until
+//     the server has restarted, also in Open.
+//   - The message is unreadable after a torn write. Write it again.
+//   - The segment's first message is torn, so later messages cannot be polled by their offsets. Poll from the
+//     start of the segment or earlier, which returns them. Then replace the log with a new generation.
+//   - Iggy 0.9 returns nothing for an offset below the end. Wait. Only a later message proves an offset gap.
+//     The offsets are skipped only if the topic has no message at all, as after a power failure.
+//   - The log ends with skipped offsets, or its topic is less durable than a new one. Begin a new generation
+//     before the first commit.
+//   - Iggy 0.8 omits an offset without an error. Halve the range down to one offset, because one message of a
+//     failed write empties the whole response. Retry for 300 ms before skipping it, because the server can be
+//     slow to expose a write.
+//   - Acknowledged messages stay unreadable five times in a row and for 5 s (the segment's first message was
+//     torn twice). The journal is lost, or startup fails, with an error that names the topic. The outcome of
+//     commits in flight is unknown.
+//   - The log contains another owner's claim. The journal is lost and Lost is closed. Commits before the claim
+//     succeed; the others get ErrUnavailable.
+//   - The log is shorter than before, or ends with a different message. The server lost unsaved messages. Write
+//     a new generation from memory immediately.
+//
+// On a cluster, a poll can lag and an unanswered send can be stored at any later time. The journal then resends
+// a record until a response gives its offset, and reads up to that offset. Only such an offset, or a poll after
+// a barrier, counts as proof that the log has shrunk.
+//
+// An amendment computes its changes once every earlier commit is either applied or known not to be in the log.
+// It is sent alone, so nothing can come in between, and it writes an ordinary record. Those of AmendFor share a
+// send with other writers' and with commits.
+//
+// While the server is unreachable, new commits fail immediately with ErrUnavailable. Queued commits fail in the
+// same way once the server has made no progress for a second, or longer while writes are slow. A commit in
+// flight waits until its outcome is known. If its context ends first, the caller gets ErrOutcomeUnknown and the
+// journal continues to determine the outcome.
+//
+// # Generations
+//
+// The journal compacts its log when it exceeds 8 MiB plus four times the size of the live data, or 20,000
+// records plus four times the number of live pairs. While writes are slow, the limits are four times as high.
+// It also compacts after an accepted loss.
+//
+// The new topic gets an unused number, and then begin, the pairs in changes records of 1 MiB, any newer
+// changes, and complete. Unless it is synced, the old topic is deleted only after two minutes, so that the
+// operating system has written the new one to the disk. On a single server of Iggy 0.9, commits also continue
+// while the topic is created, which takes several writes there.
+//
+// Startup reads the newest marked generation or, if that is sealed, the generation that the seal names. A
+// fenced owner can complete a generation but never marks it, because its seal is invalid. Other generations are
+// deleted only after the lease is acquired.
+//
+// A power failure in those two minutes can cut both topics. If the old one has lost its seal, and the new one
+// its mark, the old one is current again. If the seal is left and the new topic is incomplete, startup fails
+// unless AcceptLoss is set, which continues with the old topic's content. An owner that is still running loses
+// nothing: it repairs the generation that startup would choose, so it competes with other gateways in one log.
+//
+// # The lease
+//
+// A successor waits only for the connections that an untimed lease names, so a new connection carries no sends
+// until a renewal, written at once, has named it (Options.Sends). A lease has room for 64 connections. With
+// more, it names none and ends only by time.
+//
+// The owner renews the lease after 5 s without a write, and within a second after all its connections were
+// replaced. An outage does not cost it the lease, because nobody can claim the lease while the server is
+// unreachable.
+//
+// A gateway that finds an unreleased lease at startup checks every 250 ms, and claims it if the server twice
+// lists none of the owner's connections, or after 15 s without a record. If the owner writes one, it fails with
+// OwnedError. Without read_servers, or through NAT, only the 15 s apply.
+//
+// A gateway that starts between a server restart and the owner's reconnection (at most iggy.max_backoff) takes
+// the lease from a live owner. No data is lost, and the previous owner exits.
+//
+// # Timed leases
+//
+// With standbys or several active gateways, on a cluster and on Iggy 0.10, the lease has a duration
+// (Options.LeaseTime) and names no connections. Package lease has its rules. The owner renews it after a fifth
+// of the duration, or a third of its usual grace, also between the steps of a new generation.
+//
+// A standby (Options.Standby) polls the log every 100 ms and keeps its content in memory. When its own lease
+// expires, its journal is lost. Without Options.Standby, an owner whose lease has expired confirms it with a
+// write. An Open that fails or is canceled after its claim releases the lease.
+//
+// The owner's terms are under the key grace, as JSON: owner, grace_ns (0 for none), some of its connections,
+// and slow_write_ns while writes are slow. They travel with the claim, and with any write when they change.
+// Without a grace of the current owner, a standby waits for the whole duration.
 package journal

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// A record is the payload of one message. README.md has the layout.
+// A record is the payload of one message. doc.go has the layout.
 
 const (
 	magic         = "KGJ" // no other message in these topics begins with it

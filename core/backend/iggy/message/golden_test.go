@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // serverTime is what the server notes as the time of the append, in µs.
 const serverTime = 1_800_000_000_123_456
 
-// The golden vectors, which cover the mapping in README.md. A command
+// The golden vectors, which cover the mapping in doc.go. A command
 // "record" shows a record's fields, the message that stores it and what is read
 // back from the bytes of that message; "message" reads a message that others
 // wrote; "batch" is "record" for a producer's batch. Regenerate with -rewrite, and read the difference.

@@ -1,11 +1,3 @@
-// Package message is the mapping between Kafka records and Iggy messages, in
-// both directions and without I/O. Its layout is the one that the Kafka gateway
-// of Apache Iggy writes, so that data written by either is read by both;
-// README.md has it row by row and testdata/ as golden vectors.
-//
-// The paths that carry data are [Stream], from a producer's batch to a request, and
-// [Batcher], from a response to batches for consumers. Both copy a record's value once
-// and allocate nothing per record.
 package message
 
 import (

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// In the batch format, a message's payload is a whole Kafka record batch. README.md has the bytes.
+// In the batch format, a message's payload is a whole Kafka record batch. doc.go has the bytes.
 const (
 	batchVersion = "\x02" // of headerVersion
 	// headerPlace holds the Position and the MaxTime of the mark before the batch, as two

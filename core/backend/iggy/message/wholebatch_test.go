@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// These are version 2 of a message, as README.md specifies it. They must stay readable.
+// These are version 2 of a message, as doc.go specifies it. They must stay readable.
 const (
 	storedBatchHeaders = "02070000006b61666b612e76" + "0101000000" + "02" + // kafka.v
 		"02070000006b61666b612e70" + "0110000000" + "0700000000000000" + "ff67e5cf8b010000" + // kafka.p

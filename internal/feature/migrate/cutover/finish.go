@@ -1,16 +1,3 @@
-// Package cutover has the steps that open the target's topics to producers, which cannot be undone.
-//
-// These invariants hold:
-//
-//  1. [Finish] finishes a topic only if the verdict on the latest snapshot has no problem with it,
-//     other than those that the operator has accepted by name.
-//  2. [Promote] is for disasters, and needs only the target. It waits for nothing that it only
-//     reports, and what is unknown is a warning. It fails only if a topic stays a mirror, or a
-//     change is refused.
-//  3. Neither lets the target's retention delete records that the source keeps. Finish refuses,
-//     and Promote raises the limit.
-//  4. Both begin with a claim that ends any run, and both can be repeated. A gateway's own run
-//     resumes for the mirrors that they leave. Otherwise they say that nothing is being copied.
 package cutover
 
 import (

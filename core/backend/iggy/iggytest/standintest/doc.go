@@ -6,4 +6,49 @@
 // that saves every message. What a server can lose or break is set up with the
 // methods of Server (Lose, Tear, Expire), and what can happen to a connection
 // with Inject.
+//
+// # Server behavior that the fake reproduces
+//
+// The agree_*_test.go files of package iggytest run the same assertions against the fake and the real server.
+// For server 0.9, so do the tests of its driver. The fake of the 0.9 prerelease hangs on a full disk, and after
+// a restart cannot read past the remains of that write. After StallRemovals, the fake of 0.9 keeps the files of
+// deleted topics across its next stop, gives them to the next topic with the same IDs, and then discards that
+// topic's log at a start. InterruptDeletion does the same to a real server. LimitDisk gives the fake a small
+// disk.
+//
+// The fake of server 0.8 reproduces these quirks:
+//
+//   - created_at of a stream, topic or partition changes at the first restart after its creation. A running
+//     server reports when the creation began; a restarted server reports the time in its state log.
+//   - A topic created with size or expiry 0 reports the resolved value (2^64−1) until a restart, and 0
+//     afterwards.
+//   - A log whose segments have all expired restarts at offset 0 after a server restart. New messages can be
+//     polled by timestamp but not by offset (error 4100). Another restart moves the log end offset beyond 2^32
+//     if the log has fewer new messages than it had old ones.
+//   - Polls by timestamp check neither offsets nor checksums. Across a torn write they return more messages
+//     than their count states, including unacknowledged ones.
+//   - If the first message of a segment is torn, it keeps its offset, and the server looks for each later
+//     message at the position of the previous one. Polls that start after the torn message fail (4100) or
+//     return nothing. Polls that start at it or before the segment return all messages.
+//   - On a full disk, a send that needs a new page fails (10006) but keeps its offsets, and polls return it
+//     until a restart. Later sends are acknowledged and never readable. A poll whose range touches such a
+//     message returns nothing.
+//   - After that restart, the written part of the failed send precedes the next message. A poll returns those
+//     bytes unchecked, or fails (4027).
+//   - An unauthenticated send is rejected before its body is read. The server then parses the body as further
+//     requests.
+//   - A graceful shutdown sends status 8 to idle clients.
+//   - A server without clustering describes a single-node cluster.
+//
+// # Differences from the real server
+//
+//   - A full disk affects only segments, not indexes or the state log. Polls of the messages behind a failed
+//     send always return nothing; Iggy rejects them once the segment has grown.
+//   - With server 0.8, message checksums are 0. The gateway does not read them.
+//   - Before server 0.10, permissions are enforced only for reading and changing users.
+//   - Before server 0.10, there are no consumer groups, and consumer offsets are stored only by polls with
+//     auto-commit.
+//   - With server 0.8, every partition reports one segment. Nothing expires automatically.
+//   - Server 0.9 deletes segments and purges topics after it has responded, and the fake before.
+//   - A malformed unauthenticated request is rejected as unauthenticated. Iggy rejects it as malformed.
 package standintest

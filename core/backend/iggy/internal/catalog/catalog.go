@@ -1,12 +1,3 @@
-// Package catalog maps Kafka topics to Iggy topics: their names, ids and configs.
-//
-// The catalog caches the server's list of topics. A known topic is served from the cache,
-// also while Iggy is unreachable. An unknown one causes a refresh, because native clients
-// can create, change and delete topics at any time. What the journal stores about a topic follows
-// its identity (identity.go), and is kept while the topic is merely absent (kept.go).
-//
-// Among several active gateways, only the controller has a [Catalog]. Its [Publisher] stores the
-// topics in the journal, and every gateway reads them from there through a [Subscriber].
 package catalog
 
 import (

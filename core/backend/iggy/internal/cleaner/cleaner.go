@@ -1,14 +1,3 @@
-// Package cleaner compacts Iggy partitions logically. Iggy cannot rewrite a log, so a
-// pass only finds the offsets of superseded records and expired tombstones. They are
-// saved as the partition's [State], and readers skip them.
-//
-// The log itself stays whole. Producer state and leader epochs are derived from it and
-// are not affected. Where the server allows it, the cleaner also deletes leading
-// segments that hold no visible record. If the topic is rewritten, it copies the visible records
-// instead, and deletes all earlier segments (rewriting.go, and package rewrite).
-//
-// The hidden offsets are derived data. Dropping them shows superseded values again, but also the
-// records and tombstones that superseded them, so every key keeps its latest value.
 package cleaner
 
 import (

@@ -1,8 +1,3 @@
-// Package clock relates the Iggy server's clock to the gateway's.
-//
-// Iggy stamps messages with its own time, and has no request that returns it. The journal's owner
-// writes every few seconds, so the last message of the journal shows what Iggy's clock read a
-// moment ago. Every comparison of an append time with the gateway's time goes through Clock.Skew.
 package clock
 
 import (

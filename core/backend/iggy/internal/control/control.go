@@ -1,39 +1,3 @@
-// Package control is the controller of several active gateways. It runs in the gateway that owns
-// the journal, grants leases to the members (package member), assigns partitions to them, and
-// keeps their caches of the journal up to date.
-//
-// Package lease has the rules of those leases. A new controller assumes that every stored member has
-// just got one, except for its predecessor, whose only lease was that of the journal.
-//
-// # Assignments
-//
-// A partition is free when its leader has released it or has been removed. Only a free partition
-// is assigned, with a higher term and leader epoch, so it never has two leaders. Every change is
-// decided within Journal.Amend, from what the journal shows. A commit with an unknown outcome or a
-// failover in the middle of a move thus needs no recovery, and a deposed controller changes nothing.
-//
-// An operator may pin a partition to a node ID. That only changes the plan, and only while the node
-// takes partitions, so a pinned partition moves like any other.
-//
-// # Delayed calls
-//
-// A call names the journal's holder, so only one controller accepts it. Calls that change the
-// journal have a sequence number, which is checked within the same Amend. Once a call has been
-// accepted, the member's earlier ones are in the journal or never will be. A member can change
-// only the keys of its own partitions.
-//
-// # Caches
-//
-// A member loads a snapshot from each new controller, and then fetches commits in order. Responses
-// carry a position, which the member awaits: it reads its own writes, and uses a lease only with a
-// current cache. A snapshot is served only within the journal's lease, so no cache goes back.
-//
-// # A journal that loses its end
-//
-// A controller that survives the restart of Iggy writes the journal again from memory. Otherwise
-// its successor may start from an earlier state. A member that has seen more (protocol.Progress) than
-// the successor inherited is refused, and gives up its lease. To find out before it uses the
-// restarted server, a member confirms its lease after each new connection.
 package control
 
 import (

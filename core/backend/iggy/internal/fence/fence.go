@@ -1,14 +1,3 @@
-// Package fence keeps the late writes of a former writer from Kafka clients.
-//
-// Iggy cannot reject a write because its sender is out of date. A gateway that was paused, or
-// a request that was in transit, can therefore add messages to a log at any later time. So
-// every message carries the epoch of its writer, and the journal holds a [List] of fences for
-// each partition. A message is void if it lies at or after a fence of a later epoch. It also
-// names its journal, because deployments that share a stream count their epochs separately.
-//
-// A fence is safe if it is at or after every message that a client has seen or had
-// acknowledged. [Guard] ensures that for a former owner: it passes on only those responses
-// that arrived within the lease, and thus before the next owner chose its fences.
 package fence
 
 import (

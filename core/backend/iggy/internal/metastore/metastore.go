@@ -1,6 +1,3 @@
-// Package metastore stores what Iggy has no place for, as keys and values in the journal:
-// committed offsets, group states, ids, topic configs and the state of partitions.
-// keys.go lists all keys. Reads come from memory, so they work while Iggy is unreachable.
 package metastore
 
 import (

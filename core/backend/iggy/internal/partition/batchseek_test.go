@@ -185,7 +185,7 @@ func TestBatchFormatAgainstAModel(t *testing.T) {
 	})
 }
 
-// decodeNatively follows the steps in message/README.md, which need no journal.
+// decodeNatively follows the steps in message/doc.go, which need no journal.
 func (f *txnFakes) decodeNatively() (batches []record.Batch) {
 	for at := range f.length() {
 		m := f.message(at)

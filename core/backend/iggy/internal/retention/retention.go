@@ -1,9 +1,3 @@
-// Package retention applies retention.ms and retention.bytes for Kafka clients by
-// moving the log start offset, as DeleteRecords does.
-//
-// Iggy's own cleaner is not enough for that. It may be disabled, it deletes only
-// sealed segments, and its size limit covers a whole topic. It still frees the disk
-// space.
 package retention
 
 import (

@@ -55,4 +55,30 @@
 // That needs no second topic. But the sends to a topic cannot be synced unless all of them are, so
 // Iggy would unlink the originals while the copy is only in memory. The copies would also lie in the
 // way of producers, of searches, and of the recovery of producer state.
+//
+// # Sizes and pace
+//
+// A copy is due when it would free as much as it takes and at least a segment, when the hidden offsets take
+// half of their limit, or when max.compaction.lag.ms has passed and something is hidden. Its reads, its writes
+// and filler count against iggy.compaction.rate_bytes. Fetches from a base poll pages of 128 KiB, and bypass
+// the cache.
+//
+// The cleaner also applies the retention of a rewritten topic, in each of its rounds. retention.bytes counts
+// the records that a pass has kept and all later ones, and may keep a quarter of the limit more.
+//
+// A base has about 4 segments of 8 to 128 MiB. A copy that reaches 16 smaller ones is begun again with the
+// largest size. Package space checks the free disk space before a copy, and at least every second or 64 MiB
+// during it.
+//
+// # The stream of bases
+//
+// Each rewritten topic has its own stream for bases, which holds at most 4,096: one for each partition, and the
+// copies in progress. It follows the topic through renames, and is deleted with it. It survives a purge and the
+// discarding of kept state. Permissions on the topic do not extend to it, but Iggy gives a new stream the
+// permissions on a deleted one of the same ID. With read_users, the gateway avoids such an ID, and parks an
+// empty stream kafka-gateway-unused-ID on it.
+//
+// Only topics accept-loss gives up a missing or damaged base; iggy.accept_truncation never does.
+//
+// A partition in the record format is padded with abort markers.
 package rewrite

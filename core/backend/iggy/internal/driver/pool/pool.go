@@ -1,7 +1,3 @@
-// Package pool keeps authenticated connections to one Iggy server. It provides timeouts,
-// reconnection, pings and metrics for every protocol version. A Protocol supplies the
-// handshake, the framing and the meaning of errors. The pool neither decodes responses nor
-// chooses among the nodes of a cluster.
 package pool
 
 import (

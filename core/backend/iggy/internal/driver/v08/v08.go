@@ -1,5 +1,3 @@
-// Package v08 is the driver for Iggy 0.8. It supplies that server's protocol to the connection
-// pool, and holds the workarounds for its faults.
 package v08
 
 import (

@@ -1,15 +1,3 @@
-// Package vsr is the driver for Iggy's Viewstamped Replication (VSR) protocol: version 0.11 of
-// Iggy 0.9, and 0.12.2 of Iggy 0.10. It also supports the prereleases of 0.9.0, whose topic options differ.
-//
-// The layers, from the bottom:
-//
-//   - frame: the 256-byte header.
-//   - codec: request and response bodies, in each server's dialect.
-//   - node: the connections and sessions of one server.
-//   - cluster: the nodes and their metadata leader.
-//   - This package: the driver's methods. Driver.exchange chooses the node for a request.
-//     barrier.go and leader.go guard against the stale reads of a cluster. version.go has what
-//     the two servers do differently.
 package vsr
 
 import (

@@ -1,0 +1,61 @@
+// Package host is the gateway's [transaction.Coordinator]. It runs one state machine for
+// each transactional ID on a [Store].
+//
+// A transaction ends in these steps:
+//
+//  1. The decision to commit or abort is saved, together with the partitions and the
+//     pending offsets (those from TxnOffsetCommit).
+//  2. A marker is written to each partition.
+//  3. For a commit, the pending offsets become the groups' committed offsets.
+//  4. The completion is saved.
+//
+// Steps 2 and 3 can be repeated, so a host that loads a decision after a crash simply
+// carries it out again. End runs the steps before it returns, so the producer's next
+// transaction does not have to back off. If a step after the first fails, End still
+// succeeds and the host retries in the background.
+//
+// Each ID has its own lock, which is held across I/O. The table of all IDs has a
+// separate lock, which is never held across I/O.
+//
+// Without offsets, the write of step 4 waits up to a second, and the producer's next transaction replaces it. A
+// failed step is retried every second, and the producer's next request gets CONCURRENT_TRANSACTIONS meanwhile.
+// After a crash, a partition may have two markers for one transaction, which consumers ignore.
+//
+// # Pending offsets
+//
+// While a transaction holds an offset, consumers that require stable offsets wait. Of two offsets for a
+// partition, the one sent last wins. Deleting a group or an offset also deletes the pending ones. The timeout
+// counts from the first partition or offset.
+//
+// The limit on committed offsets applies when the producer sends its offsets. Offsets that were accepted then
+// may take the store to twice its limit. Only beyond that does step 3 wait until you delete unused groups.
+//
+// # Stale offsets
+//
+// Unless the group coordinator implements coordinator.Persistent, these rules apply to a transaction after a
+// restart:
+//
+//   - Was open at the restart, and only commits: It commits, with the offsets that it sent before. Consumers
+//     that require stable offsets wait for it.
+//   - Was open at the restart, and sends offsets: Refused, whichever consumer it names, or none.
+//   - Names a consumer with its member ID and generation or epoch from before the restart: Refused by the
+//     membership check, even after that consumer has rejoined.
+//   - Sends the first offsets of a producer from before the restart: Refused within transactions.max_timeout of
+//     the restart, because the gateway learns of a transaction only with its first record. Later, refused if
+//     another client has committed or sent an offset for one of the partitions since.
+//   - Sends an offset for a partition whose offset has been pending since before the restart: Refused.
+//
+// The error is UNKNOWN_MEMBER_ID, or that of the membership check. Clients that send TxnOffsetCommit before
+// version 3, such as kafka-python 2.2, get GROUP_AUTHORIZATION_FAILED, because any other error is fatal to
+// them.
+//
+// # After lost writes
+//
+// A power failure without storage.sync, or a restore, can leave the coordinator and the partitions at different
+// points in time. Each repair is logged:
+//
+//   - A transaction is open in a partition, but not in the coordinator. It is aborted, unless its epoch proves
+//     that it was committed. This is checked at startup, and every minute while the gateway runs.
+//   - A partition knows a later producer epoch than the coordinator. The transactional ID is removed, as if it
+//     had expired. Its next producer gets a new producer ID. This is checked right after startup.
+package host

@@ -1,0 +1,23 @@
+// Package iggyusers lets the users of an Iggy server authenticate with PLAIN,
+// using their Iggy names and passwords. It is selected by setting
+// sasl.plain.passwords to "iggy".
+//
+// Only the server can check a password, so each check is an Iggy login on a separate connection. A
+// login blocks a thread of the server for about 30 ms, and that thread also serves messages. Checks
+// are therefore kept rare:
+//
+//   - A correct password is cached for [Config.CacheTime].
+//   - Concurrent clients with the same user and password share one check.
+//   - The concurrency, rate and queue length of checks are limited. Before
+//     that, core/sasl slows down IP addresses that have failed to authenticate
+//     (sasl.failure_delay).
+//
+// The cache holds a keyed hash of each user's last correct password. Wrong passwords are not
+// cached, so a new password works at once. The old password keeps working until the new one is used
+// or CacheTime has passed. A deleted or inactive user can likewise authenticate for up to CacheTime.
+// Connections that are already open stay open; sasl.max_reauth limits for how long.
+//
+// Beyond sasl.iggy.login_rate and sasl.iggy.max_logins, eight checks can wait, and other clients are
+// disconnected. Every rejection takes at least 250 ms, because Iggy's response time would reveal whether a user
+// exists. While Iggy is unreachable, cached passwords still work.
+package iggyusers

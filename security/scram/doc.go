@@ -1,0 +1,21 @@
+// Package scram implements SASL/SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC
+// 7677) as Kafka does (KIP-84).
+//
+// github.com/xdg-go/scram runs the conversation. This package adds Kafka's
+// rules:
+//
+//   - There is no channel binding: the first message must begin with "n,".
+//   - A client cannot act as a user other than the one who authenticates.
+//   - The extension tokenauth=true, which requests authentication with a
+//     delegation token (KIP-48), is rejected, because the gateway has no such
+//     tokens.
+//   - A failure returns Kafka's generic message, never a SCRAM error ("e=...").
+//
+// Kafka rejects an unknown user at the first message, which lets an
+// unauthenticated client learn which users exist. Here the exchange continues
+// with a salt derived from the name, and fails as it would for a wrong
+// password.
+//
+// Names are normalized with SASLprep, and a name that this would change cannot authenticate. The salt of an
+// unknown user also depends on a stored secret, and comes with the most common iteration count.
+package scram
