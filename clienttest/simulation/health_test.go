@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/feature/clusterhealth"
@@ -41,12 +42,11 @@ const (
 func TestHealth(t *testing.T) {
 	runSeeds(t, func(t *testing.T) {
 		p := newPlan(*first, forcedFormat)
-		p.Extras, p.Compaction, p.Lease = nil, false, max(p.Lease, 4*time.Second) // renewals are what a seed costs
+		p.Extras, p.Compaction, p.CompactJournal, p.Lease = nil, false, false, app.DefaultConfig().Iggy.LeaseTime
 		if *first%2 == 0 {
 			p.Extras = []string{saboteurName}
 		}
 		r := startRun(t, *first, p)
-		r.probe = newProbe(t, r.Deployment)
 		for range longFaults {
 			from := outages
 			if r.random.IntN(2) == 0 {
@@ -113,6 +113,7 @@ func (r *run) judge(from []outage, givesUp bool) {
 	w = r.startWitness(topic)
 	r.awaitWitness(w)
 	w.stop()
+	(&specimen{run: r, name: topic, timeout: time.Minute}).delete()
 }
 
 // health runs the command.

@@ -93,17 +93,23 @@ func (b *watched) Available(ctx context.Context, p backend.Partition, offset, mo
 
 // Bounds implements backend.Logs.
 func (b *watched) Bounds(ctx context.Context, p backend.Partition) (backend.Bounds, error) {
-	return result(ctx, b.net, &call{subject: subject{opBounds, p}}, func() (backend.Bounds, error) { return b.Backend.Bounds(ctx, p) })
+	began := b.net.now.Load()
+	bounds, err := b.Backend.Bounds(ctx, p)
+	return bounds, b.net.lookedUp(ctx, subject{opBounds, p}, began, err)
 }
 
 // Topic implements backend.Topics.
 func (b *watched) Topic(ctx context.Context, name string) (backend.Topic, error) {
-	return result(ctx, b.net, &call{subject: subject{op: opTopics}}, func() (backend.Topic, error) { return b.Backend.Topic(ctx, name) })
+	began := b.net.now.Load()
+	t, err := b.Backend.Topic(ctx, name)
+	return t, b.net.lookedUp(ctx, subject{op: opTopics}, began, err)
 }
 
 // TopicByID implements backend.Topics.
 func (b *watched) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
-	return result(ctx, b.net, &call{subject: subject{op: opTopics}}, func() (backend.Topic, error) { return b.Backend.TopicByID(ctx, id) })
+	began := b.net.now.Load()
+	t, err := b.Backend.TopicByID(ctx, id)
+	return t, b.net.lookedUp(ctx, subject{op: opTopics}, began, err)
 }
 
 // NewProducerID implements backend.Producers.
@@ -143,7 +149,9 @@ func (t transactions) GuardAppend(ctx context.Context, w backend.TransactionalWr
 }
 
 func (t transactions) Stable(ctx context.Context, p backend.Partition) (backend.Stable, error) {
-	return result(ctx, t.net, &call{subject: subject{opStable, p}}, func() (backend.Stable, error) { return t.Transactions.Stable(ctx, p) })
+	began := t.net.now.Load()
+	stable, err := t.Transactions.Stable(ctx, p)
+	return stable, t.net.lookedUp(ctx, subject{opStable, p}, began, err)
 }
 
 func (t transactions) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {

@@ -54,6 +54,15 @@ func result[T any](ctx context.Context, n *net, c *call, run func() (T, error)) 
 	return value, err
 }
 
+// lookedUp notes and returns the error of a lookup. Those are too frequent and too short to be
+// registered. One that hangs shows when its client leaves, and a probe ends its suspect.
+func (n *net) lookedUp(ctx context.Context, s subject, began ticks, err error) error {
+	if err != nil {
+		n.observe(ctx, &call{subject: s, began: began}, err)
+	}
+	return err
+}
+
 // advance counts a tick, notes the overdue calls, and starts the probes that are due.
 func (n *net) advance(running *tasks.Group, ours func(backend.Partition) bool) {
 	for _, c := range n.calls.begunBy(n.now.Add(1) - overdue - 1) { // a tick may have followed a call at once
