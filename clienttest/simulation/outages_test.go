@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -30,6 +31,9 @@ type outage struct {
 
 // strangeStatus is an error code that no Iggy server has.
 const strangeStatus = 59_999
+
+// maxResendRate is how many failing sends a partition may make in a second.
+const maxResendRate = 20
 
 func sabotaged(p plan) bool { return p.has(saboteurName) }
 
@@ -69,7 +73,13 @@ var outages = []outage{
 
 func failRequests(code uint32, kind standintest.Kind) func(target, string) func() {
 	return func(t target, topic string) func() {
-		return t.run.Iggy.Inject(standintest.Fault{Code: code, Topic: topic, Kind: kind, Status: strangeStatus, Times: -1}).Release
+		began, fault := time.Now(), t.run.Iggy.Inject(standintest.Fault{Code: code, Topic: topic, Kind: kind, Status: strangeStatus, Times: -1})
+		return func() {
+			fault.Release()
+			if code == wiretest.SendMessages {
+				assert.Less(t.run.t, float64(fault.Hits()), maxResendRate*witnessPartitions*time.Since(began).Seconds(), "the gateway resends without a pause")
+			}
+		}
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -34,6 +35,10 @@ const (
 	// MaxDisplacements is how often the sends of a batch may be displaced before its producer gets an
 	// error. Each leaves a copy in Iggy that does not count.
 	MaxDisplacements = 4
+	// After promptResends, a writer pauses before each further one. Each may store a fence, so a server
+	// that fails every send would otherwise get a flood of writes to the journal.
+	promptResends = 10
+	resendPause   = 250 * time.Millisecond
 )
 
 // Shared is what the writers of all partitions have in common.
@@ -126,11 +131,16 @@ func (w *Writer) run(ctx context.Context) {
 		w.answer(ctx, queries)
 		began, bulk := time.Now(), len(batches) > 1 && slices.ContainsFunc(batches, (*pending).bulk)
 		// Each element is attempted as one request.
-		for todo := [][]*pending{batches}; len(todo) > 0; {
+		for todo, resends := [][]*pending{batches}, 0; len(todo) > 0; {
 			locked := w.Gate.Attempt.Lock(ctx) == nil
 			retry := w.attempt(ctx, todo[0])
 			if locked {
 				w.Gate.Attempt.Unlock()
+			}
+			if len(retry) > 0 && w.SendFailed.Load() {
+				if resends++; resends > promptResends {
+					_ = backoff.Sleep(ctx, resendPause) // after a shutdown, the next attempt fails the batches
+				}
 			}
 			todo = append(retry, todo[1:]...)
 		}
