@@ -28,6 +28,14 @@ groups:
         annotations:
           summary: "The gateway is no standby, and its {{ $labels.component }} is not ready. /readyz gives the reason."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaynotready
+      # KafkaGatewayDown covers a gateway that is down, whose partitions the others serve.
+      - alert: KafkaGatewayProblem
+        expr: kafka_gateway_problems{kind!="gateway_down"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients cannot produce, fetch or commit ({{ $labels.kind }}). cluster health names the partitions and the remedy."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayproblem
       - alert: KafkaGatewayIggyDown
         expr: kafka_gateway_iggy_up == 0
         for: 1m

@@ -13,7 +13,7 @@ func TestFileSystemShutsDown(t *testing.T) {
 		g := deploy(t, s, embedded()).Controller()
 		s.expectNoneSoFar(time.Minute)
 		g.ShutDownFileSystem()
-		s.expect(2*time.Minute, "VolumeNeedsMount", "NoneActive")
+		s.expect(2*time.Minute, "VolumeNeedsMount", "NoneActive", "Problem")
 		g.DetachVolume(rand.New(rand.NewPCG(1, 1)), 100)
 		g.Start()
 		s.expect(3 * time.Minute)
