@@ -34,6 +34,7 @@ func TestInAGateway(t *testing.T) {
 
 	// The listener's root leads to the console.
 	require.Contains(t, page(t, url+"/"), "<h1>Overview</h1>")
+	require.Contains(t, page(t, url+"/"), "No problems.", "the console has the gateway's list of problems")
 	require.Contains(t, page(t, url+"/console/topics"), "/console/topic?name=orders")
 	require.Contains(t, page(t, url+"/console/topic?name=orders"), "/console/group?name=readers")
 	require.Contains(t, page(t, url+"/console/topic?name=orders"), "<code>"+base64.RawURLEncoding.EncodeToString(created.ID[:])+"</code>")
