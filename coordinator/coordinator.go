@@ -1,29 +1,3 @@
-// Package coordinator defines the interface of the group coordinator, which implements
-// JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups, ListGroups, DeleteGroups and
-// the membership check of OffsetCommit. The consumer group protocol (KIP-848), share groups
-// and streams groups are optional capabilities, which are extra interfaces that a coordinator
-// may implement: [ConsumerGroups], [ShareGroups] and [StreamsGroups].
-//
-// There are two built-in implementations. The memory coordinator deletes a group when its
-// last member leaves. The durable coordinator saves its groups, as Kafka does.
-//
-// The interface uses plain values. It has no wire types, connections or API versions. Where
-// a request's version affects the group, the handler passes that effect as a field, such as
-// [JoinRequest.RequireMemberID].
-//
-// All methods are safe for concurrent use. Every implementation must pass
-// coordinatortest.Conform.
-//
-// # Errors
-//
-// An error that is reported to the client is a [Code] in the result. A method returns a Go
-// error only in the cases that it documents. A Go error means that no response can be sent,
-// so the caller closes the connection.
-//
-// # Ownership
-//
-// A coordinator copies any part of its arguments that it retains. Callers must not modify
-// results, because they share memory with the group's state.
 package coordinator
 
 import (

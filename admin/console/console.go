@@ -1,19 +1,3 @@
-// Package console is the web interface of the admin listener. It shows topics with their traffic
-// and records, groups with their members and lag, request rates, security settings and the
-// supported APIs. The pages that show what ACLs protect can be off; see [Sensitive]. It is
-// read-only unless it has [Actions].
-//
-// Pages are rendered by the server and work without JavaScript. A small script refreshes the live
-// page, follows a topic and remembers the colour scheme. All assets are embedded, so no page
-// contacts another server.
-//
-// # Bounds
-//
-// Names, client IDs, metadata and assignments come from clients and are untrusted:
-// html/template escapes them, and invisible characters are shown as escape codes. A
-// page loads for at most pageTimeout, lists at most pageSize rows, and reads at most
-// maxBounds partitions (maxSortedBounds to sort by them) and maxLookups committed
-// offsets. It says when a limit omits something.
 package console
 
 import (

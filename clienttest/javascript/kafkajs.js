@@ -32,7 +32,7 @@ function security({ mechanism, user, password, token, ...files }) {
 
 const settings = {
   brokers: [addr], logLevel: logLevel.WARN, logCreator: () => e => console.error(JSON.stringify(e)),
-  // A handshake waits behind those that fail (core/server/README.md), and has 1 s by default.
+  // A handshake waits behind those that fail (core/server/doc.go), and has 1 s by default.
   ...(login === undefined ? {} : { ...security(login), connectionTimeout: 30_000 }),
 }
 const kafka = new Kafka(settings)

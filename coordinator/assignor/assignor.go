@@ -1,8 +1,3 @@
-// Package assignor holds the server-side assignors of the consumer group protocol
-// (KIP-848), and the interface with which a plugin adds its own assignor.
-//
-// An assignor decides which member should own each partition. The coordinator then
-// moves partitions one by one, so that none ever has two owners.
 package assignor
 
 import (

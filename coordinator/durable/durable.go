@@ -1,23 +1,3 @@
-// Package durable is the [coordinator.Coordinator] whose groups outlive their
-// members and the process, as in a Kafka 4.4 broker. Package host runs the groups,
-// made persistent by the option [host.WithPersistence], and a [coordinator.Ledger] (the
-// metadata store) stores them.
-//
-//   - A group without members is Empty, with its protocol type, for as long as it
-//     has committed offsets. A commit by a client that is not a member also
-//     creates a group.
-//   - Sessions and rebalances time out even if no request arrives.
-//   - All members of a Stable group, static or not, remain members after a
-//     restart, in the same generation and with a new session, so running
-//     consumers continue without a rebalance. Generations never decrease.
-//   - Offsets expire (KIP-211), and an empty group without offsets is deleted.
-//   - Client ids and hosts are retained unless the configuration says otherwise.
-//
-// # Loading
-//
-// [Coordinator.Start] loads all groups, and keeps retrying while the metadata
-// store is unreachable. Until the groups are loaded, requests get
-// COORDINATOR_LOAD_IN_PROGRESS. Describe and List cannot return that code, so they wait.
 package durable
 
 import (

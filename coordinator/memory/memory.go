@@ -1,7 +1,3 @@
-// Package memory is a [coordinator.Coordinator] that keeps groups in memory, and only while
-// they have members. After a restart, members get UNKNOWN_MEMBER_ID from their next request
-// and rejoin. A group without requests or waiting calls uses no CPU time: its sessions expire
-// when the next request for it arrives. Package host has the implementation.
 package memory
 
 import (

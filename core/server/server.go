@@ -1,24 +1,3 @@
-// Package server accepts Kafka clients and runs their connections: it reads
-// frames, passes each to the dispatcher and writes the response. It owns all
-// goroutines of the request path.
-//
-// # Connections
-//
-// A connection has one request in flight at a time, and responses are sent in
-// request order. One goroutine reads a request, handles it and writes the
-// response. If that is slow, a second goroutine reads at most one frame ahead,
-// so that a disconnect cancels the call's context. It takes over the connection
-// once the response is written. An idle connection therefore costs one
-// goroutine and a small buffer.
-//
-// A request may also yield while it waits, as Produce does. The next one begins then, so
-// that up to handler.MaxOverlap are in progress.
-//
-// # Errors
-//
-// Every closed connection is counted by reason and logged once: at debug level
-// if the client caused it, at warn if a handler or a limit did, and at error
-// for a panic. A client disconnect is not logged.
 package server
 
 import (

@@ -73,10 +73,9 @@ func anchors(page string) []string {
 // Every Go block of these pages is an excerpt of code that is compiled and tested.
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
-		"README.md":             {"examples"},
-		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
-		"docs/tasks/test.md":    {"app/gatewaytest"},
-		"coordinator/README.md": {"coordinator"},
+		"README.md":          {"examples"},
+		"docs/plugins.md":    {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
+		"docs/tasks/test.md": {"app/gatewaytest"},
 	} {
 		var source strings.Builder
 		for _, file := range goFiles(t) {
