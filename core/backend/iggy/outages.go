@@ -35,11 +35,19 @@ func (r reporter) KnownTopics() (topics []backend.Topic) {
 	return topics
 }
 
+// outageResends is more than an outage of the server causes, because each needs a poll that succeeds.
+const outageResends = 4
+
 // ProbeWrite implements problem.Prober. Iggy has no send that leaves nothing behind.
 func (r reporter) ProbeWrite(ctx context.Context, id backend.Partition) error {
 	p, err := r.of.partition(ctx, id)
-	if err == nil && p.SendFailed.Load() {
+	switch {
+	case err != nil:
+		return err
+	case p.Resends.Load() > outageResends:
+		return problem.ErrOnlyWritesFail
+	case p.SendFailed.Load():
 		return problem.ErrUntested
 	}
-	return err
+	return nil
 }

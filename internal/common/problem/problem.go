@@ -123,5 +123,9 @@ type Prober interface {
 // ErrUntested means that a write has failed in a way that only another one can test.
 var ErrUntested = errors.New("only a write can tell")
 
+// ErrOnlyWritesFail is ErrUntested for writes that have failed while the storage responded otherwise,
+// even if they have made the backend's health check fail.
+var ErrOnlyWritesFail = fmt.Errorf("%w: nothing else fails", ErrUntested)
+
 // Wrap puts the [Lister] around a backend and its decorators.
 type Wrap func(backend.Backend) (backend.Backend, error)

@@ -176,6 +176,9 @@ func (s *suspects) probed(known *suspect, began ticks, err error) {
 		s.remove(known)
 	case passed:
 		known.passedAt, known.blind = now, known.blind || untested
+		if known.lasts() && errors.Is(err, problem.ErrOnlyWritesFail) {
+			known.excusedAt, known.last = -grace, now
+		}
 	case known.op.repeatable() || isAny(err, storageErrors...): // a plugin may just dislike the dry run
 		s.blame(known, began, err)
 	}

@@ -178,6 +178,17 @@ func TestFailingWrites(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		s.expect()
 	})
+	run(t, "but not if the writes themselves brought it down", func(s scene) {
+		s.inject(func(_ context.Context, _ int64, dry bool) error {
+			return map[bool]error{false: errStrange, true: problem.ErrOnlyWritesFail}[dry]
+		})
+		s.writeFor(20 * time.Second)
+		s.inner.unhealthy.Store(true)
+		s.writeFor(20 * time.Second)
+		s.inner.unhealthy.Store(false)
+		time.Sleep(time.Hour)
+		s.expect(strange)
+	})
 	run(t, "probes confirm what one client has met", func(s scene) {
 		s.inject(failing(backend.ErrStorage))
 		s.write(time.Second)

@@ -98,6 +98,8 @@ type Writer struct {
 	Appends clock.Appends
 	// SendFailed is true if the latest send has failed.
 	SendFailed atomic.Bool
+	// Resends counts the sends since the last success that the log has shown not to be stored.
+	Resends atomic.Int64
 
 	queue  *queue
 	state  *appendState
@@ -187,7 +189,11 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	w.Bounds.BeginSend(r.first.Offset)
 	defer w.Bounds.EndSend()
 	at, err := w.sender.Store(ctx, &r.Request)
-	w.SendFailed.Store(err != nil)
+	if w.SendFailed.Store(err != nil); err == nil {
+		w.Resends.Store(0)
+	} else if errors.Is(err, recovery.ErrResend) {
+		w.Resends.Add(1)
+	}
 	switch {
 	case errors.Is(err, recovery.ErrResend):
 		return [][]*pending{r.unresolved()}
