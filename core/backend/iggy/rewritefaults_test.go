@@ -330,11 +330,9 @@ func TestDamagedPageStopsOnlyItsReaders(t *testing.T) {
 		b.churn(p)
 		b.compact()
 		require.Equal(t, base, b.base(p), "a copy must not pass over it")
-		for range 2 { // Iggy may fail all messages of the send
-			_, err = b.store.AcceptLoss(t.Context(), p, "test")
-			require.NoError(t, err)
-			b.compact()
-		}
+		_, err = b.store.AcceptLoss(t.Context(), p, "test") // Iggy may fail all messages of the send
+		require.NoError(t, err)
+		b.compact()
 		b.rewrite(p)
 		require.Regexp(t, `^before@0 between@1 (nearby@3 )?hot@57$`, b.keys(p))
 	})

@@ -29,10 +29,10 @@ func (l *Logs) Refused() (n int64) {
 	return n
 }
 
-// Damaged returns the number of partitions that have a pending hole.
+// Damaged returns the number of partitions that have a pending hole, or a damaged page in their base.
 func (l *Logs) Damaged() (n int64) {
 	for p := range l.all() {
-		if len(p.hidden.Holes.Pending()) > 0 {
+		if _, page := p.loss.DamagedPage(); page || len(p.hidden.Holes.Pending()) > 0 {
 			n++
 		}
 	}
@@ -100,7 +100,7 @@ func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() er
 	case p == nil, used != nil && !errors.Is(used, driver.ErrFailedRead):
 		return nil, found, cmp.Or(used, backend.ErrNotLeader)
 	case used == nil:
-		found, err = p.loss.FindDamagedPage(ctx)
+		found, err = p.loss.FindDamagedPages(ctx)
 	}
 	if err == nil && found.Empty() {
 		found, err = p.findHole(ctx)
@@ -124,12 +124,20 @@ func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) 
 	return found, err
 }
 
-// checkAllHoles is checkHoles for the partitions that have any. After an error, the next call tries again.
+// checkAllHoles is checkHoles for the partitions that have any, and reads damaged pages again. After an
+// error, the next call tries again.
 func (l *Logs) checkAllHoles(ctx context.Context) {
 	for p := range l.all() {
-		if len(p.hidden.Holes.Pending()) > 0 && p.Maintainable() && p.loss.Measuring.TryLock() {
+		page, damaged := p.loss.DamagedPage()
+		holes := len(p.hidden.Holes.Pending()) > 0
+		if (damaged || holes) && p.Maintainable() && p.loss.Measuring.TryLock() {
 			ctx, cancel := context.WithTimeout(ctx, l.env.cfg.RequestTimeout)
-			_ = p.checkHoles(ctx, false)
+			if damaged {
+				_, _ = page.Persists(ctx)
+			}
+			if holes {
+				_ = p.checkHoles(ctx, false)
+			}
 			p.loss.Measuring.Unlock()
 			cancel()
 		}

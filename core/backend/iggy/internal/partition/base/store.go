@@ -47,7 +47,7 @@ type opened struct {
 	*trailer
 	store *Store
 	at    driver.Topic
-	// damaged is the last page that could not be read, or nil.
+	// damaged is the last page that could not be read, until it has been.
 	damaged atomic.Pointer[page]
 }
 
@@ -193,6 +193,9 @@ func (o *opened) readPages(ctx context.Context, first, count int, visit func(Ent
 	}
 	switch {
 	case err == nil:
+		if p := o.damaged.Load(); p != nil && o.Pages[first].First <= p.First && p.First < o.Pages[first+count-1].Next {
+			o.damaged.CompareAndSwap(p, nil)
+		}
 		return !slices.ContainsFunc(entries, func(e Entry) bool { return !visit(e) }), nil
 	case !stored.Failed(err) && !errors.Is(err, errCorrupt):
 		return false, err

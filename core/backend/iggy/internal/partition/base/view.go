@@ -10,7 +10,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record"
@@ -200,17 +199,4 @@ func (v *View) Producers() (producers []*producerstate.Producer) {
 		producers = append(producers, p.restore())
 	}
 	return producers
-}
-
-// Damage returns the offsets from one on of a page that a reader has failed to read, if it still fails.
-func (v *View) Damage(ctx context.Context, from int64) (backend.Loss, error) {
-	p := v.damaged.Load()
-	if p == nil {
-		return backend.Loss{}, nil
-	}
-	loss := backend.Loss{From: max(p.First, from), To: min(p.Next, v.cut), Unreadable: true}
-	if err := v.stored(ctx, loss.From, loss.To, nil, func(Entry) bool { return false }); !errors.Is(err, driver.ErrFailedRead) {
-		return backend.Loss{}, err
-	}
-	return loss, nil
 }

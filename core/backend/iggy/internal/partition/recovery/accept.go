@@ -164,7 +164,7 @@ func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal str
 	return err
 }
 
-// acceptPage hides the offsets of a damaged page.
+// acceptPage hides the offsets of a run of damaged pages.
 func (r *Loss) acceptPage(ctx context.Context, found loss.Finding, principal string) error {
 	next, err := found.State.Hiding(found.From, found.To)
 	if err == nil {

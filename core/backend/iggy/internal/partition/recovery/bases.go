@@ -208,18 +208,21 @@ func (r *Loss) DoubtBase(ctx context.Context) {
 	r.base.expire()
 }
 
-// FindDamagedPage returns the page of the base that a reader has failed to read, if it still fails.
-func (r *Loss) FindDamagedPage(ctx context.Context) (found loss.Finding, _ error) {
+// DamagedPage returns the page of the base that a reader has failed to read. It sends no request.
+func (r *Loss) DamagedPage() (_ base.Damage, found bool) {
+	return r.Bases.Damage(r.Hidden.Compacted.Load(), r.Bounds.Visible().Start)
+}
+
+// FindDamagedPages returns the run of unreadable pages around that page, if it still fails.
+func (r *Loss) FindDamagedPages(ctx context.Context) (found loss.Finding, _ error) {
 	state := r.Hidden.Compacted.Load()
-	if !state.Base().Exists() {
+	damage, damaged := r.Bases.Damage(state, r.Bounds.Visible().Start)
+	if !damaged {
 		return found, nil
 	}
-	view, err := r.Bases.View(ctx, state)
-	if err != nil {
-		return found, err
-	}
-	lost, err := view.Damage(ctx, r.Bounds.Visible().Start)
+	lost, err := damage.Measure(ctx)
 	if !lost.Empty() {
+		lost.Note = "the other compacted records were not checked"
 		found = loss.Finding{Cause: loss.DamagedPage, Loss: lost, State: state}
 	}
 	return found, err

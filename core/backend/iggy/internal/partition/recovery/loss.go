@@ -115,6 +115,8 @@ func (r *Loss) Known() (found loss.Finding) {
 	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 {
 		found = loss.OfHole(holes[0])
 		found.Refused = !s.Known() || s.Tail.Position < s.End || r.Txns.Lags() // a hole hides the end, or a marker
+	} else if page, damaged := r.DamagedPage(); damaged {
+		found = loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}
 	}
 	return found
 }
