@@ -9,7 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/internal/common/problem"
 )
 
@@ -31,11 +34,12 @@ var (
 	errInconclusive = errors.New("inconclusive")
 )
 
-// refusals are the errors with which a working backend answers a request.
-var refusals = []error{
-	errInconclusive, backend.ErrOffsetOutOfRange, backend.ErrOutOfOrderSequence, backend.ErrInvalidProducerEpoch, backend.ErrInvalidTxnState,
-	backend.ErrCoordinatorFenced, backend.ErrTooLarge, backend.ErrMirror, backend.ErrNotMirror, backend.ErrInternalTopic,
-	backend.ErrNotController, backend.ErrUnknownTopic, backend.ErrUnknownPartition,
+// failureCodes are those that clients get from a backend that does not work.
+var failureCodes = []int16{kerr.NotLeaderForPartition.Code, kerr.RequestTimedOut.Code, kerr.KafkaStorageError.Code, kerr.UnknownServerError.Code}
+
+// refusal reports whether an error is one with which a working backend, or a plugin, answers a request.
+func refusal(err error) bool {
+	return isAny(err, errInconclusive, backend.ErrNotController) || !slices.Contains(failureCodes, errcode.ForPartition(err))
 }
 
 // storageErrors are those that certainly are no refusals.
@@ -91,7 +95,7 @@ func (s *suspects) observe(ctx context.Context, c *call, err error) {
 	case err == nil && s.hint(c.partition).Load() == 0:
 	case err == nil:
 		s.succeeded(c)
-	case isAny(err, refusals...):
+	case refusal(err):
 	case ctx.Err() == nil:
 		s.failed(c, err)
 	case s.now.Load()-c.began > overdue:
@@ -115,6 +119,10 @@ func (s *suspects) failed(c *call, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known, now := s.all[c.subject], s.now.Load()
+	if known != nil && known.err == nil && err != nil && known.offset != c.offset { // the probe must repeat the read that has failed
+		s.remove(known)
+		known = nil
+	}
 	if known == nil {
 		known = &suspect{call: *c, first: now, last: now, probedAt: now, explainedAt: -grace, excusedAt: -grace}
 		s.all[c.subject] = known
@@ -168,7 +176,7 @@ func (s *suspects) probed(known *suspect, began ticks, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	untested := errors.Is(err, problem.ErrUntested)
-	now, passed := s.now.Load(), err == nil || untested || isAny(err, refusals...)
+	now, passed := s.now.Load(), err == nil || untested || refusal(err)
 	known.probing, known.probedAt, known.passed = false, now, passed
 	switch {
 	case s.all[known.subject] != known: // a call has succeeded meanwhile

@@ -1,6 +1,7 @@
 package watchdog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -227,6 +228,8 @@ func TestWhatIsNoProblem(t *testing.T) {
 		"a wrong sequence":    {failing(backend.ErrOutOfOrderSequence), time.Second},
 		"a record too large":  {failing(fmt.Errorf("%w: 2 MB", backend.ErrTooLarge)), time.Second},
 		"an unknown topic":    {failing(backend.ErrUnknownTopic), time.Second},
+		"a plugin's policy":   {failing(backend.ErrTooManyTopics), time.Second},
+		"a plugin's rule":     {failing(&backend.ConfigError{Name: "cleanup.policy"}), time.Second},
 		"a write to a mirror": {failing(backend.ErrMirror), time.Second},
 	} {
 		run(t, name, func(s scene) {
@@ -262,6 +265,21 @@ func TestOneConsumerIsStuck(t *testing.T) {
 		s.heal()
 		time.Sleep(10 * time.Second)
 		s.expect()
+	})
+}
+
+func TestImpatientConsumerHidesNoStuckOne(t *testing.T) {
+	run(t, "although its reads come first", func(s scene) {
+		s.inject(func(ctx context.Context, offset int64, _ bool) error {
+			return cmp.Or(ctx.Err(), map[int64]error{5: errStrange}[offset])
+		})
+		gone, leave := context.WithCancel(s.t.Context())
+		leave()
+		repeat(time.Minute, func() {
+			_, _, _ = s.Read(gone, backend.Read{Partition: partition, Offset: 9})
+			s.read(5)
+		})
+		s.expect("orders/1: its reads keep failing: strange")
 	})
 }
 
