@@ -44,7 +44,7 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 		case lossDescription == "":
 			report.add(name, nothingLost, err)
 		case execute:
-			report.add(name, "is served again: "+lossDescription, nil)
+			report.add(name, afterAccepting(ctx, admin, args[0], partition)+": "+lossDescription, nil)
 		default:
 			report.add(name, "would be served again: "+lossDescription, nil)
 			return resultWithNote{report, "nothing was changed; add --execute to accept the loss"}, nil
@@ -54,6 +54,17 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 	c.Flags().Int32VarP(&partition, "partition", "p", 0, "the partition that has lost records")
 	c.Flags().BoolVar(&execute, "execute", false, "accept the loss instead of only showing it")
 	return c
+}
+
+// afterAccepting returns the state of a partition in which one loss was accepted. It may have others.
+func afterAccepting(ctx context.Context, admin adminClient, topic string, partition int32) string {
+	switch more, err := resolveLoss(ctx, admin, topic, partition, false); {
+	case err != nil:
+		return fmt.Sprintf("could not be checked for a further loss (%v), but this one is accepted", err)
+	case more != "":
+		return "has a further loss, so repeat the command; this one is accepted"
+	}
+	return "is served again"
 }
 
 // resolveLoss returns a description of the records that a partition has lost, or "" if there is no
