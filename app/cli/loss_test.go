@@ -126,7 +126,31 @@ func TestAcceptLossOfUnreadableRecords(t *testing.T) {
 	const lost = "served again: the records at offsets 1 to 1 cannot be read, and consumers skip them"
 	require.Equal(t, "orders/0 would be "+lost, run("", "topics accept-loss orders -p 0"))
 	requireHealth(t, "-b "+addr, "FAIL partitions orders/0: consumers wait before records that cannot be read")
+	report, _ := execute(t, "cluster", "health", "-b", addr)
+	require.Regexp(t, `OK +transactions`, report, "the partition returns its offsets")
 	require.Equal(t, "orders/0 is "+lost, run("", "topics accept-loss orders -p 0 --execute"))
 	requireHealth(t, "-b "+addr, "OK partitions 1 partition is served")
 	require.Equal(t, "a b", run("", "consume orders -p 0 --offset 0:end"))
+}
+
+func TestAcceptLossReportsAFurtherLoss(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"), gatewaytest.Config(func(c *app.Config) { c.Iggy.CacheBytes = 0 }))
+	run := func(input, command string) string {
+		out, err := executeWithInput(t, input, append(strings.Fields(command), "-b", addr)...)
+		require.NoError(t, err, command)
+		return strings.Join(strings.Fields(out), " ")
+	}
+	run("", "topics create orders -p 1 --set iggy.format=batch")
+	for _, values := range []string{"a\n", "first damaged\n", "b\n", "second damaged\n", "c\n"} {
+		run(values, "produce orders -p 0")
+	}
+	server.Corrupt("first damaged")
+	server.Corrupt("second damaged")
+	require.Equal(t, "a", run("", "consume orders -p 0 --offset 0:1"))
+	require.Equal(t, "b", run("", "consume orders -p 0 --offset 2:3"))
+	const accept = "topics accept-loss orders -p 0 --execute"
+	require.Contains(t, run("", accept), "has a further loss, so repeat the command; this one is accepted: the records at offsets 1 to 1")
+	require.Contains(t, run("", accept), "is served again: the records at offsets 3 to 3")
 }

@@ -114,6 +114,7 @@ type examination struct {
 	up        map[int32]string  // the addresses of the gateways that responded, by ID
 	stored    map[string]bool   // the topics that those have, whether or not the user may see them
 	explained map[string]bool   // the partitions for which a gateway lists a problem
+	unserved  bool              // one of those does not return its offsets
 	held      []partition       // the partitions in which a transaction is open
 	moving    bool              // a partition may only be changing its leader
 }

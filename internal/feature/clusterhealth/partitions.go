@@ -115,6 +115,9 @@ func (e *examination) offsets(ctx context.Context, leader int32, led []partition
 func (e *examination) notServed(subject string, err error) {
 	switch {
 	case e.explained[subject]:
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.unserved = true
 	case denied(err):
 		e.add(partitions, Unknown, subject, "this user lacks DESCRIBE on the topic")
 	case errors.Is(err, kerr.KafkaStorageError):

@@ -28,7 +28,8 @@ type openTransaction struct {
 // count only if they are still open afterwards, because a transaction can end at any moment.
 func (e *examination) checkTransactions(ctx context.Context) {
 	e.summary[transactions] = "none is hanging"
-	if slices.ContainsFunc(e.findings, func(f Finding) bool { return f.Check == partitions }) {
+	// A listed problem, such as a full disk, need not keep a partition from returning its offsets.
+	if e.unserved || slices.ContainsFunc(e.findings, func(f Finding) bool { return f.Check == partitions && f.Since.IsZero() }) {
 		e.add(transactions, Unknown, "", "not all partitions can be checked")
 	}
 	open := e.openTransactions(ctx)
