@@ -54,8 +54,9 @@ type overviewPage struct {
 	Rebalances uint64
 	Mix        mix
 	APIs       int
-	// Problems is valid if Checked is set.
+	// Problems is valid if Checked is set. Unlisted has the gateways whose problems are unknown.
 	Problems []problem.Problem
+	Unlisted []problem.Problem
 	Checked  bool
 	Traffic  throughput
 	Lagging  lagging
@@ -69,7 +70,7 @@ type overviewPage struct {
 
 // Fine reports whether the page has checked for problems, and shows nothing that is wrong.
 func (p overviewPage) Fine() bool {
-	return p.Checked && len(p.Problems) == 0 && p.Away == "" && (p.Replica == nil || len(p.Replica.Problems) == 0) &&
+	return p.Checked && len(p.Problems)+len(p.Unlisted) == 0 && p.Away == "" && (p.Replica == nil || len(p.Replica.Problems) == 0) &&
 		(p.Open == nil || p.Open.Long == nil) && p.Nodes.Reachable() == len(p.Nodes)
 }
 
@@ -154,7 +155,13 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	}
 	p.Traffic = c.throughput(r, report(), p.topics)
 	if p.Checked {
-		p.Problems = <-problems
+		for _, found := range <-problems {
+			if found.Kind == problem.Unknown {
+				p.Unlisted = append(p.Unlisted, found)
+			} else {
+				p.Problems = append(p.Problems, found)
+			}
+		}
 	}
 	return p, nil
 }

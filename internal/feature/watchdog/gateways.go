@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -66,9 +65,9 @@ func (w *watchdog) ask(ctx context.Context, gateway int32) []problem.Problem {
 	if err == nil {
 		return problems
 	}
-	cause := problem.Cause{Kind: problem.Unknown, Message: "does not respond, so its problems are unknown", Remedy: "run cluster health"}
+	cause := problem.Cause{Kind: problem.Unknown, Message: "does not respond, so its problems are unknown"}
 	if errors.Is(err, peer.ErrNotServed) {
 		cause.Message = "lists no problems, because it runs an earlier release or is restarting"
 	}
-	return []problem.Problem{{Cause: cause, Gateway: gateway, Since: time.Now().UTC().Truncate(time.Second)}}
+	return []problem.Problem{{Cause: cause, Gateway: gateway}}
 }

@@ -51,6 +51,17 @@ func TestOverviewShowsProblems(t *testing.T) {
 	})
 }
 
+func TestOverviewDuringARollingUpgrade(t *testing.T) {
+	t.Parallel()
+	s, store := demoSources(t), demoData(t)
+	store.problems = []problem.Problem{{Cause: problem.Cause{Kind: problem.Unknown, Message: "runs an earlier release"}, Gateway: 3}}
+	s.Store = store
+	page := words(pageOf(t, s, "/console/"))
+	require.Contains(t, page, "Not checked: gateway 3 runs an earlier release.")
+	require.NotContains(t, page, "1 problem")
+	require.NotContains(t, page, "No problems")
+}
+
 type listedTransactions struct {
 	transaction.Describer
 	all []transaction.Description
