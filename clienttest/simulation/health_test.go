@@ -166,7 +166,7 @@ func (r *run) forgetSpare() {
 	require.NoError(r.t, err)
 }
 
-// problems returns those that the gateways list, except for specimens and gateways that are down.
+// problems returns those that the gateways list, except for gateways that are down, and for topics that are damaged on purpose.
 func (r *run) problems() (found []string) {
 	for _, g := range r.Running() {
 		list := problem.Of(g.Backend())
@@ -174,7 +174,7 @@ func (r *run) problems() (found []string) {
 			continue
 		}
 		for _, p := range list.Problems(r.t.Context()) {
-			others := slices.ContainsFunc(p.Partitions, func(p problem.Partition) bool { return !reportsSpecimen(p.Topic) })
+			others := slices.ContainsFunc(p.Partitions, func(p problem.Partition) bool { return !reportsSpecimen(p.Topic) && p.Topic != nativeName })
 			if others || p.Partitions == nil && p.Kind != problem.GatewayDown {
 				found = append(found, fmt.Sprintf("%v lists %s: %s", g, p.Subject(), p.Message))
 			}

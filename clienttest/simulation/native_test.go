@@ -252,3 +252,11 @@ func (n *nativeClient) accept(ctx context.Context, client *kgo.Client) error {
 	}
 	return nil
 }
+
+// removeNativeStream ends the loss at which the native client may have stopped. The stream has one of its two names.
+func (r *run) removeNativeStream() {
+	native := r.Native()
+	for _, name := range []string{nativeName, nativeAway} {
+		_ = native.DeleteStream(name)
+	}
+}

@@ -142,6 +142,9 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		r.loseUnsyncedWrites(config)
 	}
 	r.checkErrors()
+	if p.has("native client") {
+		r.removeNativeStream()
+	}
 	r.judge(outages, p.Embedded) // an idle minute costs much more on Iggy
 }
 
