@@ -90,14 +90,15 @@ func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *
 	}
 	b.SetBaseOffset(p.next)
 	b.SetLeaderEpoch(p.topic.epoch.Load())
-	if err := p.store(b, now); err != nil {
+	if err := p.store(b, now, int64(len(b.Bytes))); err != nil {
 		return refused(err), nil
 	}
 	return out, p.needsSync(p.last())
 }
 
 // store writes a batch at the log end offset, p.next, and updates the in-memory state; w is held.
-func (p *partition) store(b *record.Batch, now int64) error {
+// appendSize is the size of all batches that will wait for the same sync.
+func (p *partition) store(b *record.Batch, now, appendSize int64) error {
 	cfg, size := &p.topic.info.Load().Config, int64(len(b.Bytes))
 	seg, err := p.segmentForAppend(b, now, p.dir.space.segmentBytes(p.topic.name, cfg.SegmentBytes), compaction.SegmentMs(cfg))
 	if err == nil {
@@ -118,13 +119,14 @@ func (p *partition) store(b *record.Batch, now int64) error {
 	if b.Transactional() {
 		p.ensureTransactions().apply(b, now)
 	}
-	// With Config.Sync, readers see the batch only after its sync; see runSync.
+	// With Config.Sync, readers see the batch only after its sync; see sync.go.
 	if !p.syncWrites {
 		seg.makeVisible(seg.size, seg.maxTime)
 		p.highWatermark = seg.next
 		p.watchers.Wake()
 	}
 	p.mu.Unlock()
+	p.lastCommit = p.share(seg, b.Bytes, appendSize)
 	p.checkpoints.markDirty(p, size) // schedules a snapshot of the partition's state
 	return nil
 }
@@ -136,6 +138,7 @@ func (p *partition) write(seg *segment, b []byte) error {
 		return err
 	}
 	defer h.release()
+	h.appending(seg.size)
 	if _, err := h.WriteAt(b, seg.size); err != nil {
 		// The write may have been partial. Start a new segment for the next batch,
 		// so that leftover bytes are never read as records that follow it.

@@ -160,8 +160,8 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 }
 
 // finish syncs all files, writes the final checkpoints and records a clean
-// shutdown. The caller has stopped all other work.
-func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
+// shutdown. The caller has stopped all other work. needsReplay says that the shared log has entries.
+func (c *checkpointer) finish(topics []*topic, bootID func() string, needsReplay bool) error {
 	c.syncFullSegments()
 	var ps []*partition
 	dirHasFiles := map[string]bool{}
@@ -198,9 +198,12 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 		// records. The checkpoints are saved as not synced (false).
 		return errors.Join(err, c.save(ps, false))
 	}
-	if err := c.save(ps, true); err != nil || anyOffline {
-		return err // the files of an offline partition need recovery
+	if err := c.save(ps, true); err != nil {
+		return err
+	}
+	if anyOffline { // its files need recovery
+		return c.meta.markSharedLog(c.meta.batch(), needsReplay)
 	}
 	// Record the clean shutdown, together with the operating system's boot ID.
-	return c.meta.saveProcess(processRecord{Boot: bootID(), Clean: true})
+	return c.meta.saveProcess(processRecord{Boot: bootID(), Clean: true}, needsReplay)
 }

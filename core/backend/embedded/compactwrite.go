@@ -62,6 +62,7 @@ func (c *compactor) compact(ctx context.Context, plan compactionPlan) error {
 		throttle: compaction.NewThrottle(c.limits.Rate),
 	}
 	var bytesBefore, bytesAfter int64
+	trimmer{c.logStorage, c.topics}.release(ctx, p, plan.segments)
 	if err := rw.prepare(); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -68,6 +69,12 @@ func (d *dataDir) vacant() bool {
 		}
 	}
 	return true
+}
+
+// listTopics returns the names in topicsDir that should be the directories of topics.
+func (d *dataDir) listTopics() ([]string, error) {
+	names, err := d.fs.List(d.fs.PathJoin(d.path, topicsDir))
+	return slices.DeleteFunc(names, func(name string) bool { return name == sharedLogDir }), err
 }
 
 // mayCreate returns an error if a directory that has no store must not get one.

@@ -178,7 +178,7 @@ func TestSyncFails(t *testing.T) {
 	p, other := newTopic(b, "t"), newTopic(b, "other")
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("safe")).Err)
 	bad.On()
-	got := appendOne(b.store, p, recordtest.Values("who knows"))
+	got := appendOne(b.store, p, largeBatch(0))
 	bad.Off()
 	require.ErrorIs(t, got.Err, backend.ErrOutcomeUnknown)
 	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("x")).Err, backend.ErrStorage)

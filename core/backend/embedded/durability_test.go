@@ -32,6 +32,7 @@ import (
 var (
 	firstSeed = flag.Uint64("first", 0, "the first seed of TestDurability")
 	seedCount = flag.Uint64("seeds", 40, "the number of seeds of TestDurability")
+	allShared = flag.Bool("shared", false, "give every seed of TestDurability storage.sync and the shared log")
 )
 
 // TestDurability runs concurrent writers, readers and background work on a disk with a page cache.
@@ -47,6 +48,8 @@ func TestDurability(t *testing.T) {
 }
 
 func testDurability(t *testing.T, first, seeds uint64) {
+	var faults, withSharedLog int
+	defer func() { t.Logf("%d faults, %d of them with the shared log", faults, withSharedLog) }()
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -59,6 +62,9 @@ func testDurability(t *testing.T, first, seeds uint64) {
 					m.interrupt()
 					m.verify()
 				}
+				if faults += m.saboteur.struck(); m.largeAppend > 0 {
+					withSharedLog += m.saboteur.struck()
+				}
 			})
 		})
 	}
@@ -70,13 +76,16 @@ type machine struct {
 	rng          *rand.Rand
 	sync         bool
 	segmentBytes int64
-	saboteur     *saboteur
-	disk         *simdisk.Disk
-	boots        int
-	process      *simdisk.FS
-	store        *embedded.Store
-	log          *zap.Logger
-	logged       *observer.ObservedLogs
+	// Appends below largeAppend go to the shared log, which holds sharedLogBytes.
+	largeAppend, sharedLogBytes int64
+
+	saboteur *saboteur
+	disk     *simdisk.Disk
+	boots    int
+	process  *simdisk.FS
+	store    *embedded.Store
+	log      *zap.Logger
+	logged   *observer.ObservedLogs
 
 	logs []*durableLog
 	// commit is the last acknowledged offset commit, and safeCommit the last that survives a power failure.
@@ -87,9 +96,12 @@ type machine struct {
 
 func newMachine(t *testing.T, seed uint64) *machine {
 	core, logged := observer.New(zap.InfoLevel)
-	m := &machine{T: t, rng: rand.New(rand.NewPCG(seed, 1)), sync: seed%3 == 0, disk: simdisk.New(seed), log: zap.New(core), logged: logged}
+	m := &machine{T: t, rng: rand.New(rand.NewPCG(seed, 1)), sync: seed%3 == 0 || *allShared, disk: simdisk.New(seed), log: zap.New(core), logged: logged}
 	m.saboteur = &saboteur{rng: rand.New(rand.NewPCG(seed, 2)), log: m.log}
 	m.segmentBytes = oneOf[int64](m.rng, 4000, 20_000, 400_000) // only the last has index entries
+	if m.sync && (seed%12 != 0 || *allShared) {
+		m.largeAppend, m.sharedLogBytes = oneOf[int64](m.rng, 1500, 2500, 64<<10), oneOf[int64](m.rng, 30_000, 1<<20, 1<<20)
+	}
 	return m
 }
 
@@ -140,6 +152,10 @@ var selections = map[string]struct {
 	"segment syncs": {8, func(op errorfs.Op) bool {
 		return op.Kind == errorfs.OpFileSyncData && strings.Contains(op.Path, "topics")
 	}},
+	"shared log": {25, func(op errorfs.Op) bool { return strings.HasPrefix(op.Path, sharedLogDir) }},
+	"trims": {3, func(op errorfs.Op) bool {
+		return op.Kind == errorfs.OpFileSyncData && path.Ext(op.Path) == ".log" && strings.Contains(op.Path, "topics")
+	}},
 	"metadata syncs": {8, func(op errorfs.Op) bool { return isSync(op) && strings.Contains(op.Path, "meta") }},
 }
 
@@ -150,12 +166,27 @@ type saboteur struct {
 	log   *zap.Logger
 	fault diskFault
 	dying bool
+	// faults counts the planned faults that have struck, each once, and the power failures.
+	faults  int
+	counted bool // the planned fault is among them
+}
+
+func (s *saboteur) struck() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.faults
+}
+
+func (s *saboteur) count() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.faults++
 }
 
 func (s *saboteur) plan(f diskFault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fault, s.dying = f, false
+	s.fault, s.dying, s.counted = f, false, false
 }
 
 func (s *saboteur) decide(op errorfs.Op) (yields int, crash bool, err error) {
@@ -171,7 +202,9 @@ func (s *saboteur) decide(op errorfs.Op) (yields int, crash bool, err error) {
 	case f.after > 0:
 		f.after--
 	case f.err != syscall.ENOSPC || op.Kind.ReadOrWrite() == errorfs.OpIsWrite:
-		f.times--
+		if f.times--; !s.counted {
+			s.faults, s.counted = s.faults+1, true
+		}
 		s.dying = f.crash
 		s.log.Sugar().Infof("test: operation %d on %s: error %v, crash %t", op.Kind, op.Path, f.err, f.crash)
 		return yields, f.crash && f.err == nil, f.err
@@ -182,6 +215,9 @@ func (s *saboteur) decide(op errorfs.Op) (yields int, crash bool, err error) {
 // planFault plans a fault. One in three ends the process, if it may.
 func (m *machine) planFault(mayCrash bool) {
 	f := diskFault{selects: oneOf(m.rng, "any", "topics", "segment syncs", "segment syncs", "metadata syncs"), times: oneOf(m.rng, 1, 1, 1, 3, 30)}
+	if m.largeAppend > 0 && m.rng.IntN(3) == 0 {
+		f.selects = oneOf(m.rng, "shared log", "trims")
+	}
 	f.after, f.err = m.rng.IntN(1+m.rng.IntN(2*selections[f.selects].count)), oneOf[error](m.rng, syscall.EIO, syscall.EIO, syscall.ENOSPC)
 	if f.crash = mayCrash && m.rng.IntN(3) == 0; f.crash {
 		f.err = oneOf(m.rng, nil, nil, f.err)
@@ -225,6 +261,7 @@ func (m *machine) start() {
 		}
 		m.attach()
 		m.store = embedded.New(cfg, m, embedded.Options{FS: m.process, BootID: func() string { return boot }, Log: m.log})
+		m.store.LimitSharedLog(m.largeAppend, m.sharedLogBytes)
 		err := m.store.Start(m.Context())
 		if m.note("start: %v", err); !faulty {
 			require.NoError(m, err)
@@ -305,7 +342,9 @@ func (m *machine) work() {
 func (m *machine) administer(rng *rand.Rand) {
 	switch n, l := rng.IntN(12), oneOf(rng, m.logs...); {
 	case n < 3:
-		_ = m.store.Tick()
+		if _ = m.store.Tick(); n == 0 {
+			m.store.Trim()
+		}
 	case n < 5:
 		m.store.Compact()
 	case n < 6:
@@ -370,6 +409,7 @@ func (m *machine) afterStop() {
 		if !m.sync || n < 2 {
 			m.boots++
 		}
+		m.saboteur.count()
 		m.note("power failure: %d%% survive, boot %d", survival, m.boots)
 		m.disk, m.commit = m.disk.AfterPowerFailure(m.rng, survival), m.safeCommit
 		for _, l := range m.logs {

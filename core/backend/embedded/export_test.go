@@ -97,10 +97,10 @@ func (s *Store) DropCache() { s.meta.cache.Reserve(1 << 30)() }
 // StopSupervisor keeps the store from reopening itself.
 func (s *Store) StopSupervisor() { s.stopSupervisor() }
 
-// Layout returns the stored layout version.
+// Layout returns the stored layout version, apart from the shared log.
 func (s *Store) Layout() string {
-	version, _ := s.meta.get(plainKey(keyFormat))
-	return string(version)
+	stored, _ := s.meta.readLayout()
+	return string(encodeLayout(stored.lasting))
 }
 
 // TransactionKeys counts the stored transaction indexes and aborted transactions.

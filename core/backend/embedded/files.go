@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 const (
@@ -45,6 +47,22 @@ type handle struct {
 	used     atomic.Bool // used since the clock hand last passed
 	index    int         // index in files.open
 	refs     int         // guarded by slot.mu
+	// firstAppend is the position of the first append through this handle, or nil.
+	firstAppend atomic.Pointer[int64]
+}
+
+// appending records an append at a position. The partition's write lock is held.
+func (h *handle) appending(position int64) {
+	if h.firstAppend.Load() == nil {
+		h.firstAppend.Store(new(position))
+	}
+}
+
+// hasWritten reports whether all appends from a position on went through this handle. Only then is its
+// sync certain to report that one of them was lost.
+func (h *handle) hasWritten(from int64) bool {
+	first := h.firstAppend.Load()
+	return first != nil && *first <= from
 }
 
 // slot is the field of a segment that holds its handle. h is nil while the file is not open.
@@ -54,7 +72,7 @@ type slot struct {
 	deleted bool // the file has been deleted: close it on the last release
 
 	// syncing is held during an fsync, and guards syncErr, the error of the first that failed.
-	syncing sync.Mutex
+	syncing iolock.Mutex
 	syncErr error
 }
 

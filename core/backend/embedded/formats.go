@@ -44,22 +44,63 @@ const (
 	// layoutTransactions is for a store with transactional records. Releases before it
 	// would serve aborted records as committed.
 	layoutTransactions = 3
+	// layoutSharedLog is for a store whose shared write-ahead log may have records, which earlier
+	// releases would miss. Unlike the others, it does not last: keyLastingLayout has the version that
+	// returns once the log is empty and out of use.
+	layoutSharedLog = 4
 )
 
-// raiseLayout durably sets the layout version, unless it is at least that high.
-func (m *meta) raiseLayout(version int) error {
+// layout is what keyFormat and keyLastingLayout say.
+type layout struct {
+	lasting   int  // the version apart from the shared log; 0 in a new store
+	sharedLog bool // the shared log may have entries
+}
+
+// changeLayout commits b durably, together with what change makes of the layout.
+func (m *meta) changeLayout(b *batch, change func(*layout)) error {
 	m.layoutMu.Lock()
 	defer m.layoutMu.Unlock()
-	stored, err := m.get(plainKey(keyFormat))
-	if current, _ := strconv.Atoi(string(stored)); err != nil || current >= version {
-		// After a write error, the version that was just read may not be on disk. So return that
-		// error instead of success.
-		if err == nil && m.rejectsCommits() {
-			err = m.failure()
+	if m.layout.lasting == 0 {
+		stored, err := m.readLayout()
+		if err != nil {
+			return err
 		}
-		return err
+		m.layout = stored
 	}
-	return m.set(plainKey(keyFormat), encodeLayout(version), durable)
+	next := m.layout
+	switch change(&next); {
+	case next == m.layout: // after a write error, it may not be on disk, but then the commit fails
+	case next.sharedLog:
+		b.set(plainKey(keyFormat), encodeLayout(layoutSharedLog))
+		b.set(plainKey(keyLastingLayout), encodeLayout(next.lasting))
+	default:
+		b.set(plainKey(keyFormat), encodeLayout(next.lasting))
+		if m.layout.sharedLog {
+			b.delete(plainKey(keyLastingLayout))
+		}
+	}
+	b.onCommit = append(b.onCommit, func() { m.layout = next })
+	return b.commit(durable)
+}
+
+func (m *meta) readLayout() (layout, error) {
+	stored, err := m.get(plainKey(keyFormat))
+	if version, _ := strconv.Atoi(string(stored)); version != layoutSharedLog {
+		return layout{lasting: version}, err
+	}
+	stored, err = m.get(plainKey(keyLastingLayout))
+	version, _ := strconv.Atoi(string(stored))
+	return layout{lasting: cmp.Or(version, layoutTransactions), sharedLog: true}, err // a repair drops the key
+}
+
+// markSharedLog commits b durably, with a layout that says whether the shared log may have entries.
+func (m *meta) markSharedLog(b *batch, mark bool) error {
+	return m.changeLayout(b, func(l *layout) { l.sharedLog = mark })
+}
+
+// raiseLayout durably sets the lasting layout version, unless it is at least that high.
+func (m *meta) raiseLayout(version int) error {
+	return m.changeLayout(m.batch(), func(l *layout) { l.lasting = max(l.lasting, version) })
 }
 
 func encodeLayout(version int) []byte { return []byte(strconv.Itoa(version)) }

@@ -15,6 +15,7 @@ import (
 // has the encodings of most values. A segment's "generation" counts the rewrites of its file.
 const (
 	keyFormat         = 'f' // → version of the store's format
+	keyLastingLayout  = 'w' // → that version apart from the shared log, while keyFormat marks one
 	keyCluster        = 'c' // → cluster id
 	keyNextProducerID = 'n' // → first producer id that releases up to 0.5.0 have not reserved
 	keyLastProcess    = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly

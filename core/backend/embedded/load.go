@@ -47,6 +47,9 @@ func (l *loader) loadAll(ctx context.Context) error {
 	if err := errors.Join(l.identity.loadCluster(l.meta), l.admin.loadDefaults(), l.admin.loadTopics()); err != nil {
 		return l.dir.unreadable(err)
 	}
+	if err := (trimmer{l.logStorage, l.topics}).replay(ctx); err != nil {
+		return err
+	}
 	if err := l.load(ctx, last); errors.Is(err, errFsync) {
 		return l.dir.unusable(err)
 	} else if err != nil {
@@ -56,10 +59,12 @@ func (l *loader) loadAll(ctx context.Context) error {
 	if err := l.identity.beginEpoch(l.meta, l.topics.all(), l.clock); err != nil {
 		return l.dir.unreadable(err)
 	}
+	// Mark the shared log before its first entry, so that a copy of the running store has the mark too.
+	sharedLog := !l.shared.RemoveIfEmpty() || l.largeAppend > 0
 	if l.unrecovered {
-		return l.meta.saveProcess(processRecord{})
+		return l.meta.saveProcess(processRecord{}, sharedLog)
 	}
-	if err := l.meta.saveProcess(processRecord{Boot: l.bootID()}); err != nil {
+	if err := l.meta.saveProcess(processRecord{Boot: l.bootID()}, sharedLog); err != nil {
 		return err
 	}
 	if l.meta.failure() == nil && l.dir.volume.syncErr.Load() == nil {
@@ -191,7 +196,7 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 // listFiles finds the segment files of all topics, and adds each to the storedPartition that
 // storedFor returns. storedFor returns nil for a partition that does not exist.
 func (l *loader) listFiles(storedFor func(backend.Partition) *storedPartition) error {
-	dirs, err := l.fs.List(l.fs.PathJoin(l.dir.path, topicsDir))
+	dirs, err := l.dir.listTopics()
 	if err != nil {
 		return err
 	}

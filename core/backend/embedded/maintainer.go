@@ -27,7 +27,8 @@ type maintainer struct {
 	wake              watch.Watcher // runs an iteration of the loop in run before the next tick
 }
 
-// start launches the background goroutines: one for compaction, and one for everything else.
+// start launches the background goroutines: one for compaction, one for the shared log, and one for
+// everything else.
 func (m *maintainer) start() {
 	select {
 	case <-m.wake: // work queued by recovery waits for the first tick
@@ -40,6 +41,7 @@ func (m *maintainer) start() {
 	}
 	m.tasks.Go(m.run)
 	m.tasks.Go(func() { m.compactor.run(m.tasks.ctx) })
+	m.tasks.Go(func() { trimmer{m.logStorage, m.topics}.run(m.tasks.ctx) })
 }
 
 // stop cancels the background work and waits for it.
@@ -48,8 +50,8 @@ func (m *maintainer) stop() {
 	m.tasks.Wait()
 }
 
-// run is the loop for all background work except compaction. On a full disk, it applies retention
-// in every round instead of waiting for the retention interval.
+// run is the loop for all background work except compaction and the shared log. On a full disk, it
+// applies retention in every round instead of waiting for the retention interval.
 func (m *maintainer) run() {
 	checkpoints := time.NewTicker(checkpointInterval)
 	defer checkpoints.Stop()

@@ -83,7 +83,7 @@ func (o metaOpener) initialize(m *meta) error {
 // A gap is a range of invalid bytes in Pebble's write-ahead log that is followed by valid ones. If
 // a power failure can explain the gap, checkMeta returns it without an error.
 func (o metaOpener) checkMeta(dir string) (*pebblefile.Gap, error) {
-	topics, err := o.fs.List(o.fs.PathJoin(o.path, topicsDir))
+	topics, err := o.listTopics()
 	if err != nil {
 		return nil, err
 	}

@@ -124,7 +124,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		case keyState:
 			keepLogStart(values, []byte(key))
 			delete(values, key)
-		case keySegment, keyCompacted, keyDropped, keyIndex, keyCompactedBelow, keyProducer, keyTransactions, keyAborted, keyLastProcess:
+		case keySegment, keyCompacted, keyDropped, keyIndex, keyCompactedBelow, keyProducer, keyTransactions, keyAborted, keyLastProcess, keyLastingLayout:
 			delete(values, key)
 		}
 	}

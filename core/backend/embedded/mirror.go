@@ -10,7 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // This file implements mirrors. A mirror is a read-only topic that holds a copy of a topic in
@@ -145,6 +147,7 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 		mismatch = fmt.Errorf("%w: the log end offset is %d, not %d", backend.ErrOffsetOutOfRange, p.next, in.ExpectedEnd)
 	}
 	now := p.clock.ms()
+	size := lists.Sum(in.Batches, func(b record.Batch) int64 { return int64(len(b.Bytes)) })
 	for i := 0; mismatch == nil && i < len(in.Batches); i++ {
 		b := &in.Batches[i]
 		b.SetLeaderEpoch(0)
@@ -154,7 +157,7 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 			err = p.dir.space.take(int64(len(b.Bytes)))
 		}
 		if err == nil {
-			err = p.store(b, now) // appends the batch to the log
+			err = p.store(b, now, size) // appends the batch to the log
 		}
 		if err != nil {
 			return backend.Imported{Err: err, Bounds: backend.Bounds{Start: p.start, End: in.ExpectedEnd}}, nil

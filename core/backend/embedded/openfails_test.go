@@ -58,6 +58,8 @@ func TestSyncIsRetriableAfterOpenFails(t *testing.T) {
 			mem, cfg := vfs.NewCrashableMem(), embedded.DefaultConfig()
 			cfg.Dir, cfg.OpenFiles, cfg.Sync = "/data", embedded.MinOpenFiles, true
 			b := newBox(t, errorfs.Wrap(mem, &disk), cfg)
+			b.store.LimitSharedLog(0, 0)
+			require.NoError(t, b.store.Reopen())
 			// Opening the files of later batches evicts those of earlier ones
 			// before they are synced.
 			batch := recordtest.Values("v").From(1, 0, 0)

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
@@ -34,6 +35,8 @@ type partition struct {
 	producers *producers
 	// flusher applies flush.messages and flush.ms. It is created on first use and never replaced.
 	flusher *flusher
+	// lastCommit is the shared log's commit that has the last batch, or nil if it has no copy of that.
+	lastCommit *wal.Commit
 	// dirty is true if the partition has changed since its last checkpoint, and is queued for the
 	// next.
 	dirty bool

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
@@ -25,6 +26,7 @@ type logStorage struct {
 	meta        *meta
 	files       *files     // the cache of open segment files
 	disk        *diskGuard // rejects writes when the disk is full or has failed
+	shared      *wal.Log   // the write-ahead log for small appends
 	remover     *fileRemover
 	checkpoints *checkpointer // saves the partitions' state in the metadata store
 	tasks       *tasks        // the background goroutines
@@ -33,6 +35,7 @@ type logStorage struct {
 	clock       clock
 
 	syncWrites         bool  // Config.Sync
+	largeAppend        int64 // smaller appends go to the shared log; 0 if none does
 	producerExpiration int64 // in ms
 }
 
@@ -49,6 +52,7 @@ type components struct {
 	groups      groupStore
 	entries     entryStore // named values such as ACLs
 	retention   *retention
+	trimmer     trimmer          // empties the shared log
 	replacer    *segmentReplacer // swaps in segments that compaction or repair has rewritten
 	maintainer  *maintainer      // schedules the background work
 }
@@ -63,9 +67,13 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	tasks.ctx, tasks.stop = context.WithCancel(context.Background())
 	storage := &logStorage{
 		dir: dir, fs: dir.fs, meta: m, files: files, disk: disk, checkpoints: checkpoints, tasks: tasks,
+		shared:     newSharedLog(disk, s.sharedLogLimits.maxBytes),
 		remover:    &fileRemover{fs: dir.fs, root: dir.path, meta: m, disk: disk},
 		flushSlots: make(chan struct{}, concurrentFlushes), log: s.log, clock: s.opts.Now,
 		syncWrites: s.cfg.Sync, producerExpiration: s.opts.ProducerExpiration.Milliseconds(),
+	}
+	if s.cfg.Sync && !s.opts.Volatile {
+		storage.largeAppend = s.sharedLogLimits.largeAppend
 	}
 	topics := newTopicTable(storage, s.configs)
 	s.components = components{
@@ -75,6 +83,7 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 		groups:    groupStore{meta: m, disk: disk},
 		entries:   entryStore{meta: m, disk: disk},
 		retention: &retention{logStorage: storage, topics: topics},
+		trimmer:   trimmer{logStorage: storage, topics: topics},
 		replacer:  &segmentReplacer{logStorage: storage, topics: topics},
 	}
 	s.offsets.counter = s.offsets.countOffsets

@@ -51,9 +51,10 @@ import (
 //
 //  1. metaOpener inspects Pebble's files before opening them, because Pebble
 //     would silently drop whatever follows a damaged byte in its log.
-//  2. loader reads the topics and checkpoints, lists the segment files, chooses
-//     the current version of each (chooseFiles), and deletes the files that have
-//     a deletion marker.
+//  2. loader reads the topics, and replays the shared write-ahead log (sharedlog.go),
+//     after which the segments have all that was synced. It reads the checkpoints,
+//     lists the segment files, chooses the current version of each (chooseFiles),
+//     and deletes the files that have a deletion marker.
 //  3. recovery.run decides how much of a partition's checkpoint to trust. After a
 //     clean shutdown, if the log was synced up to the checkpoint, or if the page
 //     cache is trusted, it trusts all of it and scans only what the files have
@@ -146,6 +147,9 @@ type recovery struct {
 // error.
 func (r *recovery) run() error {
 	p := r.p
+	if p.failure != nil { // its files lack what the shared log could not replay
+		return nil
+	}
 	// Without a checkpoint, start from an empty one, so that all files are scanned.
 	if r.state == nil {
 		if len(r.chosenBases) == 0 && r.start == 0 {
@@ -185,13 +189,21 @@ func (r *recovery) run() error {
 	if err == nil {
 		err = r.sync()
 	}
-	// A failed sync makes the store reopen, and so try again.
-	if p.checkSync(err) == nil || p.failure != nil {
-		return nil
+	if err != nil {
+		p.failRecovery(err)
+	}
+	return nil
+}
+
+// failRecovery takes a partition offline. A failed sync makes the store reopen, and so try again.
+func (p *partition) failRecovery(err error) {
+	if _ = p.checkSync(err); p.checkUsable() != nil {
+		return
 	}
 	p.logger().Error("partition cannot be read and is offline: "+adviceFor(err), errorField(err))
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.fail(err)
-	return nil
 }
 
 // buildSegments builds the partition's segment list from its files, and reports

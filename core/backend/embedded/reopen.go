@@ -89,6 +89,7 @@ func (s *Store) reopen(ctx context.Context) error {
 	if s.up {
 		s.up = false
 		s.maintainer.stop()
+		s.trimmer.shared.Close()
 		_ = errors.Join(s.files.closeAll(), s.meta.close()) // the failure has been logged
 		if errors.Is(s.meta.failure(), errFsync) {
 			s.dir.volume.distrustCache()

@@ -31,8 +31,11 @@ func (r processRecord) encode() []byte {
 	return b
 }
 
-func (m *meta) saveProcess(r processRecord) error {
-	return m.set(plainKey(keyLastProcess), r.encode(), durable)
+// saveProcess stores r, and whether the shared log may have entries from now on.
+func (m *meta) saveProcess(r processRecord, sharedLog bool) error {
+	b := m.batch()
+	b.set(plainKey(keyLastProcess), r.encode())
+	return m.markSharedLog(b, sharedLog)
 }
 
 // bootID returns the operating system's boot ID, or "" if it has none.

@@ -222,6 +222,7 @@ func (s *scenario) start() {
 	s.process = s.disk.Attach(s.inject)
 	s.opts.FS, s.opts.BootID = s.process, func() string { return fmt.Sprint(s.boots) }
 	s.store, s.shown = embedded.New(s.cfg, s, s.opts), [2]string{}
+	s.store.LimitSharedLog(0, 0) // every append counts as large; see sharedlog_test.go for the others
 	if err := s.store.Start(s.Context()); err != nil {
 		s.print("error: %v", err)
 		s.store = nil

@@ -47,6 +47,9 @@ type segment struct {
 	sealed         bool         // it gets no more appends; they go to a later segment
 	inMetadata     bool         // the metadata describes the whole sealed segment (segmentValue)
 
+	// logged has the batches that the shared log has committed, but that are not visible yet.
+	logged []loggedBatch
+
 	slot        slot        // holds the open file, if any; has its own lock
 	errorLogged atomic.Bool // a read error has been logged
 }

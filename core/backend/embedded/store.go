@@ -37,6 +37,8 @@ type Store struct {
 	offsetBudget *offsetBudget // limits the total size of committed offsets
 	recompressor recompressor  // limits how many batches are recompressed at a time
 	keyLimit     int           // maximum number of record keys that a compaction pass indexes
+	// sharedLogLimits say which appends go to the shared write-ahead log, and how large it may grow.
+	sharedLogLimits sharedLogLimits
 	// worthRereading is set if the last recovery has left a partition offline after an error that may pass.
 	worthRereading atomic.Bool
 
@@ -73,6 +75,8 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		offsetBudget: newOffsetBudget(maxOffsetsBytes),
 		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
+
+		sharedLogLimits: defaultSharedLogLimits,
 	}
 	s.conditionalAppender = s.appendAt
 	s.reporter = &reporter{of: s}
@@ -164,7 +168,8 @@ func (s *Store) Close() error {
 
 // shutDown syncs and closes all files. The caller has stopped all other work.
 func (s *Store) shutDown() error {
-	return errors.Join(s.checkpoints.finish(s.topics.all(), s.opts.BootID), s.files.closeAll(), s.meta.close())
+	needsReplay := !s.trimmer.finish()
+	return errors.Join(s.checkpoints.finish(s.topics.all(), s.opts.BootID, needsReplay), s.files.closeAll(), s.meta.close())
 }
 
 // abandon closes and unlocks whatever a failed start has opened.

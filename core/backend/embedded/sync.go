@@ -3,12 +3,16 @@ package embedded
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 )
 
 // This file implements storage.sync (Config.Sync), with which an append is acknowledged and shown
-// to readers only after an fsync. A partition runs one fsync at a time, and the appends that arrive
+// to readers only after an fsync. For a small append, that is the one of the shared write-ahead log
+// (sharedlog.go). A large one syncs its own segment, and so does any that the shared log cannot take
+// or fails to commit. A partition runs one such fsync at a time, and the appends that arrive
 // meanwhile share the next. Without storage.sync, flush.go decides when to sync. A partition has
 // two locks: w serializes writes, and mu guards the state that readers use. "w is held" means that
 // the caller must hold w.
@@ -18,9 +22,50 @@ import (
 type pendingSync struct {
 	p      *partition
 	g      *segment
-	size   int64 // the number of bytes of the segment that must be synced
-	offset int64 // without storage.sync: the offset below which records must be flushed
+	size   int64       // the number of bytes of the segment that must be synced
+	offset int64       // without storage.sync: the offset below which records must be flushed
+	commit *wal.Commit // the shared log's commit that has the last of those bytes, or nil
 	result *backend.Appended
+}
+
+// loggedBatch is a batch that the shared log has committed.
+type loggedBatch struct {
+	position int64
+	written  segmentValue // its segment, up to its end
+}
+
+// share adds a batch that has just been written to the shared log, unless it is part of a large
+// append. It returns the commit, or nil; w is held.
+func (p *partition) share(g *segment, batch []byte, appendSize int64) *wal.Commit {
+	if appendSize >= p.largeAppend || p.disk.full() {
+		return nil
+	}
+	logged := loggedBatch{g.size - int64(len(batch)), g.value()}
+	return p.shared.Append(wal.Entry{Segment: p.inSharedLog(g), Position: logged.position, Data: batch}, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.checkUsableLocked() == nil {
+			g.logged = append(g.logged, logged)
+			p.showLogged(g)
+		}
+	})
+}
+
+// showLogged shows the committed batches of a segment, unless they follow bytes that still wait for
+// its own sync; mu is held.
+func (p *partition) showLogged(g *segment) {
+	n := 0
+	for ; n < len(g.logged) && g.logged[n].position <= g.visibleSize; n++ {
+		p.show(g, g.logged[n].written)
+	}
+	g.logged = slices.Delete(g.logged, 0, n)
+}
+
+// show makes the durable beginning of a segment visible to readers; mu is held.
+func (p *partition) show(g *segment, durable segmentValue) {
+	g.makeVisible(durable.size, durable.maxTime)
+	p.highWatermark = max(p.highWatermark, durable.next)
+	p.watchers.Wake()
 }
 
 // runningSync is an fsync in flight. done is closed when it ends.
@@ -39,7 +84,7 @@ func (p *partition) needsSync(g *segment) *pendingSync {
 	case !p.syncWrites:
 		return p.needsFlush()
 	}
-	return &pendingSync{p: p, g: g, size: g.size}
+	return &pendingSync{p: p, g: g, size: g.size, commit: p.lastCommit}
 }
 
 // awaitSyncs waits for all syncs. It starts them all first, so that they run
@@ -50,15 +95,40 @@ func awaitSyncs(ctx context.Context, syncs []*pendingSync, syncWrites bool) {
 		return
 	}
 	for _, s := range syncs {
-		s.p.mu.Lock()
-		s.p.startSync(s.g, s.size)
-		s.p.mu.Unlock()
+		s.start()
 	}
 	for _, s := range syncs {
+		if s.commit == nil {
+			continue
+		}
+		select {
+		case <-s.commit.Start():
+			// The batch is now visible, unless the commit has failed or an earlier append is not synced.
+			s.commit = nil
+			s.start()
+		case <-ctx.Done():
+			*s.result = refused(ctx.Err())
+		}
+	}
+	for _, s := range syncs {
+		if s.commit != nil { // canceled
+			continue
+		}
 		if err := s.p.syncTo(ctx, s.g, s.size); err != nil {
 			*s.result = refused(err)
 		}
 	}
+}
+
+// start starts the commit, or else the segment's own sync if that is needed.
+func (s *pendingSync) start() {
+	if s.commit != nil {
+		s.commit.Start()
+		return
+	}
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	s.p.startSync(s.g, s.size)
 }
 
 // syncTo waits until the first size bytes of a segment are synced. Appends that
@@ -92,7 +162,8 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 // returns nil if the bytes are already synced or the partition is offline; mu
 // is held.
 func (p *partition) startSync(g *segment, size int64) *runningSync {
-	// With storage.sync, the bytes that are visible to readers are those that are synced.
+	// With storage.sync, the bytes that are visible to readers are those that are synced, here or in
+	// the shared log.
 	if g.visibleSize >= size || p.failure != nil {
 		return nil
 	}
@@ -124,7 +195,6 @@ func (p *partition) runSync(g *segment, written segmentValue, run *runningSync) 
 		run.openErr = p.disk.writeError(fmt.Errorf("sync %s: %w", p.name(), err))
 		return
 	}
-	g.makeVisible(written.size, written.maxTime)
-	p.highWatermark = max(p.highWatermark, written.next)
-	p.watchers.Wake()
+	p.show(g, written)
+	p.showLogged(g)
 }

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -44,6 +45,12 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	if files == nil {
 		files = s.dir.fs
 	}
+	// Read the segments as the replay of the shared log would leave them.
+	shared := wal.New(s.dir.fs, s.dir.sharedLogPath(), wal.Options{})
+	if _, err := s.dir.loadSharedLog(shared); err != nil {
+		return Report{}, err
+	}
+	s.dir.fs = shared.View(s.dir.segmentPath)
 	// Open the metadata as a repair would leave it, and run recovery on it with s.load. dryRun keeps
 	// all writes in memory. The last argument of openMeta is a callback for a full disk.
 	m, err := openMeta(s.dir.fs.PathJoin(s.dir.path, metaDir), files, dryRun, s.log, s.dir.space.deleteBallastFile)

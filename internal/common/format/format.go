@@ -28,7 +28,7 @@ type Format struct {
 
 // The formats.
 var (
-	EmbeddedLayout   = Format{"embedded layout", 3, nil}
+	EmbeddedLayout   = Format{"embedded layout", 4, nil}
 	EmbeddedValue    = Format{"embedded value", 1, firstByte}
 	EmbeddedTopic    = Format{"topic entry", 2, textPrefix}
 	JournalRecord    = Format{"journal record", 5, nil}

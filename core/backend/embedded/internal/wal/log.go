@@ -1,0 +1,265 @@
+package wal
+
+import (
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/iggykafka/gateway/internal/util/iolock"
+)
+
+// Options are a log's limit and dependencies.
+type Options struct {
+	// MaxBytes limits the files together. Half of it limits what arrives from one Trim to the next.
+	MaxBytes int64
+	// Run runs the I/O of each commit, and returns its error. It lets the caller notice a failure or a
+	// hang before the appends do.
+	Run func(commit func() error) error
+}
+
+// Log is a write-ahead log in a directory, which exists only while it is needed. It is safe for
+// concurrent use. Its locks are taken in the order of their fields, and guard those that follow them.
+type Log struct {
+	fs      vfs.FS
+	dir     string
+	opts    Options
+	due     chan struct{}
+	commits sync.WaitGroup
+	damaged []string // set by Load
+
+	trimming iolock.Mutex
+	// unsettled is set if the directory may have lost a file only in memory.
+	unsettled bool
+
+	writing  iolock.Mutex
+	files    []*file  // oldest first
+	out      vfs.File // the last of them, if it takes more groups
+	sequence uint64   // of the last file
+	used     bool     // the directory may exist
+	hasDir   bool     // the directory exists, and its name is synced
+
+	mu     sync.Mutex
+	open   *Commit // takes the next entry
+	spare  []byte  // the buffer of an earlier commit
+	size   int64   // of the files and commits
+	recent int64   // the part of size that has arrived since the last Trim began
+	failed bool    // a commit has failed since then
+}
+
+// maxSpare is the size of the largest buffer that is kept for the next commit.
+const maxSpare = 1 << 20
+
+// New returns a log that does nothing until Load.
+func New(fs vfs.FS, dir string, opts Options) *Log {
+	return &Log{fs: fs, dir: dir, opts: opts, due: make(chan struct{}, 1)}
+}
+
+// Load reads the files of earlier processes, for the first Trim, and changes nothing. It returns the
+// paths of those that are damaged. Trim would replay their intact entries, and delete them.
+func (l *Log) Load() (damaged []string, _ error) {
+	names, err := l.fs.List(l.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	l.used, l.unsettled = true, true
+	slices.Sort(names)
+	for _, name := range names {
+		id, ok := parseName(name)
+		if !ok {
+			continue
+		}
+		f := l.newFile(id)
+		c, err := f.load()
+		if err != nil {
+			return nil, err
+		}
+		if c.damaged {
+			l.damaged = append(l.damaged, f.path)
+		}
+		for segment, entries := range c.entries {
+			f.from[segment] = entries[0].Position
+		}
+		f.size = c.intact
+		l.files, l.sequence, l.size = append(l.files, f), id.sequence, l.size+f.size
+	}
+	return l.damaged, nil
+}
+
+// Commit is a group of entries that share one sync.
+type Commit struct {
+	log     *Log
+	start   sync.Once
+	done    chan struct{}
+	group   []byte
+	members []member
+}
+
+type member struct {
+	segment   Segment
+	position  int64
+	committed func()
+}
+
+// Append adds a copy of an entry to the next commit, and returns that. If the commit succeeds, it
+// calls committed, in the order of the entries. Append returns nil if the log is full, or has failed
+// since the last Trim. The entries of a segment must be appended in the order of their positions.
+func (l *Log) Append(e Entry, committed func()) *Commit {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	size := int64(entryHeaderSize + len(e.Data))
+	if l.open == nil {
+		size += groupHeaderSize
+	}
+	if l.failed || l.size+size > l.opts.MaxBytes || l.recent+size > l.opts.MaxBytes/2 {
+		return nil
+	}
+	if l.open == nil {
+		l.open, l.spare = &Commit{log: l, done: make(chan struct{}), group: beginGroup(l.spare)}, nil
+	}
+	c := l.open
+	c.group, c.members = appendEntry(c.group, e), append(c.members, member{e.Segment, e.Position, committed})
+	if l.size, l.recent = l.size+size, l.recent+size; l.recent >= l.opts.MaxBytes/4 {
+		select {
+		case l.due <- struct{}{}:
+		default:
+		}
+	}
+	return c
+}
+
+// Due receives a value when the log has grown enough to need a Trim.
+func (l *Log) Due() <-chan struct{} { return l.due }
+
+// Start lets the commit begin once the one before it has ended. Until then, it takes more entries.
+// The channel is closed when it has succeeded or failed.
+func (c *Commit) Start() <-chan struct{} {
+	c.start.Do(func() {
+		c.log.commits.Go(func() {
+			c.log.writing.Lock()
+			defer c.log.writing.Unlock()
+			select {
+			case <-c.done: // a Trim has done it
+			default:
+				c.log.commit()
+			}
+		})
+	})
+	return c.done
+}
+
+// commit writes and syncs the open commit, if there is one; writing is held.
+func (l *Log) commit() {
+	l.mu.Lock()
+	c := l.open
+	l.open = nil
+	l.mu.Unlock()
+	if c == nil {
+		return
+	}
+	defer close(c.done)
+	err := l.opts.Run(func() error { return l.write(c) })
+	if err == nil {
+		for _, m := range c.members {
+			m.committed()
+		}
+	} else {
+		l.seal()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failed = l.failed || err != nil; cap(c.group) <= maxSpare {
+		l.spare = c.group
+	}
+	c.group, c.members = nil, nil
+}
+
+// write adds a commit to the last file, or to a new one; writing is held.
+func (l *Log) write(c *Commit) error {
+	if l.out == nil {
+		l.sequence++
+		l.files = append(l.files, l.newFile(fileID{l.sequence, rand.Uint64()})) // #nosec G404 -- ChaCha8, seeded by the system
+	}
+	f := l.files[len(l.files)-1]
+	f.size += int64(len(c.group))
+	if l.out == nil {
+		if err := l.create(f); err != nil {
+			return err
+		}
+	}
+	// Even after a failure, the file may have these entries.
+	for _, m := range c.members {
+		if _, known := f.from[m.segment]; !known {
+			f.from[m.segment] = m.position
+		}
+	}
+	if err := writeAndSync(l.out, sealGroup(c.group, f.salt)); err != nil {
+		return err
+	}
+	f.synced = f.size
+	return nil
+}
+
+// create opens a new file as out, and makes its name durable; writing is held.
+func (l *Log) create(f *file) (err error) {
+	if l.used = true; !l.hasDir {
+		if err := l.fs.MkdirAll(l.dir, 0o700); err != nil {
+			return err
+		}
+		if err := syncDir(l.fs, l.fs.PathDir(l.dir)); err != nil {
+			return err
+		}
+		l.hasDir = true
+	}
+	out, err := l.fs.Create(f.path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	l.out = out
+	return syncDir(l.fs, l.dir)
+}
+
+// seal makes the next commit begin a new file; writing is held.
+func (l *Log) seal() {
+	if l.out != nil {
+		_ = l.out.Close() // all that counts has been synced
+		l.out = nil
+	}
+}
+
+// Holds reports whether the log may have an entry of one of the segments.
+func (l *Log) Holds(segments ...Segment) bool {
+	l.trimming.Lock()
+	defer l.trimming.Unlock()
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.commit()
+	return slices.ContainsFunc(l.files, func(f *file) bool {
+		return slices.ContainsFunc(segments, func(s Segment) bool { _, ok := f.from[s]; return ok })
+	})
+}
+
+// Close ends the commits, and closes the file. No other call may run meanwhile.
+func (l *Log) Close() {
+	l.commits.Wait()
+	l.commit()
+	l.seal()
+}
+
+// RemoveIfEmpty reports whether the volume certainly has no entry, and then removes the directory.
+// No other call may run meanwhile. The next Append creates the directory again.
+func (l *Log) RemoveIfEmpty() bool {
+	if l.unsettled || len(l.files) > 0 || l.open != nil {
+		return false
+	}
+	if l.used {
+		_ = l.fs.Remove(l.dir) // an empty one does no harm
+	}
+	l.used, l.hasDir = false, false
+	return true
+}

@@ -1,0 +1,94 @@
+package wal
+
+import (
+	"io"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// View returns the file system as a replay of the loaded files would leave it, for a reader that must
+// change nothing. Only List, Stat, Open and ReadAt show the difference. path names a segment's file.
+func (l *Log) View(path func(Segment) string) vfs.FS {
+	v := &view{FS: l.fs, dir: l.dir, backlogs: map[string]*Backlog{}}
+	for segment, backlog := range l.backlogs(l.files) {
+		v.backlogs[path(segment)] = backlog
+	}
+	return v
+}
+
+type view struct {
+	vfs.FS
+	dir      string
+	backlogs map[string]*Backlog
+}
+
+func (v *view) List(dir string) ([]string, error) {
+	if dir == v.dir {
+		return nil, fs.ErrNotExist
+	}
+	return v.FS.List(dir)
+}
+
+func (v *view) Stat(name string) (vfs.FileInfo, error) {
+	if v.backlogs[name] == nil {
+		return v.FS.Stat(name)
+	}
+	return v.replayed(name)
+}
+
+func (v *view) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	if v.backlogs[name] == nil {
+		return v.FS.Open(name, opts...)
+	}
+	info, err := v.replayed(name)
+	if err != nil {
+		return nil, err
+	}
+	file, err := v.FS.Open(name, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return replayedFile{file, info}, nil
+}
+
+func (v *view) replayed(name string) (info replayedInfo, err error) {
+	if info.FileInfo, err = v.FS.Stat(name); err == nil {
+		info.entries, err = v.backlogs[name].entries(info.FileInfo.Size())
+	}
+	return info, err
+}
+
+type replayedInfo struct {
+	vfs.FileInfo
+	entries []Entry
+}
+
+func (i replayedInfo) Size() int64 {
+	if len(i.entries) == 0 {
+		return i.FileInfo.Size()
+	}
+	return max(i.FileInfo.Size(), i.entries[len(i.entries)-1].end())
+}
+
+type replayedFile struct {
+	vfs.File
+	info replayedInfo
+}
+
+func (f replayedFile) ReadAt(p []byte, at int64) (int, error) {
+	n, err := f.File.ReadAt(p, at)
+	if err != nil && err != io.EOF {
+		return 0, err
+	}
+	clear(p[n:])
+	for _, e := range f.info.entries {
+		if from := max(e.Position, at); from < min(e.end(), at+int64(len(p))) {
+			copy(p[from-at:], e.Data[from-e.Position:])
+		}
+	}
+	if left := f.info.Size() - at; left < int64(len(p)) {
+		return int(max(left, 0)), io.EOF
+	}
+	return len(p), nil
+}
