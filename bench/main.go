@@ -8,6 +8,7 @@
 //	go run ./bench datapath -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench formats -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
+//	go run ./bench disk /mnt/slow
 //
 // With two or three addresses every measurement alternates between them, round by
 // round, and the table shows the medians and the median of the ratios A/B and A/C taken
@@ -78,6 +79,7 @@ type options struct {
 	flood     int           // connections of its attackers
 	stall     time.Duration // how long each of those stalls, at most
 	metrics   string        // URL
+	disk      string        // a directory on the servers' device
 	beside    *target       // takes the flood before the server does; nil: none
 	attackers func(context.Context, *target, options) (stop func() map[string]int64, err error)
 }
@@ -105,13 +107,16 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == scaleOutCommand {
 		return runScaleOut(ctx, args[1:], os.Stdout)
 	}
+	if len(args) > 0 && args[0] == diskCommand {
+		return runDisk(ctx, args[1:], os.Stdout)
+	}
 	o := defaults()
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.Usage = func() {
-		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench formats [flags]\n       bench scaleout [flags]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
+		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench formats [flags]\n       bench scaleout [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
-	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, rewriting, transactions, queue, converge, flood, native and startup)")
+	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, rewriting, transactions, synced, queue, converge, flood, native and startup)")
 	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
 	startA := flags.String("start-a", "", "command that starts server A, for startup, kept and flood")
 	startB := flags.String("start-b", "", "command that starts server B")
@@ -123,8 +128,8 @@ func run(ctx context.Context, args []string) error {
 	flags.Int64Var(&o.evict, "evict", o.evict, "bytes to write to another topic before consuming, to empty the gateway's batch cache, for readback")
 	flags.IntVar(&o.active, "active", o.active, "number of partitions that receive records, for sparse")
 	flags.StringVar(&o.consumer, "consumer", "", "command that consumes {topic} at {address} from its start and prints each value as a line, for sparse (default: franz-go)")
-	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency, sparse and cleaning")
-	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, sparse, transactions and native, and of each phase of cleaning and flood")
+	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency, sparse, cleaning and synced")
+	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, sparse, transactions and native, and of each phase of cleaning, synced and flood")
 	flags.IntVar(&o.requests, "requests", o.requests, "number of requests per API, for roundtrip")
 	flags.IntVar(&o.groups, "groups", o.groups, "number of groups, for groups and kept")
 	flags.IntVar(&o.live, "live", o.live, "number of additional groups with an active member, for kept")
@@ -142,6 +147,7 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.flood, "flood", o.flood, "number of flooding connections, for flood")
 	flags.DurationVar(&o.stall, "stall", o.stall, "maximum time that a flooding connection stalls")
 	flags.StringVar(&o.metrics, "metrics", "", "metrics URL from which flood reads goroutine and heap figures")
+	flags.StringVar(&o.disk, "disk", "", "directory on the servers' device, whose operations synced counts")
 	beside := flags.String("beside", "", "address of a control server on this machine, flooded first to measure the effect on the machine alone")
 	startBeside := flags.String("start-beside", "", "command that starts the -beside server")
 	attacks := flags.String("attack", "", "internal: run as the flooding process against server A, B, C or beside until standard input closes")

@@ -34,6 +34,7 @@ func measurements() []measurement {
 		{name: "cleaning", run: cleaning},
 		{name: "rewriting", run: rewriting, optIn: true},
 		{name: "transactions", run: transactions, optIn: true},
+		{name: "synced", run: synced, optIn: true},
 		{name: "queue", run: queue, optIn: true},
 		{name: "roundtrip", run: roundTrip},
 		{name: "groups", run: manyGroups},

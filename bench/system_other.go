@@ -2,13 +2,24 @@
 
 package main
 
-import "time"
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
 
 // Other systems report neither the CPU time of another process nor the bytes on the wire.
 
 func processCPU(int) time.Duration { return 0 }
 
 func trafficTo(int) traffic { return nil }
+
+var errNoDevices = errors.New("disk and -disk require Linux")
+
+func runDisk(context.Context, []string, io.Writer) error { return errNoDevices }
+
+func deviceUse(string) (deviceWork, error) { return deviceWork{}, errNoDevices }
 
 type sleeper struct{}
 

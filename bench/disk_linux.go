@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// runDisk mounts a file system on a device that is as slow as a network volume, until ctx ends. The
+// device is a loop device, whose file this process serves.
+func runDisk(ctx context.Context, args []string, out io.Writer) (err error) {
+	var d slowFile
+	flags := flag.NewFlagSet("bench "+diskCommand, flag.ContinueOnError)
+	flags.Int64Var(&d.operations, "operations", 3000, "reads and writes per second; each has at most 256 KiB")
+	flags.Int64Var(&d.rate, "rate", 125e6, "bytes per second")
+	flags.DurationVar(&d.delay, "delay", time.Millisecond, "time that each operation takes at least")
+	flags.Int64Var(&d.size, "size", 8<<30, "bytes of the device, which are kept in TMPDIR")
+	kind := flags.String("type", "xfs", "file system")
+	switch err := flags.Parse(args); {
+	case errors.Is(err, flag.ErrHelp):
+		return nil
+	case err != nil:
+		return err
+	case flags.NArg() != 1:
+		return errors.New("disk requires the directory at which to mount it")
+	case d.operations < 1 || d.rate < 1 || d.size < 1 || d.delay < 0:
+		return errors.New("-operations, -rate and -size must be positive, and -delay must not be negative")
+	}
+	temp, err := os.MkdirTemp("", "bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+	image := filepath.Join(temp, "image")
+	unmount, err := d.mount(image)
+	if err != nil {
+		return fmt.Errorf("disk requires root and FUSE: %w", err)
+	}
+	defer unmount()
+	device, err := output("losetup", "--find", "--show", "--direct-io=on", image) // direct, so that operations overlap
+	if err != nil {
+		return err
+	}
+	defer func() {
+		_, detachErr := output("losetup", "--detach", device)
+		err = errors.Join(err, detachErr)
+	}()
+	if _, err := output("mkfs", "-t", *kind, device); err != nil {
+		return err
+	}
+	if _, err := output("mount", device, flags.Arg(0)); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%s is mounted at %s. Press Ctrl-C to remove it, with all its files.\n", device, flags.Arg(0))
+	<-ctx.Done()
+	for told := false; errors.Is(unix.Unmount(flags.Arg(0), 0), unix.EBUSY); time.Sleep(time.Second) {
+		if !told {
+			told = true
+			fmt.Fprintln(out, "Waiting for the servers that use it to stop.")
+		}
+	}
+	return nil
+}
+
+func output(program string, args ...string) (string, error) {
+	out, err := exec.Command(program, args...).CombinedOutput() // #nosec G204 -- the developer's own flags
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", program, err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// deviceUse syncs the file system of a directory, so that work which a server has put off counts too,
+// and returns what its device has done so far.
+func deviceUse(dir string) (used deviceWork, _ error) {
+	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return used, fmt.Errorf("%s: %w", dir, err)
+	}
+	defer unix.Close(fd)
+	var stat unix.Stat_t
+	if err := errors.Join(unix.Syncfs(fd), unix.Fstat(fd, &stat)); err != nil {
+		return used, fmt.Errorf("%s: %w", dir, err)
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
+	if err != nil {
+		return used, fmt.Errorf("%s is not on a block device: %w", dir, err)
+	}
+	var reads, writes, sectors, other int64 // writes include flushes
+	_, err = fmt.Sscan(string(text), &reads, &other, &other, &other, &writes, &other, &sectors)
+	return deviceWork{operations: reads + writes, written: sectors * 512}, err
+}

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const diskCommand = "disk"
+
+// deviceWork is what a block device has done.
+type deviceWork struct{ operations, written int64 }
+
+// synced measures what small writes to many partitions cost a server that syncs them.
+func synced(ctx context.Context, t *target, o options, put sink) error {
+	if err := wideRequests(ctx, t, o, put); err != nil {
+		return err
+	}
+	if err := spreadRecords(ctx, t, o, 4, put); err != nil {
+		return err
+	}
+	return spreadRecords(ctx, t, o, 1000, put)
+}
+
+// wideRequests sends 50 requests per second, each with one record for each of 200 partitions.
+func wideRequests(ctx context.Context, t *target, o options, put sink) error {
+	const partitions, rate = 200, 50
+	n := max(1, int(o.duration.Seconds()*rate))
+	label := fmt.Sprintf("request to %d partitions", partitions)
+	return o.onPartitions(ctx, t, partitions, label, "per request", n, put, func(producer *kgo.Client) ([]float64, error) {
+		var ms []float64
+		err := atRate(ctx, time.Now(), rate, n, func(_ int, due time.Time) error {
+			err := produceToAll(ctx, producer, partitions)
+			ms = append(ms, time.Since(due).Seconds()*1e3)
+			return err
+		})
+		return ms, err
+	}, kgo.ManualFlushing())
+}
+
+// spreadRecords sends -rate records per second, to the partitions in turn.
+func spreadRecords(ctx context.Context, t *target, o options, partitions int, put sink) error {
+	n, err := o.pacedRecords()
+	if err != nil {
+		return err
+	}
+	label := fmt.Sprintf("produce %d/s to %d partitions", o.rate, partitions)
+	return o.onPartitions(ctx, t, partitions, label, "per record", n, put, func(producer *kgo.Client) ([]float64, error) {
+		var failed firstError
+		ms := make([]float64, n)
+		err := atRate(ctx, time.Now(), o.rate, n, func(i int, due time.Time) error {
+			producer.Produce(ctx, smallRecordFor(i%partitions), func(r *kgo.Record, err error) {
+				ms[i] = time.Since(due).Seconds() * 1e3
+				failed.promise(r, err)
+			})
+			return failed.get()
+		})
+		return ms, cmp.Or(err, producer.Flush(ctx), failed.get())
+	})
+}
+
+// onPartitions runs a load of n units on a new topic whose files exist. It reports the latencies that
+// the load returns, and with -disk the device's work for each unit.
+func (o options) onPartitions(ctx context.Context, t *target, partitions int, label, unit string, n int, put sink,
+	load func(*kgo.Client) (ms []float64, _ error), opts ...kgo.Opt) error {
+	topic, err := freshTopic(ctx, t, partitions)
+	if err != nil {
+		return err
+	}
+	defer topic.drop(ctx)
+	producer, err := t.client(append(opts, kgo.DefaultProduceTopic(topic.name), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	if err := produceToAll(ctx, producer, partitions); err != nil {
+		return err
+	}
+	wait(ctx, o.rest)
+	before, err := o.deviceUse()
+	if err != nil {
+		return err
+	}
+	ms, err := load(producer)
+	if err != nil {
+		return err
+	}
+	put(label+" p50", "ms", percentile(ms, 0.5))
+	put(label+" p99", "ms", percentile(ms, 0.99))
+	after, err := o.deviceUse()
+	if err == nil && o.disk != "" {
+		put(label+" device operations", unit, float64(after.operations-before.operations)/float64(n))
+		put(label+" device writes", "kB "+unit, float64(after.written-before.written)/1e3/float64(n))
+	}
+	return err
+}
+
+func (o options) deviceUse() (deviceWork, error) {
+	if o.disk == "" {
+		return deviceWork{}, nil
+	}
+	return deviceUse(o.disk)
+}
+
+func produceToAll(ctx context.Context, producer *kgo.Client, partitions int) error {
+	var failed firstError
+	for p := range partitions {
+		producer.Produce(ctx, smallRecordFor(p), failed.promise)
+	}
+	return cmp.Or(producer.Flush(ctx), failed.get())
+}
+
+func smallRecordFor(partition int) *kgo.Record {
+	return &kgo.Record{Partition: int32(partition), Value: make([]byte, 200)} // #nosec G115 -- at most 1,000
+}
