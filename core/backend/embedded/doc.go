@@ -6,8 +6,9 @@
 // An acknowledged write has been handed to the operating system, so it survives
 // a crash of the process, including kill -9. With Config.Sync it has also been
 // synced, so it survives a power failure, and readers see it only after the
-// sync. Topics, their configs and IDs, and the cluster ID are always synced
-// before they are acknowledged.
+// sync. Small appends share the sync of one write-ahead log, whose invariants
+// package wal states. Topics, their configs and IDs, and the cluster ID are always
+// synced before they are acknowledged.
 //
 // Without Config.Sync, a power failure may lose the most recent records and
 // offset commits, as on a Kafka broker. What remains is consistent: no record is
@@ -22,6 +23,7 @@
 //	meta/                                   the metadata: a Pebble database
 //	topics/<id>/<partition>-<base>.log      a segment: a sequence of record batches
 //	topics/<id>/<partition>-<base>.<n>.log  a segment after its n-th rewrite
+//	topics/wal/                             the shared write-ahead log, until a clean shutdown
 //
 // A batch is stored as the producer sent it, with its base offset and leader
 // epoch filled in, so that a read is one pread. It is recompressed only if the
@@ -43,7 +45,7 @@
 // checkpointer.saving, topicTable.committing, and then a partition's w and mu. The main types are:
 //
 //	metadata    meta, metaOpener, topicTable, topicAdmin, offsetStore, groupStore, entryStore
-//	logs        partition, flusher, timeSearch, files, checkpointer
+//	logs        partition, flusher, trimmer, timeSearch, files, checkpointer
 //	disk space  dataDir, space, diskGuard, retention, fileRemover
 //	compaction  compactor, rewriter, segmentReplacer
 //	recovery    loader, recovery, writeBack, metaRepair, volume

@@ -110,6 +110,7 @@ func TestZeroSectorInShortSyncedSegmentIsDamage(t *testing.T) {
 	b := newBox(t, nil, cfg)
 	p := newTopic(b, "t")
 	putNumbered(b, p, 0, 10)
+	b.store.Trim() // or the replay would undo the damage
 	failPower(b, p, func(data []byte) []byte { return zeroSector(data, 2)[:8500] })
 	b.open()
 	requireLog(b, p, 7, 2)

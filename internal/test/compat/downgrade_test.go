@@ -52,6 +52,20 @@ func TestRelease040RefusesAMirrorUntilItIsPromoted(t *testing.T) {
 	require.Equal(t, promoted, describeMirror(connect(t, old.serve(t, embeddedFlags(dir)...).address())))
 }
 
+func TestRelease060RefusesTheSharedLogUntilACleanStop(t *testing.T) {
+	t.Parallel()
+	const fixture = "testdata/wal/embedded-replay"
+	old, dir := program{path: releasetest.Build(t, releasetest.V060)}, openEmbedded(t, fixture)
+	before := checksums(t, dir)
+	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "written by a newer version")
+	require.Equal(t, before, checksums(t, dir))
+	current().serve(t, fixtureFlags(fixture, append(embeddedFlags(dir), "--storage.sync=true"))...).stop(t)
+	observed, _ := inspect(t, old, fixture, embeddedFlags(dir))
+	require.Equal(t, readFile(t, fixture, expectedFile), observed)
+}
+
 // Chosen leaders, lineages and size profiles have keys that release 0.4.0 has to ignore.
 func TestRelease040IgnoresLaterKeys(t *testing.T) {
 	t.Parallel()

@@ -29,6 +29,7 @@ func TestRecord(t *testing.T) {
 		"embedded-compacted": recordCompacted,
 		"embedded-killed":    recordKilled,
 		"embedded-features":  recordFeatures,
+		"embedded-replay":    recordReplay,
 		"follower":           recordFollower,
 		"follower-promoted":  recordPromotedFollower,
 		"holes-0.9":          recordHoles,
@@ -91,6 +92,31 @@ func recordKilled(t *testing.T, p program, fixture string) {
 	dir := t.TempDir()
 	startPopulated(t, p, fixture, embeddedFlags(dir)).kill()
 	recordDir(t, p, fixture, dir)
+}
+
+// recordReplay records a store after a power failure, whose last record only the shared write-ahead
+// log has.
+func recordReplay(t *testing.T, p program, fixture string) {
+	dir := t.TempDir()
+	storage := append(embeddedFlags(dir), "--storage.sync=true")
+	startPopulated(t, p, fixture, storage).stop(t)
+	segments, err := filepath.Glob(filepath.Join(dir, "topics", "*", "*.log"))
+	require.NoError(t, err)
+	synced := map[string]string{}
+	for _, segment := range segments {
+		synced[segment] = readFile(t, segment)
+	}
+	s := p.serve(t, fixtureFlags(fixture, storage)...)
+	connect(t, s.address()).populateLaterEpoch()
+	s.kill()
+	if _, err := os.Stat(filepath.Join(dir, "topics", "wal")); err != nil {
+		t.Skip("this release has no shared log")
+	}
+	for segment, content := range synced {
+		writeFile(t, segment, content)
+	}
+	recordDir(t, p, fixture, dir)
+	require.Contains(t, readFile(t, fixture, expectedFile), "after a restart", "the log was trimmed before the kill; try again")
 }
 
 // recordFeatures records what the first release does not have.
