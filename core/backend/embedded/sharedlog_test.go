@@ -386,6 +386,9 @@ func TestSharedLogIsBounded(t *testing.T) {
 		v.mend()
 		v.powerFailure()
 		requireLog(v.box, p, 30)
+
+		v.store.LimitSharedLog(10_000, limit)
+		require.NoError(t, v.store.Reopen())
 		for range 30 { // its size makes it due, long before the time does
 			put(v.box, p, smallBatch("x"))
 			synctest.Wait()

@@ -234,8 +234,6 @@ func (l *Log) seal() {
 
 // Holds reports whether the log may have an entry of one of the segments.
 func (l *Log) Holds(segments ...Segment) bool {
-	l.trimming.Lock()
-	defer l.trimming.Unlock()
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.commit()
