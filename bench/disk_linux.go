@@ -72,7 +72,7 @@ func runDisk(ctx context.Context, args []string, out io.Writer) (err error) {
 }
 
 func output(program string, args ...string) (string, error) {
-	out, err := exec.Command(program, args...).CombinedOutput() // #nosec G204 -- the developer's own flags
+	out, err := exec.Command(program, args...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", program, err, out)
 	}

@@ -52,7 +52,7 @@ type fuseAttrOut struct {
 
 // mount creates a sparse file, and covers it with its slow self.
 func (f *slowFile) mount(path string) (unmount func(), err error) {
-	if f.data, err = os.Create(path); err != nil { // #nosec G304 -- in bench's temporary directory
+	if f.data, err = os.Create(path); err != nil {
 		return nil, err
 	}
 	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0)
@@ -90,12 +90,11 @@ func (f *slowFile) serve(fd int) {
 			continue
 		}
 		body, errno := f.handle(opcode, buffer[fuseHeader:n])
-		header := order.AppendUint32(order.AppendUint32(nil, uint32(16+len(body))), uint32(-errno)) // #nosec G115 -- a small size, and a negative int32
-		_, _ = unix.Writev(fd, [][]byte{header, buffer[8:16], body})                                // fails if the request was aborted
+		header := order.AppendUint32(order.AppendUint32(nil, uint32(16+len(body))), uint32(-errno))
+		_, _ = unix.Writev(fd, [][]byte{header, buffer[8:16], body}) // fails if the request was aborted
 	}
 }
 
-// #nosec G115 -- sizes and offsets are within the file
 func (f *slowFile) handle(opcode uint32, request []byte) (response []byte, _ unix.Errno) {
 	order := binary.NativeEndian
 	var err error

@@ -115,5 +115,5 @@ func produceToAll(ctx context.Context, producer *kgo.Client, partitions int) err
 }
 
 func smallRecordFor(partition int) *kgo.Record {
-	return &kgo.Record{Partition: int32(partition), Value: make([]byte, 200)} // #nosec G115 -- at most 1,000
+	return &kgo.Record{Partition: int32(partition), Value: make([]byte, 200)}
 }

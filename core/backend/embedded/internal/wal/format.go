@@ -48,17 +48,17 @@ func beginGroup(buf []byte) []byte { return append(buf[:0], make([]byte, groupHe
 
 func appendEntry(group []byte, e Entry) []byte {
 	group = append(group, e.Topic[:]...)
-	group = binary.BigEndian.AppendUint32(group, uint32(e.Partition)) // #nosec G115 -- not negative
-	group = binary.BigEndian.AppendUint64(group, uint64(e.Base))      // #nosec G115 -- not negative
-	group = binary.BigEndian.AppendUint64(group, uint64(e.Position))  // #nosec G115 -- not negative
-	group = binary.BigEndian.AppendUint32(group, uint32(len(e.Data))) // #nosec G115 -- below MaxBytes
+	group = binary.BigEndian.AppendUint32(group, uint32(e.Partition))
+	group = binary.BigEndian.AppendUint64(group, uint64(e.Base))
+	group = binary.BigEndian.AppendUint64(group, uint64(e.Position))
+	group = binary.BigEndian.AppendUint32(group, uint32(len(e.Data)))
 	return append(group, e.Data...)
 }
 
 func sealGroup(group []byte, salt uint64) []byte {
 	entries := group[groupHeaderSize:]
 	binary.BigEndian.PutUint64(group, salt)
-	binary.BigEndian.PutUint32(group[8:], uint32(len(entries))) // #nosec G115 -- below MaxBytes
+	binary.BigEndian.PutUint32(group[8:], uint32(len(entries)))
 	binary.BigEndian.PutUint32(group[12:], crc32.Checksum(entries, castagnoli))
 	return group
 }
@@ -102,8 +102,7 @@ func parseGroup(data, mark []byte) (entries []Entry, size int) {
 		if len(rest) < entryHeaderSize {
 			return nil, 0
 		}
-		e := Entry{Position: int64(binary.BigEndian.Uint64(rest[28:]))} // #nosec G115 -- checked below
-		// #nosec G115 -- a negative number names no file
+		e := Entry{Position: int64(binary.BigEndian.Uint64(rest[28:]))}
 		e.Segment = Segment{uuid.UUID(rest), int32(binary.BigEndian.Uint32(rest[16:])), int64(binary.BigEndian.Uint64(rest[20:]))}
 		if e.Data, ok = cut(rest[entryHeaderSize:], rest[36:]); !ok || e.Position < 0 || e.end() < 0 {
 			return nil, 0
