@@ -78,8 +78,14 @@ var volumeFaults = []struct {
 	name   string
 	strike func(*volumeScene)
 }{
-	{"a sync of a segment fails", func(s *volumeScene) { s.failSyncs("/topics/", 0) }},
+	{"a sync of the shared log fails", func(s *volumeScene) { s.failSyncs("/topics/wal", 0) }},
+	{"a segment's sync in the background fails", func(s *volumeScene) { s.failSyncs("-0000000000", 0) }},
+	{"a sync of a segment fails", func(s *volumeScene) {
+		defer s.withoutSharedLog()()
+		s.failSyncs("/topics/", 0)
+	}},
 	{"a sync of a segment fails, and the operator restarts", func(s *volumeScene) {
+		defer s.withoutSharedLog()()
 		s.failSyncs("/topics/", 0)
 		s.gateway.Stop()
 		s.gateway.Start()
@@ -87,6 +93,10 @@ var volumeFaults = []struct {
 	{"syncs fail, also during recovery", func(s *volumeScene) { s.failSyncs(pick(s.random, "/topics/", "/meta/", "/"), 4*time.Second) }},
 	{"a sync of the metadata fails", func(s *volumeScene) { s.failSyncs("/meta/", 0) }},
 	{"the volume is detached and attached again", func(s *volumeScene) { s.cutOff(s.gateway.DetachVolume) }},
+	{"the same, without the shared log", func(s *volumeScene) {
+		defer s.withoutSharedLog()()
+		s.cutOff(s.gateway.DetachVolume)
+	}},
 	{"the volume moves to another machine", func(s *volumeScene) { s.cutOff(s.gateway.PowerOff) }},
 	{"the volume is slow", func(s *volumeScene) {
 		defer s.gateway.DelaySyncs(pick(s.random, 3*time.Second, 25*time.Second))()
@@ -113,6 +123,13 @@ var volumeFaults = []struct {
 		mount()
 		s.gateway.Start()
 	}},
+}
+
+// withoutSharedLog returns once the appends sync their own segments, and the log has been trimmed.
+func (s *volumeScene) withoutSharedLog() (heal func()) {
+	heal = s.gateway.BreakSharedLog()
+	time.Sleep(6 * time.Second)
+	return heal
 }
 
 // failSyncs lets syncs fail for a time after the first.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -44,6 +45,8 @@ type dataDir struct {
 	space      *space
 	volume     *volume
 	quarantine quarantine
+	// sharedLogFailure is the last error of the shared write-ahead log, or nil.
+	sharedLogFailure atomic.Pointer[sharedLogFailure]
 	// problems collects what recovery finds for the offline tools Verify and Repair. It is nil in a
 	// running gateway.
 	problems *problemList

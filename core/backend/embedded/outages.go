@@ -51,6 +51,9 @@ func (r *reporter) Outages() (outages []problem.Outage) {
 	if err != nil { // the store reopens, which decides which partitions stay offline
 		return outages
 	}
+	if failure := s.dir.sharedLogFailure.Load(); failure.lasts() {
+		add(problem.AllPartitions, problem.StorageFailed, fmt.Sprint("may be slow, because the shared write-ahead log fails: ", oneLine{failure.err}), checkVolume)
+	}
 	for _, t := range topics {
 		for _, p := range *t.partitions.Load() {
 			if err := p.checkUsable(); errors.Is(err, backend.ErrStorage) {

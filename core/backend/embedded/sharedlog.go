@@ -67,10 +67,20 @@ func (g *diskGuard) checkSharedLog(err error) error {
 	case vfs.IsNoSpaceError(err):
 		g.dir.space.setFull(true)
 	case err != nil && !errors.Is(err, context.Canceled):
+		g.dir.sharedLogFailure.Store(&sharedLogFailure{err, time.Now()})
 		g.logLimit.Do(func() { g.dir.log.Error("cannot use the shared write-ahead log; will retry", errorField(err)) })
 	}
 	return err
 }
+
+// sharedLogFailure is an error that does not make the store reopen.
+type sharedLogFailure struct {
+	err error
+	at  time.Time
+}
+
+// lasts reports whether there is a failure, and the retries, which follow every trimInterval, may have failed too.
+func (f *sharedLogFailure) lasts() bool { return f != nil && time.Since(f.at) < 3*trimInterval }
 
 // loadSharedLog reads what earlier processes have left in a log. Damage is an error, except for Verify
 // and Repair, because acknowledged records may be lost. It returns the damaged files.

@@ -23,6 +23,8 @@ type disk struct {
 	// trap, if set, stops a write.
 	trap atomic.Pointer[trap]
 	full atomic.Bool
+	// noSharedLog fails the writes to the shared write-ahead log.
+	noSharedLog atomic.Bool
 	// fault, if set, may delay or fail each operation of a process.
 	fault atomic.Pointer[func(*process, errorfs.Op) error]
 }
@@ -42,6 +44,9 @@ func (d *disk) mount(p *process) func(embedded.Options) embedded.Options {
 		}
 		if fault := d.fault.Load(); fault != nil && !p.killed.Load() {
 			err = (*fault)(p, op)
+		}
+		if d.noSharedLog.Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, "/topics/wal/") {
+			err = syscall.EFBIG
 		}
 		if p.killed.Load() {
 			files.Kill()
@@ -115,6 +120,13 @@ func (g *Gateway) FailSyncs(path string) (failed <-chan struct{}, heal func()) {
 		notify()
 		return syscall.EIO
 	})
+}
+
+// BreakSharedLog makes every append sync its own segment, as a large one does. Other faults can be added.
+func (g *Gateway) BreakSharedLog() (heal func()) {
+	d := g.disk
+	d.noSharedLog.Store(true)
+	return func() { d.noSharedLog.Store(false) }
 }
 
 // FailSegments fails one kind of operation on the files in the topics' directories.
