@@ -209,6 +209,22 @@ func TestSharedLogShowsNothingBeforeEarlierLargeAppend(t *testing.T) {
 	})
 }
 
+func TestSharedLogIsOvertakenByLargeAppend(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		var appends sync.WaitGroup
+		release := v.holdSync(sharedLogDir)
+		v.begin(&appends, p, smallBatch("small"))
+		v.begin(&appends, p, largeBatch(0))
+		assert.EqualValues(t, 2, v.end(p))
+		release(nil)
+		appends.Wait()
+		require.EqualValues(t, 2, v.end(p))
+		v.powerFailure()
+		requireLog(v.box, p, 2)
+	})
+}
+
 func TestSharedLogHangs(t *testing.T) {
 	withSharedLog(t, func(t *testing.T, v *volumeBox) {
 		request := v.wideTopic(1)
