@@ -33,7 +33,7 @@ func wideRequests(ctx context.Context, t *target, o options, put sink) error {
 	return o.onPartitions(ctx, t, partitions, label, "per request", n, put, func(producer *kgo.Client) ([]float64, error) {
 		var ms []float64
 		err := atRate(ctx, time.Now(), rate, n, func(_ int, due time.Time) error {
-			err := produceToAll(ctx, producer, partitions)
+			err := produceSmallRecords(ctx, producer, partitions)
 			ms = append(ms, time.Since(due).Seconds()*1e3)
 			return err
 		})
@@ -77,7 +77,7 @@ func (o options) onPartitions(ctx context.Context, t *target, partitions int, la
 		return err
 	}
 	defer producer.Close()
-	if err := produceToAll(ctx, producer, partitions); err != nil {
+	if err := produceSmallRecords(ctx, producer, partitions); err != nil {
 		return err
 	}
 	wait(ctx, o.rest)
@@ -106,7 +106,7 @@ func (o options) deviceUse() (deviceWork, error) {
 	return deviceUse(o.disk)
 }
 
-func produceToAll(ctx context.Context, producer *kgo.Client, partitions int) error {
+func produceSmallRecords(ctx context.Context, producer *kgo.Client, partitions int) error {
 	var failed firstError
 	for p := range partitions {
 		producer.Produce(ctx, smallRecordFor(p), failed.promise)
