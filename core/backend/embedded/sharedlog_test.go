@@ -160,6 +160,7 @@ func TestSharedLogWritesClosedSegmentAgain(t *testing.T) {
 		v.cfg.OpenFiles = embedded.MinOpenFiles
 		v.start()
 		request := v.wideTopic(3 * embedded.MinOpenFiles)
+		request[0].Batch = recordtest.Values(strings.Repeat("x", 30_000)).Batch(t) // a failed sync may write some pages
 		v.send(request)
 		p := request[0].Partition
 		file, err := v.disk.Attach(func(op errorfs.Op) error {
