@@ -122,8 +122,13 @@ func (l *Log) PollError(err error) error {
 		l.Partition.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
 			zap.Error(err))
 	}
-	return fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.At.Name, err)
+	return RejectedPoll{fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.At.Name, err)}
 }
+
+// RejectedPoll is the backend.ErrStorage of a poll that the server has answered with an error.
+type RejectedPoll struct{ error }
+
+func (e RejectedPoll) Unwrap() error { return e.error }
 
 // observe records the log end position that a response shows. fromStart is true if the
 // response would contain the message at offset 0. Only such a response tells an empty log

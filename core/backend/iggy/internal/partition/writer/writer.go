@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
@@ -96,7 +97,7 @@ type Writer struct {
 	Deps
 	// Appends has the positions and times of the writer's sends.
 	Appends clock.Appends
-	// SendFailed is true if the latest send has failed.
+	// SendFailed is true if the latest send has failed, other than in a poll, which the next attempt repeats before it sends.
 	SendFailed atomic.Bool
 	// Resends counts the sends since the last success that the log has shown not to be stored.
 	Resends atomic.Int64
@@ -189,7 +190,8 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	w.Bounds.BeginSend(r.first.Offset)
 	defer w.Bounds.EndSend()
 	at, err := w.sender.Store(ctx, &r.Request)
-	if w.SendFailed.Store(err != nil); err == nil {
+	_, unread := errors.AsType[stored.RejectedPoll](err)
+	if w.SendFailed.Store(err != nil && !unread); err == nil {
 		w.Resends.Store(0)
 	} else if errors.Is(err, recovery.ErrResend) {
 		w.Resends.Add(1)
