@@ -42,14 +42,9 @@ func TestRewriteStopsAtTheFirstError(t *testing.T) {
 		before, during func(*volumeBox, backend.Partition) error
 		want           string
 	}{
-		"the layout cannot be read": {want: "input/output error", before: func(v *volumeBox, p backend.Partition) error {
-			require.NoError(v, v.store.FlushMetadata())
-			synctest.Wait()
-			v.store.DropCache()
-			return failing(errorfs.OpFileReadAt, ".sst")(v, p)
-		}},
+		"the layout cannot be synced": {want: "input/output error", before: failing(errorfs.OpFileSyncData, "meta")},
 		"the marker cannot be synced": {want: "input/output error", before: func(v *volumeBox, p backend.Partition) error {
-			require.NoError(v, v.store.SetMetadata("f", "2"))
+			require.NoError(v, v.store.RaiseLayoutForCompaction())
 			return failing(errorfs.OpFileSyncData, "meta")(v, p)
 		}},
 		"the file cannot be created": {want: "input/output error", before: failing(errorfs.OpCreate, "topics")},

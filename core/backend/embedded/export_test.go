@@ -25,8 +25,11 @@ func (s *Store) Compact() {
 	})
 }
 
-// Reopen reopens the store, as the supervisor does after a failure.
-func (s *Store) Reopen() error { return s.reopen(context.Background()) }
+// Reopen reopens the store in place of the supervisor. It stops that, which might otherwise reopen it again at any later time.
+func (s *Store) Reopen() error {
+	s.stopSupervisor()
+	return s.reopen(context.Background())
+}
 
 // LimitKeys sets the maximum number of keys per compaction pass.
 func (s *Store) LimitKeys(n int) { s.keyLimit = n }

@@ -11,6 +11,9 @@ func (s *Store) SetMetadata(key, value string) error {
 	return s.meta.set([]byte(key), []byte(value), durable)
 }
 
+// RaiseLayoutForCompaction does what precedes a store's first compaction.
+func (s *Store) RaiseLayoutForCompaction() error { return s.meta.raiseLayout(layoutCompacted) }
+
 // FlushMetadata moves the metadata from memory to a table.
 func (s *Store) FlushMetadata() error { return s.meta.db.Flush() }
 
