@@ -100,7 +100,13 @@ func (g *groupDetails) addLag(b logBounds) error {
 		}
 	}
 	if g.Type != "share" { // a share group has its rows, with the lag that the broker reports
-		for p, committed := range g.reads.Positions(func(topic string) int32 { return int32(len(b.topics[topic].Partitions)) }) { // #nosec G115 -- partitions are numbered in int32
+		positions := g.reads.Positions(func(topic string) int32 { return int32(len(b.topics[topic].Partitions)) }) // #nosec G115 -- partitions are numbered in int32
+		for p := range g.reads.Held {
+			if _, counts := positions[p]; !counts { // its row says that it does not exist
+				positions[p] = lag.NoCommit
+			}
+		}
+		for p, committed := range positions {
 			g.Offsets = append(g.Offsets, lagRow{Topic: p.Topic, Partition: p.Index, Committed: committed, Lag: -1})
 		}
 	}
