@@ -7,7 +7,9 @@ FUZZTIME    ?= 10m
 SEEDS       ?= 200
 FIRST       ?= 1
 EXAMPLES    := $(patsubst %/go.mod,%,$(wildcard examples/*/go.mod))
-SOURCES      = $(shell find . -name '*.go' -not -path './.*' -not -path '*/node_modules/*')
+# The list of sources is too long for a shell's command line, so commands get it from find.
+FIND_GO     := find . -name '*.go' -not -path './.*' -not -path '*/node_modules/*'
+SOURCES      = $(shell $(FIND_GO))
 
 # Many tests wait for timers and sockets, so more packages run at once than there are cores.
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
@@ -34,7 +36,7 @@ select = $(or $(shell CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(GO) run ./internal/te
 export RAPID_SEED ?= 1
 
 # packages-with lists the packages that have a test file that matches a regular expression.
-packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
+packages-with = $(sort $(dir $(shell $(FIND_GO) -name '*_test.go' -exec grep -lE '$(1)' {} +)))
 
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
@@ -179,7 +181,7 @@ GOSEC_FLAGS := -quiet -nosec-require-rules -nosec-require-justification -exclude
 	@touch $@
 
 lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all targets too
-	@unformatted=$$(gofmt -l $(SOURCES)); \
+	@unformatted=$$($(FIND_GO) -exec gofmt -l {} +); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet -tags $(TAGS),clients,stress,rust ./...
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
