@@ -46,6 +46,7 @@ func TestDamagedPagesAreListedAndAcceptedAtOnce(t *testing.T) {
 	require.Equal(t, problem.UnreadableRecords, outages[0].Kind)
 	require.Contains(t, outages[0].Remedy, "topics accept-loss")
 	require.EqualValues(t, 1, b.store.logs.Damaged())
+	require.Len(t, b.store.DamagedPartitions(), 1)
 	require.Zero(t, b.store.logs.Refused())
 
 	want := backend.Loss{From: 2, To: 6, Unreadable: true, Note: "the other compacted records were not checked"}

@@ -24,6 +24,17 @@ func (r reporter) Outages() []problem.Outage {
 	return r.of.logs.Outages()
 }
 
+// DamagedPartitions returns the partitions of this gateway in which a read has met records that
+// cannot be read. It does no I/O.
+func (r reporter) DamagedPartitions() (ids []backend.Partition) {
+	for _, o := range r.Outages() {
+		if o.Kind == problem.UnreadableRecords {
+			ids = append(ids, o.Partition)
+		}
+	}
+	return ids
+}
+
 // KnownTopics implements problem.Source.
 func (r reporter) KnownTopics() (topics []backend.Topic) {
 	if r.of.state.Load() != stateUp {
