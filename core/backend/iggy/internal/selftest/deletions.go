@@ -24,16 +24,18 @@ func (s *scratch) fill(ctx context.Context) error {
 		func() error { return s.send(ctx, 0, payloads("a", full)...) },
 		func() error { return s.send(ctx, 2, payloads(full)...) },
 		func() error { return s.send(ctx, 3, payloads("b")...) },
-		func() error {
-			return eventually(ctx, func() error {
-				details, err := s.server.Topic(ctx, s.topic)
-				if err == nil && details.Partitions[0].SegmentsCount != 3 {
-					return notYet(fmt.Sprintf("the statistics count %d segments instead of 3", details.Partitions[0].SegmentsCount))
-				}
-				return err
-			})
-		},
+		func() error { return s.awaitThreeSegments(ctx) },
 	)
+}
+
+func (s *scratch) awaitThreeSegments(ctx context.Context) error {
+	return eventually(ctx, func() error {
+		details, err := s.server.Topic(ctx, s.topic)
+		if err == nil && details.Partitions[0].SegmentsCount != 3 {
+			return notYet(fmt.Sprintf("the statistics count %d segments instead of 3", details.Partitions[0].SegmentsCount))
+		}
+		return err
+	})
 }
 
 // deleteSegments asks for a number of segments, and expects exactly the given offsets to stay.
@@ -50,7 +52,7 @@ func (s *scratch) deleteSegments(ctx context.Context, count uint32, left ...uint
 			})
 		},
 		func() error { return backoff.Sleep(ctx, deletionTime) },
-		func() error { return s.expect(ctx, iggcon.OffsetPollingStrategy(0), 10, 3, left...) },
+		func() error { return s.expect(ctx, iggcon.OffsetPollingStrategy(0), 10, left[len(left)-1], left...) },
 	)
 }
 
@@ -81,8 +83,12 @@ func checkPin(ctx context.Context, s *scratch) error {
 		func() error { return pin(2) },
 		func() error { return pin(1) }, // as after an accepted loss
 		func() error { return s.deleteSegments(ctx, 2, 2, 3) },
-		func() error { return pin(2) },
-		func() error { return s.deleteSegments(ctx, 1, 3) },
+		// Raising the pin may resume that deletion, and a backup in a cluster refuses one that has nothing to delete.
+		func() error { return s.send(ctx, 4, payloads(strings.Repeat("x", segmentSize))...) },
+		func() error { return s.send(ctx, 5, payloads("c")...) },
+		func() error { return s.awaitThreeSegments(ctx) },
+		func() error { return pin(4) },
+		func() error { return s.deleteSegments(ctx, 2, 5) },
 	)
 }
 
