@@ -211,12 +211,12 @@ func TestFullDiskUnderTheJournal(t *testing.T) {
 		go func() { done <- b.store.ChangeEntries(t.Context(), kind, map[string][]byte{"b": []byte(oversized)}) }()
 		require.Eventually(t, b.store.guard.JournalUnsaved.Load, soon, time.Millisecond)
 		b.disk.FreeDisk()
-		b.rejects(recordtest.Values("a"))
+		b.rejects(recordtest.Values("rejected"))
 		require.Empty(t, done)
 
 		b.restartServer()
 		require.NoError(t, <-done)
-		b.insistOn(b.p, recordtest.Values("a"))
+		b.insistOn(b.p, by(1, 0, "a")) // idempotent, because an attempt may time out
 		b.survives("a")
 		entries, err := b.store.Entries(t.Context(), kind)
 		require.NoError(t, err)
