@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
@@ -20,7 +21,7 @@ func TestOnlyAFailedSendNeedsAnotherToTestIt(t *testing.T) {
 	t.Parallel()
 	const strangeStatus = 59_999
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
-	b := newBox(t, server)
+	b := newBox(t, server, func(c *Config) { c.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1} }) // a new one makes it send again
 	p := b.create("t")
 	refuse := func(code uint32) *standintest.Injected {
 		for range 2 {
@@ -29,9 +30,10 @@ func TestOnlyAFailedSendNeedsAnotherToTestIt(t *testing.T) {
 		return server.Inject(standintest.Fault{Code: code, Topic: "t", Times: -1, Kind: standintest.Refuse, Status: strangeStatus})
 	}
 	fault := refuse(wiretest.PollMessages)
-	require.ErrorIs(t, b.appendTo(p, recordtest.Values("unlocated"), soon).Err, backend.ErrStorage)
+	err := b.appendTo(p, recordtest.Values("unlocated"), soon).Err
+	require.ErrorIs(t, err, backend.ErrStorage)
 	fault.Release()
-	require.NoError(t, b.store.ProbeWrite(t.Context(), p))
+	require.NoError(t, b.store.ProbeWrite(t.Context(), p), "after %v", err)
 
 	defer refuse(wiretest.SendMessages).Release()
 	require.Eventually(t, func() bool {

@@ -29,6 +29,10 @@ func compile(t *testing.T, text string) *Schema {
 }
 
 func TestPatterns(t *testing.T) {
+	long := 50_000
+	if testing.Short() { // the race detector's work counts towards the limit on CPU time
+		long = 5_000
+	}
 	for pattern, c := range map[string]struct{ good, bad string }{
 		`^[\u0020-\u007e]*$`:    {"hello", "é"},
 		`^\\u0041$`:             {`\u0041`, "A"},
@@ -38,7 +42,7 @@ func TestPatterns(t *testing.T) {
 		`^(a|b)\1$`:             {"bb", "ab"},
 		`^(?!x)[\p{L}\_]+$`:     {"é_", "x"},
 		`^\p{Script=Greek}[^]$`: {"α\n", "a\n"},
-		`^(?:(?!x).)*$`:         {strings.Repeat("a", 50_000), "ax"},
+		`^(?:(?!x).)*$`:         {strings.Repeat("a", long), "ax"},
 		`(?i)^[[:alpha:]]\z`:    {"A", "1"},
 	} {
 		s := compile(t, fmt.Sprintf(`{"pattern":%q}`, pattern))
