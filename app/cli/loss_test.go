@@ -107,16 +107,22 @@ func TestAcceptLoss(t *testing.T) {
 	})
 }
 
-func TestAcceptLossOfUnreadableRecords(t *testing.T) {
-	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
-	addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"), gatewaytest.Config(func(c *app.Config) { c.Iggy.CacheBytes = 0 }))
-	run := func(input, command string) string {
+// startUncachedOrders starts a gateway that reads the topic orders from Iggy every time. run returns a command's output on one line.
+func startUncachedOrders(t *testing.T) (server *iggytest.Standin, addr string, run func(input, command string) string) {
+	server = iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	addr = gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"), gatewaytest.Config(func(c *app.Config) { c.Iggy.CacheBytes = 0 }))
+	run = func(input, command string) string {
 		out, err := executeWithInput(t, input, append(strings.Fields(command), "-b", addr)...)
 		require.NoError(t, err, command)
 		return strings.Join(strings.Fields(out), " ")
 	}
 	run("", "topics create orders -p 1 --set iggy.format=batch")
+	return server, addr, run
+}
+
+func TestAcceptLossOfUnreadableRecords(t *testing.T) {
+	t.Parallel()
+	server, addr, run := startUncachedOrders(t)
 	for _, values := range []string{"a\n", "damaged\n", "b\n"} {
 		run(values, "produce orders -p 0")
 	}
@@ -135,14 +141,7 @@ func TestAcceptLossOfUnreadableRecords(t *testing.T) {
 
 func TestAcceptLossReportsAFurtherLoss(t *testing.T) {
 	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
-	addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"), gatewaytest.Config(func(c *app.Config) { c.Iggy.CacheBytes = 0 }))
-	run := func(input, command string) string {
-		out, err := executeWithInput(t, input, append(strings.Fields(command), "-b", addr)...)
-		require.NoError(t, err, command)
-		return strings.Join(strings.Fields(out), " ")
-	}
-	run("", "topics create orders -p 1 --set iggy.format=batch")
+	server, _, run := startUncachedOrders(t)
 	for _, values := range []string{"a\n", "first damaged\n", "b\n", "second damaged\n", "c\n"} {
 		run(values, "produce orders -p 0")
 	}
