@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/conditional"
 )
 
-// AppendAt is a conditional.Appender. Each attempt checks the log end offset anew. The batch
+// AppendAt is a conditional.Appender. Each attempt checks the log end offset again. The batch
 // format is needed because its messages count only at the offset for which they were planned.
 func (w *Writer) AppendAt(ctx context.Context, a conditional.Append) error {
 	if !w.Format.Conditional() {
