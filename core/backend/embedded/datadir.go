@@ -50,6 +50,8 @@ type dataDir struct {
 	// problems collects what recovery finds for the offline tools Verify and Repair. It is nil in a
 	// running gateway.
 	problems *problemList
+	// sharedLogDamaged is set if one of them is damage to the shared write-ahead log.
+	sharedLogDamaged bool
 }
 
 func newDataDir(files vfs.FS, cfg Config, log *zap.Logger, now time.Time) *dataDir {

@@ -202,5 +202,6 @@ func TestVerifyReportsIntactBatchesBehindLostPages(t *testing.T) {
 	failPower(b, p, func(data []byte) []byte { return zeroSector(data, 2) })
 	report := repair(b)
 	require.Len(t, report.Problems, 1)
+	require.Contains(t, report.Problems[0].Action, "without the intact records from offset 3 on")
 	require.Len(t, contents(t, b.fs, report.Quarantine), 1)
 }

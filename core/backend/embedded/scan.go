@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
@@ -44,6 +45,10 @@ func (r *recovery) scan(g *segment, length, nextBase int64) (err error) {
 			return nil
 		}
 		if bad != nil {
+			if b.Bytes != nil && r.p.dir.sharedLogDamaged {
+				// The replay has synced these bytes. They are the hole of a damaged entry, and b was acknowledged.
+				r.p.syncedBelow = max(r.p.syncedBelow, bad.next)
+			}
 			pagesLost, err := r.looksLikeLostPages(in, g, bad)
 			if err != nil {
 				return err
@@ -121,7 +126,11 @@ func (r *recovery) truncateAtDamage(g *segment, length int64, bad *damage, lost,
 		return nil
 	}
 	// Anything else is data loss. Report it, and keep a copy of the file for the operator.
-	p.dir.report(r.p.newProblem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
+	action := "end the segment before these bytes"
+	if intactFollows {
+		action += fmt.Sprintf(", without the intact records from offset %d on", bad.next)
+	}
+	p.dir.report(r.p.newProblem(g.name, bad.String(), action+"; keep the original in "+quarantineDir))
 	if p.meta.failure() == nil { // a failed store changes nothing on disk; the next recovery repeats this
 		kept, err := p.dir.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))

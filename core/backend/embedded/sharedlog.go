@@ -93,7 +93,9 @@ func (d *dataDir) loadSharedLog(log *wal.Log) (damaged []string, _ error) {
 		if d.problems == nil {
 			return nil, fmt.Errorf("the shared write-ahead log %s is damaged: restore %s from a backup, or run kafka-gateway storage repair", path, d.name)
 		}
-		d.report(Problem{Path: path, Description: "the shared write-ahead log is damaged", Action: "replay its intact records; keep the original in " + quarantineDir})
+		d.sharedLogDamaged = true
+		d.report(Problem{Path: path, Description: "the shared write-ahead log is damaged, so acknowledged records may be lost",
+			Action: "replay its intact records; keep the original in " + quarantineDir})
 	}
 	return damaged, nil
 }
