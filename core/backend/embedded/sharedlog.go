@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -197,7 +196,7 @@ func (t trimmer) finish() (empty bool) {
 // store reports whether a running store no longer needs a backlog.
 func (t trimmer) store(b *wal.Backlog) bool {
 	p := t.partition(b)
-	g := p.usableSegment(b.Base)
+	g, size := p.usableSegment(b.Base)
 	if g == nil {
 		// A segment leaves memory before its deletion is stored, and its file goes only afterwards.
 		_, err := t.fs.Stat(t.dir.segmentPath(b.Segment))
@@ -207,7 +206,7 @@ func (t trimmer) store(b *wal.Backlog) bool {
 	if err == nil {
 		defer file.release()
 		if !file.hasWritten(b.From) {
-			err = b.Restore(file, math.MaxInt64)
+			err = b.Restore(file, size)
 		}
 	}
 	if err == nil {
@@ -225,19 +224,19 @@ func (t trimmer) partition(b *wal.Backlog) *partition {
 	return p
 }
 
-// usableSegment returns the segment that appends have written at a base offset. It returns nil if that
-// has left the log, or the partition is nil or offline.
-func (p *partition) usableSegment(base int64) *segment {
+// usableSegment returns the segment that appends have written at a base offset, and its size. It returns
+// nil if that has left the log, or the partition is nil or offline.
+func (p *partition) usableSegment(base int64) (_ *segment, size int64) {
 	if p == nil {
-		return nil
+		return nil, 0
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.checkUsableLocked() != nil || len(p.segments) == 0 {
-		return nil
+		return nil, 0
 	}
 	if g := p.segments[p.segmentIndexFor(base)]; g.id() == (segmentID{base: base}) {
-		return g
+		return g, g.size
 	}
-	return nil
+	return nil, 0
 }

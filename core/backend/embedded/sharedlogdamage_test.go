@@ -3,9 +3,16 @@ package embedded_test
 import (
 	"bytes"
 	"fmt"
+	"sync"
+	"syscall"
 	"testing"
+	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
 // No checkpoint shows that the records were synced, so the hole looks like lost pages.
@@ -27,4 +34,34 @@ func TestSharedLogRepairKeepsRecordsBehindDamage(t *testing.T) {
 			v.close()
 		})
 	}
+}
+
+// A store whose replay could not drop the entries goes on trimming them in the background.
+func TestSharedLogLeavesNoHoleAfterFailedReplay(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		put(v.box, p, smallBatch("acknowledged"))
+		var appends sync.WaitGroup
+		release := v.holdSync(p.Topic.String())
+		for _, a := range []backend.Append{{Partition: p, Batch: largeBatch(0).Batch(t)}, {Partition: p, Batch: smallBatch("behind it").Batch(t)}} {
+			appends.Go(func() { v.store.Append(t.Context(), []backend.Append{a}) })
+			v.wait(time.Millisecond)
+		}
+		v.process.Kill()
+		release(syscall.EIO)
+		appends.Wait()
+		v.powerOff()
+		require.Contains(t, v.logged(), "behind it")
+
+		v.fail(always, errorfs.OpRemove, sharedLogDir, syscall.ENOSPC)
+		v.start()
+		v.store.StopSupervisor()
+		v.store.Trim()
+		v.mend()
+		v.powerOff()
+		report, err := embedded.Verify(t.Context(), v.cfg, v.opts)
+		require.NoError(t, err)
+		require.Empty(t, report.Problems)
+		require.EqualValues(t, 1, report.Records)
+	})
 }
