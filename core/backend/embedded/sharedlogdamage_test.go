@@ -65,3 +65,19 @@ func TestSharedLogLeavesNoHoleAfterFailedReplay(t *testing.T) {
 		require.EqualValues(t, 1, report.Records)
 	})
 }
+
+func TestSharedLogCreatesItsDirectoryAgain(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		put(v.box, p, smallBatch("first"))
+		v.store.Trim()
+		require.NoError(t, v.fs.Remove(sharedLogDir))
+		put(v.box, p, smallBatch("syncs its segment"))
+		v.wait(16 * time.Second)
+		put(v.box, p, smallBatch("third"))
+		require.Contains(t, v.logged(), "third")
+		require.Empty(t, v.store.Outages())
+		v.powerFailure()
+		requireLog(v.box, p, 3)
+	})
+}

@@ -218,6 +218,7 @@ func (l *Log) create(f *file) (err error) {
 	}
 	out, err := l.fs.Create(f.path, vfs.WriteCategoryUnspecified)
 	if err != nil {
+		l.hasDir = false // it may have been deleted
 		return err
 	}
 	l.out = out
