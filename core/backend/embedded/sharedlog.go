@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -118,7 +119,9 @@ func (t trimmer) replay(ctx context.Context) error {
 			return t.dir.unusable(err)
 		}
 	}
+	var begun sync.Once
 	err = t.shared.Trim(ctx, concurrentFlushes, func(b *wal.Backlog) bool {
+		begun.Do(func() { t.log.Info("replaying the shared write-ahead log") })
 		err := t.restore(b)
 		if vfs.IsNoSpaceError(err) {
 			t.dir.space.deleteBallastFile() // another segment's replay may have just deleted it

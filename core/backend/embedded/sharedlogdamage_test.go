@@ -81,3 +81,13 @@ func TestSharedLogCreatesItsDirectoryAgain(t *testing.T) {
 		requireLog(v.box, p, 3)
 	})
 }
+
+func TestSharedLogReplayIsLogged(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		put(v.box, newTopic(v.box, "t"), smallBatch("x"))
+		for range 2 { // the second start has nothing to replay
+			v.powerFailure()
+			require.Equal(t, 1, v.logs.FilterMessage("replaying the shared write-ahead log").Len())
+		}
+	})
+}
