@@ -144,10 +144,12 @@
 // A fetch checks batch headers. It checks CRCs only of batches from before the last start, or next to a damaged
 // header. Others are left to the client.
 //
-// Damage can look like a crash in two places:
+// Damage can look like a crash in three places:
 //
 //   - The end of the metadata log. A flipped bit is always detected, but a log that has lost its whole end is
 //     not.
+//   - The shared write-ahead log. A missing file, a lost end and damage to a file's last group are detected
+//     only if a checkpoint covers the records that they had.
 //   - A segment that is reread after a power failure, or in a live copy. A damaged batch with a 512-byte sector
 //     of zeros counts as lost pages, unless the last checkpoint shows that it was synced.
 //
