@@ -37,7 +37,7 @@ func TestMeasurements(t *testing.T) {
 		"kept":         {"20 groups to Empty", "ListGroups of 25 groups p99", "DescribeGroups of 25 groups p50", "OffsetFetch of 25 groups p50", "DeleteGroups of 25 groups"},
 		"rebalance":    {"3 members to Stable"},
 		"transactions": {"transactions", "transaction p99"},
-		"synced":       {"request to 200 partitions p99", "produce 200/s to 4 partitions p99", "produce 200/s to 1000 partitions p50"},
+		"synced":       {"request to 200 partitions p99", "request to 200 partitions rate", "produce 200/s to 4 partitions p99", "produce 200/s to 1000 partitions p50"},
 		"queue":        {"queue 100 B", "queue 64 KiB"},
 		"idle":         {"each idle connection"},
 		"flood":        {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},

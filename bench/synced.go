@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -25,18 +26,29 @@ func synced(ctx context.Context, t *target, o options, put sink) error {
 	return spreadRecords(ctx, t, o, 1000, put)
 }
 
-// wideRequests sends 50 requests per second, each with one record for each of 200 partitions.
+// errTimeUp ends a load that the server cannot keep up with.
+var errTimeUp = errors.New("the duration has passed")
+
+// wideRequests sends up to 50 requests per second, one at a time, each with one record for each of 200 partitions.
 func wideRequests(ctx context.Context, t *target, o options, put sink) error {
 	const partitions, rate = 200, 50
 	n := max(1, int(o.duration.Seconds()*rate))
 	label := fmt.Sprintf("request to %d partitions", partitions)
-	return o.onPartitions(ctx, t, partitions, label, "per request", n, put, func(producer *kgo.Client) ([]float64, error) {
+	return o.onPartitions(ctx, t, partitions, label, "request", put, func(producer *kgo.Client) ([]float64, error) {
 		var ms []float64
-		err := atRate(ctx, time.Now(), rate, n, func(_ int, due time.Time) error {
+		begin := time.Now()
+		err := atRate(ctx, begin, rate, n, func(i int, _ time.Time) error {
+			sent := time.Now()
+			if i > 0 && sent.Sub(begin) > o.duration {
+				return errTimeUp
+			}
 			err := produceSmallRecords(ctx, producer, partitions)
-			ms = append(ms, time.Since(due).Seconds()*1e3)
+			ms = append(ms, time.Since(sent).Seconds()*1e3)
 			return err
 		})
+		if errors.Is(err, errTimeUp) {
+			err = nil
+		}
 		return ms, err
 	}, kgo.ManualFlushing())
 }
@@ -48,7 +60,7 @@ func spreadRecords(ctx context.Context, t *target, o options, partitions int, pu
 		return err
 	}
 	label := fmt.Sprintf("produce %d/s to %d partitions", o.rate, partitions)
-	return o.onPartitions(ctx, t, partitions, label, "per record", n, put, func(producer *kgo.Client) ([]float64, error) {
+	return o.onPartitions(ctx, t, partitions, label, "record", put, func(producer *kgo.Client) ([]float64, error) {
 		var failed firstError
 		ms := make([]float64, n)
 		err := atRate(ctx, time.Now(), o.rate, n, func(i int, due time.Time) error {
@@ -62,9 +74,9 @@ func spreadRecords(ctx context.Context, t *target, o options, partitions int, pu
 	})
 }
 
-// onPartitions runs a load of n units on a new topic whose files exist. It reports the latencies that
-// the load returns, and with -disk the device's work for each unit.
-func (o options) onPartitions(ctx context.Context, t *target, partitions int, label, unit string, n int, put sink,
+// onPartitions runs a load on a new topic whose files exist. The load returns the latency of each unit
+// that it has sent. onPartitions reports those, the rate, and with -disk the device's work for each unit.
+func (o options) onPartitions(ctx context.Context, t *target, partitions int, label, unit string, put sink,
 	load func(*kgo.Client) (ms []float64, _ error), opts ...kgo.Opt) error {
 	topic, err := freshTopic(ctx, t, partitions)
 	if err != nil {
@@ -85,16 +97,19 @@ func (o options) onPartitions(ctx context.Context, t *target, partitions int, la
 	if err != nil {
 		return err
 	}
+	begin := time.Now()
 	ms, err := load(producer)
 	if err != nil {
 		return err
 	}
+	n := float64(len(ms))
+	put(label+" rate", unit+"s/s", n/time.Since(begin).Seconds())
 	put(label+" p50", "ms", percentile(ms, 0.5))
 	put(label+" p99", "ms", percentile(ms, 0.99))
 	after, err := o.deviceUse()
 	if err == nil && o.disk != "" {
-		put(label+" device operations", unit, float64(after.operations-before.operations)/float64(n))
-		put(label+" device writes", "kB "+unit, float64(after.written-before.written)/1e3/float64(n))
+		put(label+" device operations", "per "+unit, float64(after.operations-before.operations)/n)
+		put(label+" device writes", "kB per "+unit, float64(after.written-before.written)/1e3/n)
 	}
 	return err
 }
