@@ -44,7 +44,7 @@ const (
 	// adviceAuthUnavailable is for a connection that was closed during SASL although the client's
 	// settings match the listener.
 	adviceAuthUnavailable = "the Iggy server or JWKS endpoint that checks credentials may be unreachable; see the gateway's audit log"
-	adviceNoBroker        = "start the gateway, or name another address with --bootstrap"
+	adviceNoBroker        = "start the gateway, or name another address with --bootstrap; if it is running, see its log"
 	// adviceLimits is for a connection that was reset. The gateway resets connections that exceed one
 	// of its limits.
 	adviceLimits = "a limit may have closed the connection: max_connections, max_connections_per_address or quotas.connection_creation_rate; " +

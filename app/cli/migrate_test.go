@@ -196,7 +196,7 @@ func TestMigrateCommandLine(t *testing.T) {
 		require.ErrorContains(t, err, want, line)
 	}
 	_, err := migrateLine(t, "plan --from "+porttest.Address(t)+" --to "+addr, "")
-	require.ErrorContains(t, err, "start the source, or name another address with --from)")
+	require.ErrorContains(t, err, "start the source, or name another address with --from; if it is running, see its log)")
 	_, err = migrateLine(t, "plan --to-user alice --to-password-file "+password+sides, "")
 	require.ErrorContains(t, err, "target: cannot connect")
 }

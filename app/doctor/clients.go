@@ -171,7 +171,7 @@ func (s Setup) checkPortOnly(ctx context.Context, listener Listener) Finding {
 	dialer := net.Dialer{Timeout: requestTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", localAddress(listener.Listen))
 	if err != nil {
-		return found(check, Fail, fmt.Sprintf("nothing listens on %s (%s): %v", listener.Listen, listener.Key, cause(err)), "start the gateway")
+		return found(check, Fail, fmt.Sprintf("nothing listens on %s (%s): %v", listener.Listen, listener.Key, cause(err)), "start the gateway; if it is running, see its log")
 	}
 	_ = conn.Close()
 	var flags []string
