@@ -151,7 +151,7 @@ mutants: ## plant each bug whose name matches MUTANT (default: all), and fail un
 	$(GO) test -vet=off -timeout 2h -run '^TestMutantsAreFound$$/$(MUTANT)' -v ./clienttest/simulation -mutants -first $(FIRST) $(SIMFLAGS)
 
 # The embedded store's code for syncs, flushes, checkpoints and recovery.
-STORE_CODE := sync.go flush.go checkpoint.go checkpointer.go recover.go scan.go writeback.go append.go:roll,write partition.go:syncFiles,checkSync files.go:sync \
+STORE_CODE := sync.go sharedlog.go flush.go checkpoint.go checkpointer.go recover.go scan.go writeback.go append.go:roll,write partition.go:syncFiles,checkSync files.go:sync \
 	load.go:loadAll,load,listFiles reopen.go volume.go datadir.go:probe,syncTopicDir epochs.go:storeEpoch remover.go \
 	compactswap.go:rewrite,write,commitChange,remove,replace,swapMetadata compactwrite.go:prepare compacttxn.go:syncMarkers \
 	meta.go:openMeta,apply,fail,rejectsCommits,close,abandon metacheck.go:initialize,inspectMeta \

@@ -1,6 +1,10 @@
 package embedded
 
-import "context"
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
 
 // LimitSharedLog sets the size from which an append syncs its own segment, and that of the shared
 // log. It precedes Start.
@@ -11,4 +15,15 @@ func (s *Store) LimitSharedLog(largeAppend, maxBytes int64) {
 // Trim runs one round of the shared log's background work.
 func (s *Store) Trim() {
 	_ = s.whileUp(func() error { s.trimmer.trim(context.Background()); return nil })
+}
+
+// MarkFull makes the disk count as full, until its space is measured again.
+func (s *Store) MarkFull() { s.dir.space.setFull(true) }
+
+// BatchesBehindAGap returns how many committed batches of a partition still wait to be shown.
+func (s *Store) BatchesBehindAGap(id backend.Partition) int {
+	p, _ := s.topics.partition(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.last().logged)
 }
