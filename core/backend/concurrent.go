@@ -12,6 +12,9 @@ type Concurrency struct {
 	// to the read-only methods of [Logs], [Transactions] and [LeaderEpochs], which must
 	// then call [Waiting] before they wait.
 	Reads int
+	// SharedSyncs says that overlapping appends wait for the same sync, whatever their partitions.
+	// A connection may then have many more small Produce requests in progress.
+	SharedSyncs bool
 }
 
 // Concurrent is the optional capability to serve concurrent calls for one connection.

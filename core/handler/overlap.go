@@ -3,7 +3,8 @@ package handler
 import "time"
 
 // MaxOverlap is the maximum number of requests that may be in progress on one connection.
-// It equals the number of requests that an idempotent producer keeps in flight.
+// It equals the number of requests that an idempotent producer keeps in flight. Only the built-in
+// Produce handler may exceed it, and only if nothing wraps or replaces it.
 const MaxOverlap = 5
 
 // Overlapping returns a handler that has opted in to overlapping requests. Its calls

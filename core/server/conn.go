@@ -103,11 +103,17 @@ type turn struct {
 
 	before  *yielded // the last request that was in progress when this one began, or nil
 	yielded *yielded // set when this one yields
+	more    bool     // its handler has called AllowMore
+	extra   bool     // it holds one of the server's extra slots
 }
 
 func (t *turn) release() {
 	t.frame.Release()
 	t.lease.Release()
+	if t.extra {
+		t.conn.s.extraSlots.Release(1)
+	}
+	t.more, t.extra = false, false
 }
 
 // age is how long the connection has been open.

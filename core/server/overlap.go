@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/common/sharedsync"
 )
 
 // Read-ahead and overlap
@@ -27,6 +28,8 @@ import (
 //   - A request begins only when every earlier one has ended or yielded. At most
 //     handler.MaxOverlap are in progress, and a request for an API that does not
 //     overlap waits until all earlier ones have ended.
+//   - Only small requests that share a sync exceed that number (package sharedsync).
+//     Each needs one of the server's extra slots, and never waits for one.
 //   - A request writes its response only after the previous one has ended, so
 //     responses are in order and never interleave. After an error, the responses to
 //     earlier requests are still sent, and no later one is.
@@ -65,6 +68,7 @@ import (
 // yielded is a request that has yielded. It implements guard.Before. A nil *yielded has ended.
 type yielded struct {
 	claims  []uint64    // sorted; only the leader uses them
+	more    bool        // its handler has called AllowMore
 	handled atomic.Bool // only the response is left to write
 	done    chan struct{}
 	err     error // closes the connection; valid once done is closed
@@ -143,7 +147,7 @@ func (c *conn) admit(t *turn) error {
 // progress at a time, and none while it is muted.
 func (c *conn) makeRoom(t *turn) error {
 	if c.s.dispatch.Overlaps(t.frame.Payload) {
-		err := c.pipeline.shrink(handler.MaxOverlap - 1)
+		err := c.limitOverlap(t)
 		if err != nil || !c.throttledLately() && !c.s.draining.Load() {
 			return err
 		}
@@ -158,6 +162,28 @@ func (c *conn) makeRoom(t *turn) error {
 	return nil
 }
 
+// limitOverlap waits until t may be one more request in progress.
+func (c *conn) limitOverlap(t *turn) error {
+	if c.pipeline.last().more {
+		if err := c.pipeline.shrink(sharedsync.MaxOverlap(t.size) - 1); err != nil {
+			return err
+		}
+		if t.extra = len(c.pipeline) >= handler.MaxOverlap && c.s.extraSlots.TryAcquire(1); t.extra {
+			return nil
+		}
+	}
+	return c.pipeline.shrink(handler.MaxOverlap - 1)
+}
+
+// extraSlots is the number of requests that all connections together may have beyond handler.MaxOverlap.
+// It keeps the memory for which they are not charged to an eighth of the budget.
+func extraSlots(cfg Config) int64 { return cfg.MemoryBudget / 8 / freeMemory }
+
+var _ sharedsync.Overlap = (*turn)(nil)
+
+// AllowMore implements sharedsync.Overlap.
+func (t *turn) AllowMore() { t.more = true }
+
 // Yield implements handler.Overlap.
 func (t *turn) Yield(claims []uint64) {
 	c := t.conn
@@ -165,7 +191,7 @@ func (t *turn) Yield(claims []uint64) {
 		return
 	}
 	slices.Sort(claims)
-	t.yielded = &yielded{claims: claims, done: make(chan struct{})}
+	t.yielded = &yielded{claims: claims, more: t.more, done: make(chan struct{})}
 	c.pipeline = append(c.pipeline, t.yielded)
 	c.nextCaller = c.nextCaller.Next()
 	if c.watch.ends() {

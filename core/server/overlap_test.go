@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch/dispatchtest"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/sharedsync"
 )
 
 // gated is a Produce handler whose requests yield, and end when the test says so. They are
@@ -22,6 +23,7 @@ import (
 type gated struct {
 	handler.Handler
 	checks time.Duration // how long a request takes before it yields
+	more   bool          // the requests share a sync
 
 	mu      sync.Mutex
 	gates   []chan error
@@ -46,6 +48,9 @@ func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request)
 	g.claimed = append(g.claimed, claimed)
 	g.mu.Unlock()
 	time.Sleep(g.checks)
+	if g.more {
+		call.Overlap.(sharedsync.Overlap).AllowMore()
+	}
 	if call.Overlap != nil {
 		call.Overlap.Yield([]uint64{number})
 	}
@@ -142,6 +147,51 @@ func TestFiveRequestsOverlap(t *testing.T) {
 			})
 		})
 	}
+}
+
+// endAll ends the requests that have begun and those that follow, up to a number.
+func (g *gated) endAll(c *client, from, requests, size int) {
+	for n := range requests {
+		g.end(nil, from+n)
+		c.stored(int32(n+1), size)
+	}
+}
+
+func TestMoreRequestsOverlapIfTheyAreSmallAndShareASync(t *testing.T) {
+	t.Parallel()
+	for size, overlapping := range map[int]int{10: 256, 50_000: 20, 300_000: 5} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGated()
+			g.more = true
+			r := pipes(t, nil, handler.Overlapping(g))
+			c := r.pipe()
+			c.pipeline(-1, slices.Repeat([]int{size}, overlapping+2)...)
+			require.Len(t, g.begun(), overlapping)
+			g.endAll(c, 1, overlapping+2, size)
+			synctest.Wait()
+			require.Zero(t, r.budget.Stats().Used)
+			require.True(t, r.extraSlots.TryAcquire(extraSlots(r.cfg)))
+		})
+	}
+}
+
+func TestFiveRequestsOverlapWhenTheExtraSlotsAreTaken(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const slots, requests = 32, 40
+		g := newGated()
+		g.more = true
+		r := pipes(t, func(c *Config) {
+			c.MaxFrameSize, c.RequestMemory, c.MemoryBudget = 1<<20, 1<<20, 16<<20
+		}, handler.Overlapping(g))
+		first, second := r.pipe(), r.pipe()
+		first.pipeline(-1, slices.Repeat([]int{10}, 5+slots)...)
+		require.Len(t, g.begun(), 5+slots)
+		second.pipeline(-1, slices.Repeat([]int{10}, requests)...)
+		require.Len(t, g.begun(), 5+slots+5)
+		g.endAll(first, 1, 5+slots, 10)
+		g.endAll(second, 5+slots+1, requests, 10)
+	})
 }
 
 func TestNoOverlapWithoutOptIn(t *testing.T) {

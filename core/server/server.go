@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/dispatch"
@@ -42,6 +43,8 @@ type Server struct {
 
 	listeners []*listener
 	rate      *rate.Limiter // across all listeners; nil: unlimited
+	// extraSlots limits the requests that exceed handler.MaxOverlap.
+	extraSlots *semaphore.Weighted
 	// computing limits concurrent handshake computation.
 	computing *security.CPULimiter
 	// drain ends when the shutdown begins, base when requests are abandoned.
@@ -102,6 +105,8 @@ func New(
 		conns:  make(map[*conn]struct{}),
 		places: places{most: cfg.MaxConnections, each: cfg.MaxConnectionsPerAddress, addresses: map[netip.Addr]*address{}},
 		rate:   newRate(cfg.ConnectionRate, 1),
+
+		extraSlots: semaphore.NewWeighted(extraSlots(cfg)),
 	}
 	for _, opt := range opts {
 		opt(&s.with)

@@ -35,6 +35,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/sharedsync"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
@@ -83,8 +84,12 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 	// So the function outermost is registered to run around all middleware. Its argument next is
 	// the wrapped handler. Without middleware, that is self, the handler that newHandler returns.
 	var self handler.Handler
+	concurrency := backend.ConcurrencyOf(store)
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
+			if overlap, ok := call.Overlap.(sharedsync.Overlap); ok && concurrency.SharedSyncs {
+				overlap.AllowMore()
+			}
 			return next.Handle(ctx, call, req)
 		}
 		return s.order.observe(ctx, call, req, next)
@@ -94,7 +99,7 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 		handler.AdvertiseFrom(0), handler.ChargesQuota(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
 	// Overlapping lets a connection's next request start before the previous one is complete.
-	if self = (&serial{h}); backend.ConcurrencyOf(store).Appends {
+	if self = (&serial{h}); concurrency.Appends {
 		self = handler.Overlapping(h)
 	}
 	return self

@@ -57,7 +57,7 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 // off.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	own, _ := self.(*Store)
-	return backend.Concurrency{Appends: own == s}
+	return backend.Concurrency{Appends: own == s, SharedSyncs: own == s && s.cfg.Sync}
 }
 
 // appendAll calls write for each of n batches, and then waits for all the syncs
