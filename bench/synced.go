@@ -92,8 +92,7 @@ func (o options) onPartitions(ctx context.Context, t *target, partitions int, la
 	if err := produceSmallRecords(ctx, producer, partitions); err != nil {
 		return err
 	}
-	wait(ctx, o.rest)
-	before, err := o.deviceUse()
+	before, err := o.awaitIdleDevice(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,6 +111,20 @@ func (o options) onPartitions(ctx context.Context, t *target, partitions int, la
 		put(label+" device writes", "kB per "+unit, float64(after.written-before.written)/1e3/n)
 	}
 	return err
+}
+
+// awaitIdleDevice rests until the server has finished the disk work for a new topic, which Kafka does
+// in the background. It returns the device's work so far.
+func (o options) awaitIdleDevice(ctx context.Context) (deviceWork, error) {
+	const idleOperations, tries = 50, 30
+	used, err := o.deviceUse()
+	for i, busy := 0, true; busy && err == nil && i < tries; i++ {
+		wait(ctx, o.rest)
+		before := used
+		used, err = o.deviceUse()
+		busy = used.operations-before.operations > idleOperations
+	}
+	return used, err
 }
 
 func (o options) deviceUse() (deviceWork, error) {
