@@ -24,9 +24,10 @@ type logStorage struct {
 	dir         *dataDir
 	fs          vfs.FS
 	meta        *meta
-	files       *files     // the cache of open segment files
-	disk        *diskGuard // rejects writes when the disk is full or has failed
-	shared      *wal.Log   // the write-ahead log for small appends
+	files       *files           // the cache of open segment files
+	disk        *diskGuard       // rejects writes when the disk is full or has failed
+	shared      *wal.Log         // the write-ahead log for small appends
+	busy        chan busySegment // unbuffered; the trimmer syncs it early
 	remover     *fileRemover
 	checkpoints *checkpointer // saves the partitions' state in the metadata store
 	tasks       *tasks        // the background goroutines
@@ -68,6 +69,7 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	storage := &logStorage{
 		dir: dir, fs: dir.fs, meta: m, files: files, disk: disk, checkpoints: checkpoints, tasks: tasks,
 		shared:     newSharedLog(disk, s.sharedLogLimits.maxBytes),
+		busy:       make(chan busySegment),
 		remover:    &fileRemover{fs: dir.fs, root: dir.path, meta: m, disk: disk},
 		flushSlots: make(chan struct{}, concurrentFlushes), log: s.log, clock: s.opts.Now,
 		syncWrites: s.cfg.Sync, producerExpiration: s.opts.ProducerExpiration.Milliseconds(),

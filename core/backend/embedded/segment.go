@@ -49,6 +49,8 @@ type segment struct {
 
 	// logged has the batches that the shared log has committed, but that are not visible yet.
 	logged []loggedBatch
+	// sharedBytes counts what has gone to the shared log since the last early sync; w guards it.
+	sharedBytes int64
 
 	slot        slot        // holds the open file, if any; has its own lock
 	errorLogged atomic.Bool // a read error has been logged

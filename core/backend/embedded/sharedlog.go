@@ -28,7 +28,16 @@ const (
 	trimInterval = 5 * time.Second
 	// trimRate is the maximum number of segments that are synced per second in the background.
 	trimRate = 500
+	// A segment that has got the bytes of so many large appends is synced without waiting for a trim. A
+	// sync of megabytes would occupy a slow volume, and delay all commits, for tens of milliseconds.
+	earlySyncAppends = 4
 )
+
+// busySegment is due for an early sync.
+type busySegment struct {
+	p *partition
+	g *segment
+}
 
 // sharedLogLimits are constant, except in tests.
 type sharedLogLimits struct {
@@ -168,6 +177,9 @@ func (t trimmer) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		case <-t.shared.Due():
+		case s := <-t.busy:
+			_ = s.p.syncFile(s.g) // its entries stay, so the next trim meets any error again
+			continue
 		}
 		t.trim(ctx)
 	}

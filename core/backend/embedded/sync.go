@@ -40,6 +40,13 @@ func (p *partition) share(g *segment, batch []byte, appendSize int64) *wal.Commi
 	if appendSize >= p.largeAppend || p.disk.full() {
 		return nil
 	}
+	if g.sharedBytes += int64(len(batch)); g.sharedBytes >= earlySyncAppends*p.largeAppend {
+		select {
+		case p.busy <- busySegment{p, g}:
+			g.sharedBytes = 0
+		default: // the trimmer has other work, so the next append asks again
+		}
+	}
 	logged := loggedBatch{g.size - int64(len(batch)), g.value()}
 	return p.shared.Append(wal.Entry{Segment: p.inSharedLog(g), Position: logged.position, Data: batch}, func() {
 		p.mu.Lock()

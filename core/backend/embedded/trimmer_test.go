@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 )
 
@@ -37,6 +38,28 @@ func TestTrimWritesNothingToAnOpenSegment(t *testing.T) {
 		v.fail(always, errorfs.OpFileWriteAt, p.Topic.String(), syscall.EIO)
 		v.store.Trim()
 		require.Empty(t, v.sharedLog())
+	})
+}
+
+func TestBusySegmentIsSyncedBeforeTheTrim(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		left := v.fail(always, errorfs.OpFileSyncData, p.Topic.String(), nil)
+		send := func(batches int) {
+			for range batches {
+				synctest.Wait()
+				_ = appendOne(v.store, p, recordtest.Values(strings.Repeat("x", 60_000))) // the last one meets the failure
+			}
+			synctest.Wait()
+		}
+		send(11)
+		require.EqualValues(t, 2, always-left.Load(), "after the fifth and the tenth")
+
+		v.fail(1, errorfs.OpFileSyncData, p.Topic.String(), syscall.EIO)
+		send(4)
+		require.Error(t, v.health())
+		v.powerFailure()
+		require.GreaterOrEqual(t, v.end(p), int64(14))
 	})
 }
 
