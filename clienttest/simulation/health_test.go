@@ -86,15 +86,24 @@ func (r *run) judge(from []outage, givesUp bool) {
 	heal := o.inject(at, topic)
 	defer func() { heal() }()                // also after a failure, so that everything can stop
 	time.Sleep(time.Minute + 2*witnessPause) // the consumer may have had records left
-	if unwritten, unread := w.stuck(time.Now().Add(-time.Minute)); unwritten != nil || unread != nil {
+	since := time.Now().Add(-time.Minute)
+	if unwritten, unread := w.stuck(since); unwritten != nil || unread != nil {
 		r.log.Info(judged)
-		if r.requireUnhealthy(o.name, unwritten, unread) {
+		report := r.health()
+		if !report.Healthy && reached(report) && unnamed(report, unwritten, unread) != nil {
+			// Health speaks of the present. If a failover has just ended the outage, the client's next retries show it.
+			time.Sleep(5 * witnessPause)
+			unwritten, unread = w.stuck(since)
+		}
+		r.requireUnhealthy(report, o.name, unwritten, unread)
+		lasts := unwritten != nil || unread != nil
+		if lasts && reached(report) {
 			r.log.Info(named)
 		}
-		if givesUp {
+		if lasts && givesUp {
 			w.stop()
 			time.Sleep(time.Minute)
-			r.requireUnhealthy(o.name+", after the client has given up", unwritten, unread)
+			r.requireUnhealthy(r.health(), o.name+", after the client has given up", unwritten, unread)
 			r.log.Info(abandoned)
 		}
 	}
@@ -126,22 +135,33 @@ func (r *run) health() (report clusterhealth.Report) {
 	return report
 }
 
-// requireUnhealthy reports whether any gateway could be asked. Health must then name all unwritten
-// partitions, and one of the unread ones: a read that hangs holds up the others of its Fetch.
-func (r *run) requireUnhealthy(fault string, unwritten, unread []string) (reached bool) {
-	report := r.health()
+// requireUnhealthy requires that a report fails. If any gateway could be asked, it must name the partitions too.
+func (r *run) requireUnhealthy(report clusterhealth.Report, fault string, unwritten, unread []string) {
 	require.False(r.t, report.Healthy, "false health: it passes during the fault %q, which stops %v %v", fault, unwritten, unread)
-	if slices.ContainsFunc(report.Findings, func(f clusterhealth.Finding) bool { return f.Message == "no gateway can be asked" }) {
-		return false
+	if missing := unnamed(report, unwritten, unread); reached(report) {
+		require.True(r.t, missing == nil, "false health: it does not name %v during the fault %q: %+v", missing, fault, report.Findings)
 	}
+}
+
+func reached(report clusterhealth.Report) bool {
+	return !slices.ContainsFunc(report.Findings, func(f clusterhealth.Finding) bool { return f.Message == "no gateway can be asked" })
+}
+
+// unnamed returns what a report lacks. It must name all unwritten partitions, or else one of the
+// unread ones: a read that hangs holds up the others of its Fetch.
+func unnamed(report clusterhealth.Report, unwritten, unread []string) (missing []string) {
 	names := func(partition string) bool {
 		return slices.ContainsFunc(report.Findings, func(f clusterhealth.Finding) bool { return f.Subject == partition && f.Status == clusterhealth.Fail })
 	}
-	for _, partition := range unwritten {
-		require.True(r.t, names(partition), "false health: it does not name %s during the fault %q: %+v", partition, fault, report.Findings)
+	if unwritten == nil && !slices.ContainsFunc(unread, names) {
+		return unread
 	}
-	require.True(r.t, unwritten != nil || slices.ContainsFunc(unread, names), "false health: it names none of %v during the fault %q: %+v", unread, fault, report.Findings)
-	return true
+	for _, partition := range unwritten {
+		if !names(partition) {
+			missing = append(missing, partition)
+		}
+	}
+	return missing
 }
 
 func (r *run) awaitHealthy(fault string) {
