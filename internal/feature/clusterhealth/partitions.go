@@ -10,6 +10,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 type partition struct {
@@ -70,7 +73,9 @@ func (e *examination) checkOffsets(ctx context.Context, leader int32, led []part
 		stable, err = e.offsets(ctx, leader, led, readCommitted)
 	}
 	if err != nil {
-		e.add(partitions, Unknown, gatewayName(leader), "does not return the offsets of its %s: %s", english.Plural(len(led), "partition", ""), brief(err))
+		names := lists.Map(led, func(p partition) problem.Partition { return problem.Partition{Topic: p.topic, Index: p.index} })
+		e.add(partitions, Unknown, gatewayName(leader), "does not return the offsets of its %s (%s): %s",
+			english.Plural(len(led), "partition", ""), problem.Problem{Partitions: names}.Subject(), brief(err))
 		return
 	}
 	for _, p := range led {
