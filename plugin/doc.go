@@ -22,7 +22,8 @@
 // time on each connection unless they have the part [Concurrent].
 //
 // One call at a time is slow with a remote Iggy or storage.sync. With that part, up to five Produce requests of
-// a connection are in flight, and a backend decorator gets concurrent reads and appends.
+// a connection are in flight, and a backend decorator gets concurrent reads and appends. With storage.sync,
+// those can come from more than five small requests, unless something also wraps Produce.
 //
 // The built-in plugins and backends opt in. A handler or dispatch.Middleware does so with handler.Overlapping,
 // and a backend with backend.Concurrent. A type that embeds one of them does not inherit that. kafka-gateway

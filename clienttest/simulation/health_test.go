@@ -25,7 +25,8 @@ import (
 
 // This file judges `cluster health`. Whenever a correct client that reaches the gateways has been
 // unable to produce or fetch for a minute, it must fail and name the partition, also after the client
-// has given up. A minute after the fault has ended, it must pass.
+// has given up. It need not name one that a failover has just made available. A minute after the fault
+// has ended, it must pass.
 
 const (
 	// These mark what the summary counts, in the log.
