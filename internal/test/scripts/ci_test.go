@@ -98,7 +98,7 @@ func TestInterruptedRunResumes(t *testing.T) {
 
 func TestResumeNeedsTheSameInputs(t *testing.T) {
 	c := newCI(t)
-	c.run(0, ".ci/run --changes HEAD test")
+	c.run(0, "touch changed; .ci/run --changes HEAD test")
 	require.Equal(t, []string{"test HEAD"}, c.calls())
 	for _, test := range []struct {
 		change string
@@ -109,6 +109,9 @@ func TestResumeNeedsTheSameInputs(t *testing.T) {
 		{"echo 1 >new", 1},
 		{"git add new; git commit -qm second", 0},
 		{"echo 2 >new", 1},
+		{"cp ~/bin/go ~/bin/iggy-server", 1},
+		{"true", 0},
+		{"echo another build >>~/bin/iggy-server", 1},
 		{"export TESTFLAGS=-short", 1},
 		{"echo 'echo 3 >new' >~/test", 1},
 		{"echo 2 >new; rm ~/test", 1}, // the file was edited during the last run
@@ -120,11 +123,23 @@ func TestResumeNeedsTheSameInputs(t *testing.T) {
 	}
 }
 
+func TestResumeRepeatsTestsThatLackedAProgram(t *testing.T) {
+	c := newCI(t)
+	const resume = ".ci/run --resume install-clients test test-system"
+	c.write("../install-clients", "exit 1")
+	c.run(1, resume)
+	require.Equal(t, []string{"test", "test-system"}, c.calls())
+	c.write("../install-clients", "cp ~/bin/go ~/bin/helm")
+	c.run(0, resume)
+	require.Equal(t, []string{"install-clients", "test-system"}, c.calls())
+}
+
 func TestBadArgumentsRunNothing(t *testing.T) {
 	c := newCI(t)
 	for _, args := range []string{"test tset", "''", "'lint-vet test'", "--resum", "--changes", "--changes --resume", "--changes missing..HEAD"} {
 		require.Contains(t, c.run(2, ".ci/run "+args), " is not a ")
 	}
+	require.Contains(t, c.run(2, ".ci/run --changes HEAD"), "changes no file")
 	require.Contains(t, c.run(0, ".ci/run --help"), "Steps: "+strings.Join(defaultSteps, " "))
 	require.Empty(t, c.calls())
 }

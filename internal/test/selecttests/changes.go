@@ -11,10 +11,12 @@ import (
 )
 
 // changedFiles returns the files that a range of commits changes. A single commit is compared with the working tree.
+// Uncommitted changes always count, because the tests run on the working tree.
 func changedFiles(root, commits string) ([]string, error) {
-	commands := [][]string{{"diff", "-z", "--name-only", "--no-renames", "--end-of-options", commits, "--"}}
-	if !strings.Contains(commits, "..") {
-		commands = append(commands, []string{"ls-files", "-z", "--others", "--exclude-standard"})
+	commands := [][]string{
+		{"diff", "-z", "--name-only", "--no-renames", "--end-of-options", commits, "--"},
+		{"diff", "-z", "--name-only", "--no-renames", "HEAD", "--"},
+		{"ls-files", "-z", "--others", "--exclude-standard"},
 	}
 	var files []string
 	for _, args := range commands {
@@ -26,7 +28,8 @@ func changedFiles(root, commits string) ([]string, error) {
 		}
 		files = append(files, strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })...)
 	}
-	return files, nil
+	slices.Sort(files)
+	return slices.Compact(files), nil
 }
 
 // affectsAll matches the files that decide how every test is built or run.

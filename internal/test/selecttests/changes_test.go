@@ -49,7 +49,11 @@ func TestChangedFiles(t *testing.T) {
 	script.Env = []string{"PATH=" + os.Getenv("PATH")}
 	out, err := script.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	for commits, want := range map[string][]string{"HEAD~..HEAD": {"new name", "old"}, "HEAD": {"edited", "untracked"}, "HEAD..HEAD": nil} {
+	for commits, want := range map[string][]string{
+		"HEAD~..HEAD": {"edited", "new name", "old", "untracked"},
+		"HEAD":        {"edited", "untracked"},
+		"HEAD..HEAD":  {"edited", "untracked"},
+	} {
 		got, err := changedFiles(root, commits)
 		require.NoError(t, err)
 		require.Equal(t, want, got, commits)
