@@ -12,10 +12,15 @@ FIND_GO     := find . -name '*.go' -not -path './.*' -not -path '*/node_modules/
 # The commit of the latest release.
 RELEASE     := $(firstword $(shell sed -n 's/^Commit \([0-9a-f]*\)\.$$/\1/p' CHANGELOG.md))
 
+# Go's test cache knows neither which programs are installed nor which files they read, so it would repeat a pass
+# after a change to the chart or a client's script. It does notice that a test has searched PATH. A directory that
+# is new in each run therefore repeats exactly the tests that look for a program.
+NEW_PATH := PATH="$$PATH:/nonexistent/$(shell date +%s-$$$$)"
+
 # Many tests wait for timers and sockets, so more packages run at once than there are cores.
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
 # CHANGES, a commit or a range such as main...HEAD, leaves out the packages that it cannot affect.
-TEST = $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)' )$(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
+TEST = $(NEW_PATH) $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)' )$(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
 
 # With -trimpath, all checkouts share one build cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
@@ -57,11 +62,11 @@ dist: ## build archives, Debian packages and checksums in dist/; VERSION names t
 run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 	./bin/kafka-gateway
 
-# A name that is no program keeps these targets from starting real Iggy servers.
+# A path that is no program keeps these targets from starting real Iggy servers, and from searching PATH for one.
 FAKE_ONLY := test test-system test-race test-race-short test-clients-short
-$(FAKE_ONLY): override IGGY_SERVER := no-iggy-server
-$(FAKE_ONLY): override IGGY_SERVER_0_9 := no-iggy-server
-$(FAKE_ONLY): override IGGY_SERVER_0_10 := no-iggy-server
+$(FAKE_ONLY): override IGGY_SERVER := /no-iggy-server
+$(FAKE_ONLY): override IGGY_SERVER_0_9 := /no-iggy-server
+$(FAKE_ONLY): override IGGY_SERVER_0_10 := /no-iggy-server
 export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 
 # In a workspace, the examples reuse the gateway's compiled packages. `make lint` checks each on its own.
@@ -120,6 +125,9 @@ IGGY_0_10 = $(call program,$(IGGY_SERVER_0_10))
 # Tests run in their packages' directories, where a relative path would skip them.
 SERVERS = IGGY_SERVER=$(or $(IGGY_0_8),$(IGGY_SERVER)) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10)
 
+# Go's test cache would not notice another server at the same path.
+test-iggy test-iggy-commands test-clients test-stress test-scale-out test-replaced: override TESTFLAGS += -count=1
+
 # The Go tests run once for each server, and the store's also on the fake of 0.9. `make test-clients` has the Java applications.
 test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_SERVER_0_9 and IGGY_SERVER_0_10 name
 	$(if $(IGGY_SERVER)$(IGGY_SERVER_0_9)$(IGGY_SERVER_0_10),,$(error set IGGY_SERVER to an iggy-server 0.8 binary, IGGY_SERVER_0_9 to a 0.9 binary, IGGY_SERVER_0_10 to a 0.10 binary, or several))
@@ -127,10 +135,10 @@ test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_S
 	$(if $(IGGY_SERVER_0_9),$(if $(IGGY_0_9),,$(error IGGY_SERVER_0_9: $(IGGY_SERVER_0_9) is not a program)))
 	$(if $(IGGY_SERVER_0_10),$(if $(IGGY_0_10),,$(error IGGY_SERVER_0_10: $(IGGY_SERVER_0_10) is not a program)))
 	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
-	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
-	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=no-iggy-server IGGY_SERVER_0_10= $(TEST) -skip '^TestConform' ./core/backend/iggy)
-	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_TESTS))
-	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
+	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=/no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
+	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=/no-iggy-server IGGY_SERVER_0_9=/no-iggy-server IGGY_SERVER_0_10= $(TEST) -skip '^TestConform' ./core/backend/iggy)
+	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=/no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_TESTS))
+	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),/no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -run '^Test(Franz|Transactions|Admin)$$/^iggy' ./clienttest/franz
 
 # `make test` and `make test-system` have their subtests for the embedded store and the fake server, by default that of 0.8.
@@ -140,10 +148,11 @@ IGGY_TESTS = -skip '/$(NOT_REAL)|//$(NOT_REAL)|///$(NOT_REAL)' $(call select,igg
 test-iggy-commands: ## doctor --self-test, and rehearse with a crash of Iggy, on the fake servers and the real ones that are named
 	$(SERVERS) $(TEST) -v -tags $(TAGS),clients -run '^TestSelfTestAndRehearsal$$' ./clienttest/failover
 
-IGGY_VERSIONS ?= 0.9.0 0.10.0
+# Iggy does not start with an unknown IGGY_ variable. The tests hide only IGGY_SERVER* and IGGY_TEST_* from it.
+IGGY_TEST_IMAGES ?= 0.9.0 0.10.0
 
-test-iggy-images: ## test-iggy and test-iggy-commands with the servers in Apache's images of IGGY_VERSIONS; needs Linux and Docker
-	scripts/test-iggy-images.sh $(IGGY_VERSIONS)
+test-iggy-images: ## test-iggy and test-iggy-commands with the servers in Apache's images of IGGY_TEST_IMAGES; needs Linux and Docker
+	scripts/test-iggy-images.sh $(IGGY_TEST_IMAGES)
 
 # The first run builds about 250 crates into CARGO_TARGET_DIR, or .cache/rust-target.
 test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through the gateway; needs cargo

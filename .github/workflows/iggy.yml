@@ -23,4 +23,4 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
-      - run: make test-iggy-images IGGY_VERSIONS=${{ matrix.iggy }}
+      - run: make test-iggy-images IGGY_TEST_IMAGES=${{ matrix.iggy }}

@@ -1,0 +1,54 @@
+package scripts
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/test/repository"
+)
+
+// make exports the variables of its command line, and Iggy does not start with an unknown IGGY_ variable.
+func TestIggyWorkflowSetsNoVariableOfTheServer(t *testing.T) {
+	workflow := repository.Read(t, ".github/workflows/iggy.yml")
+	command := regexp.MustCompile(`make test-iggy-images.*`).FindString(workflow)
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
+	c.fake("go", "")
+	c.write("scripts/test-iggy-images.sh", "#!/bin/sh\n(echo $*; env | grep ^IGGY_) >~/calls")
+	c.run(0, strings.ReplaceAll(command, "${{ matrix.iggy }}", "0.10.1"))
+	calls := c.calls()
+	require.Equal(t, "0.10.1", calls[0])
+	for _, variable := range calls[1:] {
+		require.Regexp(t, "^IGGY_(SERVER|TEST_)", variable, "iggytest would pass it on")
+	}
+}
+
+func TestCacheRepeatsNoPassThatDependsOnAProgram(t *testing.T) {
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
+	c.write("check.mk", "check:\n\t$(TEST) ./...\n")
+	c.write("go.mod", "module example\n")
+	c.write("plain/a_test.go", `package plain; import "testing"; func Test(*testing.T) {}`)
+	c.write("script/a_test.go", `package script; import ("os/exec"; "testing")
+		func Test(t *testing.T) { if exec.Command("sh", "client.sh").Run() != nil { t.Fail() } }`)
+	check := func() (string, error) {
+		// This needs the real Go and its cache, but not the options of an outer make.
+		cmd := exec.CommandContext(t.Context(), "make", "-C", c.dir, "-f", "Makefile", "-f", "check.mk", "check")
+		cmd.Env = append(os.Environ(), "MAKEFLAGS=", "CHANGES=", "TESTFLAGS=", "GOFLAGS=", "GOWORK=off")
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+
+	c.write("script/client.sh", "exit 0")
+	out, err := check()
+	require.NoError(t, err, out)
+
+	c.write("script/client.sh", "exit 1")
+	out, err = check()
+	require.Error(t, err, out)
+	require.Contains(t, out, "FAIL\texample/script")
+	require.Contains(t, out, "example/plain\t(cached)")
+}
