@@ -15,6 +15,9 @@ fail() {
 	exit 1
 }
 
+# notes ENTRY prints an entry of the changelog.
+notes() { awk -v entry="$1" '/^## / { inside = $2 == entry; next } inside' CHANGELOG.md; }
+
 [[ $# -eq 2 && $1 =~ ^(build|push|announce)$ ]] || fail "usage: $0 build|push|announce TAG"
 tag=$2
 version=${tag#v}
@@ -27,8 +30,12 @@ if [[ $version == *-* ]]; then
 else
 	prerelease=false
 	entry=$version
-	grep -qxF "const Latest = \"$version\"" internal/common/release/release.go ||
-		fail "this source is not release $version; see \"Recording a release\" in internal/common/format/README.md"
+	help='see "Recording a release" in internal/common/format/README.md'
+	grep -qxF "const Latest = \"$version\"" internal/common/release/release.go || fail "this source is not release $version; $help"
+	[ -z "$(notes Unreleased)" ] || fail "this source is newer than release $version, because the changelog has unreleased changes; $help"
+	commit=$(notes "$version" | sed -n 's/^Commit \([0-9a-f]*\)\.$/\1/p')
+	[ -n "$commit" ] || fail "the changelog names no commit for release $version; $help"
+	[ -e "internal/test/compat/testdata/$commit/api.gz" ] || fail "commit $commit is not recorded; $help"
 fi
 
 dist=${DIST:-dist}
@@ -66,7 +73,7 @@ push() {
 }
 
 announce() {
-	awk -v entry="$entry" '/^## / { inside = $2 == entry; next } inside' CHANGELOG.md |
+	notes "$entry" |
 		sed -E "s|\]\(([^):]+)\)|]($home/blob/$tag/\1)|g" |
 		gh release create "$tag" --repo "$GITHUB_REPOSITORY" --verify-tag --title "$version" --prerelease=$prerelease --notes-file - \
 			"$dist/kafka-gateway_${version}_"* "$dist/$chart" "$dist/SHA256SUMS"

@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -23,4 +24,17 @@ func TestAllNameTheSameRelease(t *testing.T) {
 	}
 	require.ElementsMatch(t, releasetest.All, recorded)
 	require.Contains(t, recorded, releasetest.Latest)
+}
+
+// TestRecord passes although it skips the parts whose Iggy server is missing.
+func TestLatestRecordingIsWhole(t *testing.T) {
+	t.Parallel()
+	for _, commit := range releasetest.All {
+		parts, err := os.ReadDir(filepath.Join("testdata", commit))
+		require.NoError(t, err)
+		for _, part := range parts {
+			_, err := os.Stat(filepath.Join("testdata", releasetest.Latest, part.Name()))
+			require.NoError(t, err, "release %s has this part", commit)
+		}
+	}
 }

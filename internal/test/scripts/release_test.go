@@ -12,9 +12,13 @@ import (
 
 const releaseScript = "GITHUB_REPOSITORY=Example/gateway GH_TOKEN=secret scripts/release.sh "
 
+// latestEntry is the changelog's entry for a release that is recorded.
+const latestEntry = "## " + release.Latest + "\nCommit abc123.\n[Page](README.md#install)\n"
+
 func newRelease(t *testing.T) checkout {
 	c := newCheckout(t, "scripts/release.sh", "internal/common/release/release.go", "deploy/helm/kafka-gateway/values.yaml")
-	c.write("CHANGELOG.md", "## Unreleased\nNext\n## "+release.Latest+"\n[Page](README.md#install)\n## 0.1.0\nOld\n")
+	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n")
+	c.write("internal/test/compat/testdata/abc123/api.gz", "")
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
 	c.fake("helm", `if [ $1 = package ]; then cp $2/values.yaml dist/kafka-gateway-$4.tgz; else note helm "$@"; fi`)
 	c.fake("docker", `note docker "$@"`)
@@ -43,11 +47,12 @@ func TestRelease(t *testing.T) {
 	}
 	require.NotContains(t, calls, "secret")
 	require.Contains(t, c.run(0, "cat dist/*.tgz"), "\nimage: ghcr.io/example/kafka-gateway:"+release.Latest+"\n")
-	require.Equal(t, "[Page](https://github.com/Example/gateway/blob/v"+release.Latest+"/README.md#install)\n", c.read("../notes"))
+	require.Equal(t, "Commit abc123.\n[Page](https://github.com/Example/gateway/blob/v"+release.Latest+"/README.md#install)\n", c.read("../notes"))
 }
 
 func TestPrereleaseIsNotTheLatest(t *testing.T) {
 	c := newRelease(t)
+	c.write("CHANGELOG.md", "## Unreleased\nNext\n"+latestEntry)
 	calls := c.publish("99.0.0-rc.1")
 	require.NotContains(t, calls, ":latest")
 	require.Contains(t, calls, "--prerelease=true")
@@ -63,6 +68,18 @@ func TestWrongReleaseIsNotPublished(t *testing.T) {
 	c.write("dist/kafka-gateway-1.0.0-rc.1.tgz", "damaged")
 	require.Contains(t, c.run(1, releaseScript+"push v1.0.0-rc.1"), "tgz: FAILED")
 	require.Empty(t, c.calls())
+}
+
+func TestOnlyTheRecordedSourceIsReleased(t *testing.T) {
+	c := newRelease(t)
+	for want, changelog := range map[string]string{
+		"has unreleased changes":        "## Unreleased\nNext\n" + latestEntry,
+		"names no commit":               "## 0.1.0\nCommit abc123.\n",
+		"commit def456 is not recorded": "## " + release.Latest + "\nCommit def456.\n",
+	} {
+		c.write("CHANGELOG.md", changelog)
+		require.Contains(t, c.run(1, releaseScript+"build v"+release.Latest), want)
+	}
 }
 
 func TestIggyImages(t *testing.T) {
