@@ -19,7 +19,7 @@ NEW_PATH := PATH="$$PATH:/nonexistent/$(shell date +%s-$$$$)"
 
 # Many tests wait for timers and sockets, so more packages run at once than there are cores.
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
-# CHANGES, a commit or a range such as main...HEAD, leaves out the packages that it cannot affect.
+# CHANGES, a commit or a range such as origin/main...HEAD, leaves out the packages that it cannot affect.
 TEST = $(NEW_PATH) $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)' )$(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
 
 # With -trimpath, all checkouts share one build cache.
@@ -86,8 +86,9 @@ test-system: .cache/examples/go.work ## the packages that link the whole gateway
 test-full: ## every check for a release, or for a change to storage or leases; needs the real Iggy servers of test-iggy
 	$(MAKE) -j1 --keep-going test test-system lint lint-cgo lint-workflows test-compat test-race test-clients test-iggy simulate mutants
 
-# The race detector otherwise sleeps for a second at the exit of every process.
-test-race test-race-short: export GORACE := atexit_sleep_ms=0 $(GORACE)
+# The race detector otherwise sleeps for a second at the exit of every process. It also remaps the shadow memory of
+# each large allocation instead of overwriting it, and the page faults double the CPU time of the Iggy store's tests.
+test-race test-race-short: export GORACE := atexit_sleep_ms=0 clear_shadow_mmap_threshold=67108864 $(GORACE)
 RACE = $(TEST) -timeout 1h -race -ldflags=-linkmode=internal
 
 test-race: ## all Go tests with the race detector; needs a C compiler
