@@ -35,7 +35,7 @@ func Real(t testing.TB, opts ...Option) *Process {
 	t.Helper()
 	o := collect(opts)
 	binary, logs := findOrSkip(t, o.version), t.TempDir()
-	o.env = append(o.env, o.clockEnvironment(t)...)
+	o.env = append(o.env, o.clockEnvironment(t, binary)...)
 	dir := logs
 	if o.smallDisk {
 		dir = mountSmallDisk(t)
