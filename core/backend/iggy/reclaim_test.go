@@ -52,9 +52,15 @@ func (r trimmable) trim(before int64) {
 	require.NoError(r, err)
 }
 
-// deleteLate sends what a replaced leader could have sent for an earlier first position.
+// deleteLate sends what a replaced leader could have sent for an earlier first position. A busy server
+// can leave the outcome unknown. The pin holds the first position, so a repeated request names the same segments.
 func (r trimmable) deleteLate(count uint32) {
-	require.NoError(r, r.store.server.Capabilities().Segments.DeleteSegments(r.Context(), r.at, 0, count))
+	var err error
+	require.Eventually(r, func() bool {
+		err = r.store.server.Capabilities().Segments.DeleteSegments(r.Context(), r.at, 0, count)
+		return driver.AsUnanswered(err) == nil
+	}, soon, 10*time.Millisecond)
+	require.NoError(r, err)
 }
 
 func (r trimmable) pin() (offset uint64, stored bool) {
