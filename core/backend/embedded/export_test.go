@@ -140,3 +140,6 @@ func (s *Store) ClosedCleanly() bool {
 func (s *Store) WriteUnsynced(text string) {
 	_ = s.meta.Set(schema.EntryKey("test", "unsynced"), []byte(text), kv.Written)
 }
+
+// StopMaintainer ends the background work, so that queued syncs wait for Close.
+func (s *Store) StopMaintainer() { s.maintainer.stop() }

@@ -347,3 +347,29 @@ func (w *faultWorld) verifyLog(t *faultTopic) {
 	}
 	t.records = found // what a consumer has seen must stay, too
 }
+
+// Whichever operation of Close fails, it must not report success unless all records are on the disk.
+func TestCloseReportsAFailedSync(t *testing.T) {
+	t.Parallel()
+	for after := range 10 {
+		w := &faultWorld{T: t, rng: rand.New(rand.NewPCG(6, 1))}
+		w.disk = &faultyDisk{mem: vfs.NewCrashableMem(), rng: rand.New(rand.NewPCG(6, 2))}
+		w.start()
+		w.store.StopMaintainer()
+		topic, err := w.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{"retention.ms": "-1"}})
+		require.NoError(t, err)
+		w.topics = []*faultTopic{{name: "t", policy: "keep", id: backend.Partition{Topic: topic.ID}, records: map[int64]faultRecord{}}}
+		for range 12 { // these fill several segments
+			w.serial++
+			w.append(w.topics[0])
+		}
+		w.disk.plan(after, 1, syscall.EIO)
+		if w.store.Close() == nil {
+			w.allSafe()
+		}
+		w.losePower()
+		w.start()
+		w.verifyLog(w.topics[0])
+		w.kill()
+	}
+}

@@ -178,8 +178,12 @@ func (s *Store) Close() error {
 	}
 	err := s.reopenErr
 	if s.up {
+		failedEarlier := s.failedSync() != nil
 		s.maintainer.stop()
 		err = s.shutDown()
+		if err == nil && !failedEarlier {
+			err = s.failedSync() // a queued sync returns no error, and only takes its partition offline
+		}
 		_ = s.dir.FS.Remove(s.dir.Join(volume.ProbeFile)) // there may be none
 		// The ballast file only reserves disk space, so that the next start works even on a full disk.
 		s.dir.Space.GrowBallastFile(0) // 0: no free space is held back from it
@@ -189,6 +193,18 @@ func (s *Store) Close() error {
 	s.stopSupervisor = nil
 	if err := errors.Join(err, s.dir.Release()); err != nil {
 		return fmt.Errorf("close %s: %w", s.cfg.Dir, err)
+	}
+	return nil
+}
+
+// failedSync returns the error of a partition that a failed fsync has taken offline, or nil.
+func (s *Store) failedSync() error {
+	for _, t := range s.topics.All() {
+		for _, p := range t.Logs() {
+			if err := p.Err(); errors.Is(err, volume.ErrFsync) {
+				return err
+			}
+		}
 	}
 	return nil
 }
