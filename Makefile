@@ -22,17 +22,19 @@ NEW_PATH := PATH="$$PATH:/nonexistent/$(shell date +%s-$$$$)"
 # CHANGES, a commit or a range such as origin/main...HEAD, leaves out the packages that it cannot affect.
 TEST = $(NEW_PATH) $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)' )$(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
 
-# With -trimpath, all checkouts share one build cache.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+# All targets compile with the same flags, so `make test` reuses the work of `make run`.
+# With -trimpath, all checkouts share one build cache. Only a debugger needs DWARF, which takes a tenth of the compiler's time.
+# pebblegozstd spares compiling zstd's C code. grpcnotrace drops gRPC's debug page, whose templates slow linking.
+BUILD_TAGS := pebblegozstd,grpcnotrace
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$(BUILD_TAGS)
 
 # Only the race detector and confluent-kafka-go need cgo, which recompiles every package above net and slows linking.
 export CGO_ENABLED := 0
 test-race test-race-short test-clients test-scale-out test-replaced lint-cgo: CGO_ENABLED := 1
 
 # All checks, and the programs that tests build, have the same tags, so nothing is compiled twice.
-# synctests lets franz-go run in virtual time, and pebblegozstd spares compiling zstd's C code.
-# `make build` has neither: it builds what is released, and only franz-go's client and its few importers differ.
-TAGS := synctests,pebblegozstd
+# synctests lets franz-go run in virtual time. `make build` lacks it, so franz-go's client and its few importers differ.
+TAGS := synctests,$(BUILD_TAGS)
 test test-system test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out \
 	test-replaced test-compat simulate mutants mutate mutate-store generate test-upgrade test-iggy-commands lint-%: GOFLAGS += -tags=$(TAGS)
 
@@ -54,7 +56,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/kafka-gateway
-	$(GO) build -o bin/kafka-gateway ./app/kafka-gateway
+	$(GO) build -ldflags=-w -o bin/kafka-gateway ./app/kafka-gateway
 
 dist: ## build archives, Debian packages and checksums in dist/; VERSION names the version
 	GO=$(GO) scripts/dist.sh
