@@ -25,9 +25,9 @@ func (s *state) assignor() string {
 }
 
 // assign computes a new target assignment if the current one is older than the group epoch. Runs of
-// the assignor are rate-limited in a large group and after a failure. If the assignor fails, the
+// the assignor are rate-limited by interval, in a large group and after a failure. If the assignor fails, the
 // previous target assignment stays.
-func (s *state) assign(now time.Time) error {
+func (s *state) assign(now time.Time, interval time.Duration) error {
 	if !s.AssignmentDue(now) {
 		return nil
 	}
@@ -55,6 +55,9 @@ func (s *state) assign(now time.Time) error {
 	}
 	s.pruneTopics() // drops the topics that the group no longer uses
 	s.RecordAssignment(now, partitionCount)
+	if interval > 0 {
+		s.DelayAssignment(now.Add(interval))
+	}
 	return nil
 }
 

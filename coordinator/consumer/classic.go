@@ -97,7 +97,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	if reason != "" {
 		s.BumpEpoch(now, reason)
 	}
-	_ = s.assign(now) // updates the targets; on failure, it reports the error and keeps the old ones
+	_ = s.assign(now, 0) // updates the targets; on failure, it reports the error and keeps the old ones
 	// reconcile revokes the partitions that are not in the member's target or, if there are none,
 	// gives it the partitions of its target that are free.
 	s.reconcile(m, ownedPartitionsOf(metadata.owned, m.heldTopics()), now)
@@ -235,7 +235,7 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 		return code
 	}
 	s.restartSession(m, now)
-	_ = s.assign(now) // updates the targets, and reports its own errors
+	_ = s.assign(now, 0) // updates the targets, and reports its own errors
 	// awaitsRelease is true if the member is up to date, except that another member still holds a
 	// partition of its target. p.slot().holder is the member that holds p, or nil.
 	awaitsRelease := m.Progress == machine.AwaitingRelease && m.Epoch == s.AssignmentEpoch &&

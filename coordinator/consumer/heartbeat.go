@@ -21,6 +21,8 @@ type Heartbeat struct {
 	// matches a regular expression against the topics. The caller does, and sets Matched.
 	Request        coordinator.ConsumerHeartbeatRequest
 	SessionTimeout time.Duration
+	// AssignmentInterval is the minimum time from a target assignment to the next one.
+	AssignmentInterval time.Duration
 	// Pattern is the regular expression that [Group.PatternToMatch] returned, and Matched holds the
 	// names of the topics that match it. Both are empty if no matching was needed.
 	Pattern string
@@ -106,7 +108,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		s.BumpEpoch(now, bumpReason)
 	}
 	// If the assignor fails, only a new member gets an error. The others keep their assignments.
-	if err := s.assign(now); err != nil && isNew {
+	if err := s.assign(now, h.AssignmentInterval); err != nil && isNew {
 		s.remove(m)
 		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.Epoch, err)
 	}

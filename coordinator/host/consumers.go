@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
 // This file serves the consumer group protocol (KIP-848). The host keeps one entry for each group,
@@ -58,6 +59,7 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 		session, interval = cmp.Or(ownSession, session), cmp.Or(ownInterval, interval)
 	}
 	h := consumer.Heartbeat{Request: r, SessionTimeout: session}
+	h.AssignmentInterval = groupconfig.ConsumerAssignmentInterval.In(groupconfig.Of(c.settings, r.Group))
 	result, saved := c.heartbeat(&h)
 	if result.Code == coordinator.CoordinatorNotAvailable { // a limit on groups, members or memory was hit
 		c.sweepExpired() // frees the capacity that expired members of all groups still hold

@@ -44,7 +44,7 @@ func NewCatalog(defaults map[string]string) (*Catalog, error) {
 	if err := errors.Join(faults...); err != nil {
 		return nil, fmt.Errorf("defaults of topic configs: %w", err)
 	}
-	c.byName[MirrorSource], c.byName[Format], c.byName[Rewrite] = &mirrorSource, &iggyFormat, &iggyRewrite
+	addUnlisted(c.byName)
 	c.static, c.plain, c.entries = c.defs, c.resolve(nil), plainEntries(c.defs)
 	return c, nil
 }

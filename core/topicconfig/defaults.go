@@ -64,7 +64,8 @@ func (c *Catalog) With(defaults Defaults) (*Catalog, error) {
 			}
 		}
 	}
-	next := &Catalog{defs: slices.Clone(c.static), static: c.static, defaults: defaults, byName: map[string]*Definition{MirrorSource: &mirrorSource, Format: &iggyFormat, Rewrite: &iggyRewrite}}
+	next := &Catalog{defs: slices.Clone(c.static), static: c.static, defaults: defaults, byName: map[string]*Definition{}}
+	addUnlisted(next.byName)
 	for i := range next.defs {
 		d := &next.defs[i]
 		next.byName[d.Name] = d

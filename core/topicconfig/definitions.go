@@ -130,6 +130,19 @@ func kafka44() []Definition {
 	}
 }
 
+// internalSegmentBytes is accepted by Kafka, but missing from its documentation.
+var internalSegmentBytes = define("internal.segment.bytes", int32s, "", nil, "").
+	shown("Segment size without a minimum, for Kafka's own tests.")
+
+// unlisted holds the configs that are shown only for topics that have them.
+var unlisted = []*Definition{&iggyFormat, &iggyRewrite, &internalSegmentBytes, &mirrorSource}
+
+func addUnlisted(byName map[string]*Definition) {
+	for _, d := range unlisted {
+		byName[d.Name] = d
+	}
+}
+
 // The configs that code refers to by name.
 const (
 	MaxMessageBytes     = "max.message.bytes"

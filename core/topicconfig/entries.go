@@ -50,11 +50,23 @@ func (c *Catalog) Entries(overrides map[string]string) []Entry {
 		own := Synonym{e.Name, e.Value, e.Source}
 		e.Synonyms = append([]Synonym{own}, e.Synonyms...)
 	}
-	for _, d := range []*Definition{&iggyFormat, &iggyRewrite, &mirrorSource} {
+	for _, d := range unlisted {
 		if value, ok := overrides[d.Name]; ok {
 			own := Synonym{d.Name, d.canonical(value), kmsg.ConfigSourceDynamicTopicConfig}
 			at := slices.IndexFunc(entries, func(e Entry) bool { return e.Name > d.Name })
 			entries = slices.Insert(entries, at, Entry{own.Name, own.Value, d.Type, own.Source, []Synonym{own}, d.Documentation})
+		}
+	}
+	return entries
+}
+
+// AsDefaults changes the source of the named entries to Kafka's default, and returns entries. Tools
+// such as Terraform try to remove every config of the topic itself that their user has not declared.
+func AsDefaults(entries []Entry, names []string) []Entry {
+	for i := range entries {
+		if e := &entries[i]; slices.Contains(names, e.Name) {
+			e.Source = kmsg.ConfigSourceDefaultConfig
+			e.Synonyms = []Synonym{{e.Name, e.Value, e.Source}}
 		}
 	}
 	return entries

@@ -154,7 +154,7 @@ func list(name, documentation string) Key[[]string] {
 
 // Definitions returns all configs, sorted by name.
 func Definitions(cfg coordinator.Config) []Definition {
-	all := slices.Concat(shareDefinitions, streamsDefinitions, []Definition{StreamsInitialRebalanceDelay(cfg).Definition})
+	all := slices.Concat(consumerDefinitions, shareDefinitions, streamsDefinitions, []Definition{StreamsInitialRebalanceDelay(cfg).Definition})
 	for _, t := range allTimeouts {
 		session, heartbeat := t.keys(cfg)
 		all = append(all, session.Definition, heartbeat.Definition)

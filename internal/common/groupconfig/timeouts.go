@@ -66,6 +66,11 @@ func TimeoutLimits(t Timeouts, cfg coordinator.Config) map[string]string {
 	}
 }
 
+// ConsumerAssignmentInterval applies to groups with the consumer protocol.
+var ConsumerAssignmentInterval = assignmentInterval("consumer")
+
+var consumerDefinitions = []Definition{ConsumerAssignmentInterval.Definition, assignorOffload("consumer").Definition}
+
 // assignmentInterval and assignorOffload return the two configs of a type's assignor.
 func assignmentInterval(groupType string) Key[time.Duration] {
 	return millis(groupType+".assignment.interval.ms", "Minimum time between two target assignments.", 0, limits{0, 0, 15_000})
