@@ -139,6 +139,8 @@ type Commit struct {
 	Partitions []Partition
 	// ClassicOnly is set if the request's version predates member epochs.
 	ClassicOnly bool
+	// Transactional is set for TxnOffsetCommit.
+	Transactional bool
 }
 
 // Topic is a topic whose partitions can be assigned.

@@ -10,7 +10,10 @@ import (
 )
 
 // Coordinator keeps groups in memory. Create one with [New].
-type Coordinator struct{ *host.Host }
+type Coordinator struct {
+	*host.Host
+	advice *advice // nil without a log
+}
 
 var _ coordinator.Coordinator = (*Coordinator)(nil)
 
@@ -35,7 +38,7 @@ func WithFirstEpoch(next func() int32) Option { return host.WithFirstEpoch(next)
 
 // New returns a coordinator without groups. The configuration must be valid.
 func New(cfg coordinator.Config, opts ...Option) *Coordinator {
-	return &Coordinator{host.New(cfg, append([]Option{WithFirstEpoch(randomEpoch)}, opts...)...)}
+	return &Coordinator{Host: host.New(cfg, append([]Option{WithFirstEpoch(randomEpoch)}, opts...)...)}
 }
 
 // AwaitedMembers implements [coordinator.RebalanceWatcher].

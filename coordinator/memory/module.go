@@ -16,7 +16,7 @@ var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins
 	if err != nil {
 		return nil, err
 	}
-	return New(cfg, options...), nil
+	return New(cfg, options...).advising(plugins.Log), nil
 }))
 
 // Candidate registers the memory coordinator with package chosen, which creates the coordinator that
@@ -25,6 +25,6 @@ var Candidate = fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (c
 	options, err := plugins.Options(cfg)
 	return chosen.Out{Candidate: chosen.Candidate{
 		Name: "memory",
-		Make: func() coordinator.Coordinator { return New(cfg, options...) },
+		Make: func() coordinator.Coordinator { return New(cfg, options...).advising(plugins.Log) },
 	}}, err
 })
