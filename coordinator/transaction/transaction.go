@@ -109,6 +109,10 @@ type OffsetsRequest struct {
 	// VolatileGroup reports that the group loses its members when the gateway restarts. Offsets
 	// of records consumed before a restart then get UnknownMemberID, and the producer must abort.
 	VolatileGroup bool
+	// MemberID names the consumer that has read the records, if the request does.
+	MemberID string
+	// SelfAssigned reports that the request names no member, and that the volatile group has none.
+	SelfAssigned bool
 }
 
 // Offset is a group's position in one partition.

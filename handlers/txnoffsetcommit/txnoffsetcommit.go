@@ -81,6 +81,8 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		Offsets:       offsets,
 		AddGroup:      req.Version >= addsGroupSince,
 		VolatileGroup: c.groupsInMemory,
+		MemberID:      req.MemberID,
+		SelfAssigned:  c.groupsInMemory && req.MemberID == "" && c.checkCommit(ctx, req, offsets) == coordinator.None,
 		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
 	for _, to := range codes {
@@ -159,13 +161,18 @@ func (c committer) checkRequest(ctx context.Context, call handler.Call, req *kms
 	return 0
 }
 
-// checkMember checks group membership as OffsetCommit does, with Kafka's exceptions for
-// transactions.
-func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) coordinator.Code {
+// checkCommit checks group membership as OffsetCommit does.
+func (c committer) checkCommit(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) coordinator.Code {
 	partitions := lists.Map(offsets, func(o transaction.Offset) coordinator.Partition { return coordinator.Partition(o.Partition) })
-	code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
-		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, Commit: &coordinator.Commit{Partitions: partitions},
+	return c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
+		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
+		Commit: &coordinator.Commit{Partitions: partitions, Transactional: true},
 	})
+}
+
+// checkMember is checkCommit with Kafka's exceptions for transactions.
+func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) coordinator.Code {
+	code := c.checkCommit(ctx, req, offsets)
 	anonymous := req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
 	switch {
 	case code == coordinator.UnknownMemberID && anonymous:

@@ -29,9 +29,11 @@ func (h *Host) transition(ctx context.Context, e *entry, next *state.State) tran
 	}
 	h.install(e, next)
 	e.saved, e.hitLimit = saveRequired, false
-	// inputStatus tracks whether the producer may be processing records that it consumed before the
+	// input tracks whether the producer may be processing records that it consumed before the
 	// gateway restarted. Committing their offsets could break exactly-once processing.
-	e.inputStatus = e.inputStatus.after(next)
+	for _, rewound := range e.input.advance(next) {
+		h.evidence.trust(rewound, time.Now())
+	}
 	return h.finishOutstanding(ctx, e)
 }
 

@@ -40,9 +40,12 @@
 //   - Was open at the restart, and sends offsets: Refused, whichever consumer it names, or none.
 //   - Names a consumer with its member ID and generation or epoch from before the restart: Refused by the
 //     membership check, even after that consumer has rejoined.
-//   - Sends the first offsets of a producer from before the restart: Refused within transactions.max_timeout of
-//     the restart, because the gateway learns of a transaction only with its first record. Later, refused if
-//     another client has committed or sent an offset for one of the partitions since.
+//   - Has a producer from before the restart, and sends an offset for a partition in which the group had
+//     uncommitted records then: Refused until its consumer has aborted once, with any producer. Later than
+//     transactions.max_timeout after the restart, refused only if another client has committed or sent an
+//     offset for the partition since.
+//   - Sends an offset for a partition without such records: Refused only if another consumer has evidently
+//     processed the same new records, and one of the two may not have noticed the restart.
 //   - Sends an offset for a partition whose offset has been pending since before the restart: Refused.
 //
 // The error is UNKNOWN_MEMBER_ID, or that of the membership check. Clients that send TxnOffsetCommit before

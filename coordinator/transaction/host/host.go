@@ -39,6 +39,7 @@ type Host struct {
 	store   Store
 	log     *zap.Logger
 	outages Outages // time that does not count towards transaction timeouts
+	inputs  Inputs  // may be nil
 
 	table         *table
 	pending       pendingOffsets
@@ -54,6 +55,8 @@ type Host struct {
 	expiredEarly atomic.Uint64
 	// started is when the states were loaded. It is set before the flag loaded becomes true.
 	started time.Time
+	// evidence is set with started. It stays nil if no state was loaded.
+	evidence *evidence
 	// epochsUnchecked is set until the producer epochs in the loaded states have been compared with
 	// those that the partitions have seen.
 	epochsUnchecked bool
@@ -92,6 +95,9 @@ func (h *Host) Start(ctx context.Context) error {
 	err := h.recover(ctx)
 	if errors.Is(err, format.ErrNewer) {
 		return err
+	}
+	if h.evidence != nil {
+		h.evidence.awaitSnapshot()
 	}
 	h.mayHaveOrphans.Store(err != nil)
 	h.tasks.Go(func(context.Context) { h.recoverAndRepair(err) })
@@ -174,6 +180,10 @@ func (h *Host) load(ctx context.Context) error {
 		}
 	}
 	h.started, h.epochsUnchecked = time.Now(), len(states) > 0
+	if len(states) > 0 {
+		h.evidence = newEvidence(h.started, h.inputs)
+		h.tasks.Go(h.evidence.snapshot)
+	}
 	// Install the states oldest first, because the table evicts idle IDs in the order in which they
 	// were added.
 	byLastUpdate := func(a, b string) int { return states[a].Updated.Compare(states[b].Updated) }
@@ -185,9 +195,9 @@ func (h *Host) load(ctx context.Context) error {
 		h.resumeTimeout(e, s)
 		// Record that the transaction's pending offsets date from before the restart.
 		h.pending.markLoaded(id, s)
-		// inputStatus tracks whether the application may have consumed the transaction's input
+		// input tracks whether the application may have consumed the transaction's input
 		// records before the restart, in which case the transaction may be unsafe to commit.
-		e.inputStatus = loadedInputStatus(s)
+		e.input = loadedInput(s)
 		h.scheduleAndUnlock(e) // sets the timer for the entry's next background task
 	}
 	return nil

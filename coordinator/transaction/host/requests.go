@@ -108,9 +108,13 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		// With the memory group coordinator, transactions survive a restart but groups do not. Another
 		// consumer may then have read the same records, so committing these offsets could process
 		// them twice.
-		if err := h.checkStaleInput(e, r, committed); err != nil {
-			h.warn(ctx, "refusing offsets that may be stale; the application must abort the transaction", e, err)
-			return transaction.UnknownMemberID
+		check, needed := h.newInputCheck(e, r, next)
+		if needed {
+			if err := check.run(ctx, committed); err != nil {
+				check.noteRefusal(ctx)
+				h.warn(ctx, "refusing offsets that may be stale; the application must abort the transaction", e, err)
+				return transaction.UnknownMemberID
+			}
 		}
 		if code := h.admitOffsets(ctx, e, next, r.Group); code != transaction.None {
 			return code
@@ -126,10 +130,8 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		}
 		if e.state.Load() != next { // the offsets were refused, so they are no longer pending
 			h.pending.replace(e.id, next, s)
-		} else {
-			// These offsets passed checkStaleInput, so from now on the producer is trusted to work
-			// on records that it has read since the restart.
-			e.inputStatus = inputAfterRestart
+		} else if needed {
+			check.noteAcceptance()
 		}
 		return code
 	})

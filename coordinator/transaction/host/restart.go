@@ -1,11 +1,13 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // This file protects exactly-once processing when the gateway restarts and loses its groups, as it
@@ -18,12 +20,23 @@ import (
 //  2. The gateway restarts. The transaction survives, but the group does not.
 //  3. Instance B joins the new group, is assigned the partition, and also reads offsets 0 to 9.
 //
-// If both transactions committed, those records would be processed twice. So TxnOffsetCommit is
-// rejected if its producer may have read its input before the restart.
+// If both transactions committed, those records would be processed twice. The usual check of the
+// group's generation is not enough: TxnOffsetCommit may name no group member, or one that has since
+// rejoined. Nor need the transaction be open at the restart, because clients begin one without telling
+// the coordinator. So the request is refused if its consumer may have read the input before the restart.
+// The application then aborts, and rewinds its consumer.
+//
+// Refusals must be rare, however. Spring Kafka takes another producer from a pool for each attempt, and
+// skips a record after ten. Other frameworks exit at the first. So a refusal needs evidence, which is
+// that the partition had uncommitted records at the restart, and it is the consumer that an abort clears.
 
-// inputStatus records whether a producer may be working on records that were read before the
-// restart. The usual check of the group's generation cannot detect that: TxnOffsetCommit may name
-// no group member, or one that has since rejoined.
+var (
+	errOpenAtRestart = errors.New("the transaction was open when the gateway restarted and lost its groups")
+	errOldInput      = errors.New("the consumer may have read these records before the gateway restarted and lost its groups")
+	errTwoConsumers  = errors.New("a partition has had two consumers since the gateway restarted and lost its groups")
+)
+
+// inputStatus is what a producer's own history says about its input.
 //
 // Offsets that TxnOffsetCommit added before the restart (which are "pending" until the transaction
 // ends) may still commit. They passed the generation check then, and consumers that require stable
@@ -31,65 +44,140 @@ import (
 type inputStatus int8
 
 const (
-	// inputAfterRestart means that the input is safe. Since the restart, the producer has been
-	// initialized, has had offsets accepted, or has aborted, after which an application rewinds its
-	// consumer and reads again.
+	// inputAfterRestart means that the producer has been initialized since the restart. An application
+	// that starts must not be refused.
 	inputAfterRestart inputStatus = iota
-	// inputUnknown means that the producer was initialized before the restart, but had no open
-	// transaction then. Its input may still predate the restart, because clients begin a
-	// transaction without telling the coordinator.
+	// inputRewound means that the producer has aborted, but not for which current member. That is taken
+	// to be the next one that it names, because a classic member rejoins under a new ID.
+	inputRewound
+	// inputUnknown means that the producer is older than the restart. It depends on the consumer.
 	inputUnknown
 	// inputBeforeRestart means that the ongoing transaction was already open at the restart.
 	inputBeforeRestart
 )
 
-// loadedInputStatus returns the status for a transaction state that was loaded from the store.
-func loadedInputStatus(s *state.State) inputStatus {
-	if s.Phase == transaction.Ongoing {
-		return inputBeforeRestart
-	}
-	return inputUnknown
+// producerInput is an entry's part of this check.
+type producerInput struct {
+	status inputStatus
+	// accepted is set once the producer has had offsets accepted since the restart.
+	accepted bool
+	// refused holds the consumers that will rewind when the ongoing transaction aborts.
+	refused []consumerKey
+	// refusedMember is set if that is a current member of its group.
+	refusedMember bool
 }
 
-// after returns the new status when the transactional ID moves to the state next, which is nil if
-// the ID is removed.
-func (status inputStatus) after(next *state.State) inputStatus {
+// loadedInput returns the value for a transaction state that was loaded from the store.
+func loadedInput(s *state.State) producerInput {
+	if s.Phase == transaction.Ongoing {
+		return producerInput{status: inputBeforeRestart}
+	}
+	return producerInput{status: inputUnknown}
+}
+
+// advance follows the transactional ID to the state next, which is nil if the ID is removed. It returns
+// the consumers that have rewound.
+func (in *producerInput) advance(next *state.State) (rewound []consumerKey) {
 	switch {
-	case next == nil, next.Phase == transaction.Empty, next.Phase == transaction.PrepareAbort:
-		return inputAfterRestart
+	case next == nil, next.Phase == transaction.Empty:
+		in.status, rewound = inputAfterRestart, in.refused
+	case next.Phase == transaction.PrepareAbort && in.refusedMember:
+		in.status, rewound = min(in.status, inputUnknown), in.refused
+	case next.Phase == transaction.PrepareAbort:
+		in.status, rewound = min(in.status, inputRewound), in.refused
 	case next.Phase == transaction.PrepareCommit:
 		// The old transaction is over, but the application may have buffered more old input.
-		return min(status, inputUnknown) // inputBeforeRestart becomes inputUnknown; the others stay
+		in.status = min(in.status, inputUnknown)
+	default:
+		return nil
 	}
-	return status
+	in.refused, in.refusedMember = nil, false
+	return rewound
 }
 
-// checkStaleInput returns an error if the offsets in r may be for input from before the restart, or
-// conflict with such offsets. committed holds the group's committed offsets for the request's
-// partitions, and h.started is the time of the restart. The entry must be locked.
-func (h *Host) checkStaleInput(e *entry, r transaction.OffsetsRequest, committed map[transaction.Partition]state.Committed) error {
-	switch {
-	case !r.VolatileGroup: // the group survives restarts
-		return nil
-	case e.inputStatus == inputBeforeRestart:
-		return errors.New("the transaction was open when the gateway restarted and lost its groups")
-	case e.inputStatus == inputUnknown && time.Since(h.started) < h.cfg.MaxTimeout:
-		return errors.New("the producer may have begun the transaction before the gateway restarted and lost its groups")
+// inputCheck is the check of one TxnOffsetCommit request. The producer's entry must be locked.
+type inputCheck struct {
+	request  transaction.OffsetsRequest
+	producer *producerInput
+	evidence *evidence
+	pending  *pendingOffsets
+	// began is the start of the transaction.
+	began time.Time
+	// late is set once the restart is longer ago than any transaction may take.
+	late bool
+}
+
+// newInputCheck returns the check of a request that leads to the state next. It returns false if
+// the group survives restarts, or if no producer is older than the restart.
+func (h *Host) newInputCheck(e *entry, r transaction.OffsetsRequest, next *state.State) (inputCheck, bool) {
+	if !r.VolatileGroup || h.evidence == nil {
+		return inputCheck{}, false
 	}
-	// Reject the offsets if another consumer has evidently read the same partition:
-	//
-	//   - With inputUnknown, this producer has sent no offsets since the restart. So any offset that is
-	//     pending, or was committed since then, is another producer's.
-	//   - With inputAfterRestart, only offsets that have been pending since before the restart
-	//     conflict. This producer's consumer may have read the same records, unless it requires
-	//     stable offsets.
-	unknown := e.inputStatus == inputUnknown
-	// If the second argument is true, partitions considers only transactions loaded at the restart.
-	pending := h.pending.partitions(r.Group, !unknown)
-	for _, o := range r.Offsets {
-		if pending[o.Partition] || unknown && committed[o.Partition].Time > h.started.UnixMilli() {
-			return errors.New("a partition has had two consumers since the gateway restarted and lost its groups")
+	return inputCheck{
+		request: r, producer: &e.input, evidence: h.evidence, pending: &h.pending,
+		began: next.Started, late: time.Since(h.started) >= h.cfg.MaxTimeout,
+	}, true
+}
+
+// run returns an error if the offsets may be for input from before the restart, or conflict with such
+// offsets. committed holds the group's committed offsets for the request's partitions.
+func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition]state.Committed) error {
+	if c.producer.status == inputBeforeRestart {
+		return errOpenAtRestart
+	}
+	group := c.request.Group
+	pendingAtRestart, pending := c.pending.partitions(group, true), c.pending.partitions(group, false)
+	var conflict error
+	for _, o := range c.request.Offsets {
+		if pendingAtRestart[o.Partition] { // this consumer may have read the same records
+			return errTwoConsumers
+		}
+		sent := c.sending(o)
+		// The loop goes on after a conflict, so that one refusal settles all partitions.
+		if c.evidence.overlaps(group, o.Partition, sent, committed[o.Partition], pending[o.Partition]) {
+			conflict = errTwoConsumers
+		}
+		switch {
+		case conflict != nil, sent.trusted, !c.evidence.hadInput(ctx, group, o.Partition):
+		case !c.late:
+			conflict = errOldInput
+		case pending[o.Partition], c.evidence.sinceRestart(committed[o.Partition]):
+			conflict = errTwoConsumers
 		}
 	}
-	return nil
+	return conflict
+}
+
+func (c inputCheck) sending(o transaction.Offset) sending {
+	consumer := c.evidence.consumerOf(c.request, o.Partition)
+	trusted := c.producer.status <= inputRewound || c.late && c.producer.accepted || c.evidence.trusts(consumer, c.began)
+	return sending{consumer: consumer, offset: o.Offset, began: c.began, trusted: trusted}
+}
+
+// noteRefusal records whose input the producer's abort will discard. A member that the group does not
+// know is left out, because it goes on reading partitions that it has lost.
+func (c inputCheck) noteRefusal(ctx context.Context) {
+	r := c.request
+	if r.CheckMember != nil && r.CheckMember(ctx) != transaction.None {
+		return
+	}
+	consumers := lists.Map(r.Offsets, func(o transaction.Offset) consumerKey { return c.evidence.consumerOf(r, o.Partition) })
+	c.producer.refused, c.producer.refusedMember = lists.Distinct(consumers), r.MemberID != ""
+}
+
+// noteAcceptance records offsets that have become pending. A member that passed only because these
+// partitions had no old input is not trusted yet, because its other partitions may have some.
+func (c inputCheck) noteAcceptance() {
+	c.producer.accepted = true
+	isMember := c.request.MemberID != ""
+	for _, o := range c.request.Offsets {
+		sent := c.sending(o)
+		c.evidence.record(c.request.Group, o.Partition, sent)
+		if isMember && sent.trusted {
+			c.evidence.trust(sent.consumer, c.began)
+		}
+	}
+	if isMember && c.producer.status == inputRewound {
+		c.producer.status = inputUnknown
+	}
 }

@@ -46,9 +46,9 @@ type entry struct {
 	lock    chan struct{}
 	saved   saveStatus
 	counted usage // what the entry currently contributes to table.total
-	// inputStatus records whether the producer may be processing records that it consumed before the
+	// input records whether the producer may be processing records that it consumed before the
 	// coordinator restarted; see restart.go.
-	inputStatus inputStatus
+	input producerInput
 	// hitLimit is set if a limit has refused a request since the state last changed.
 	hitLimit bool
 	timer    *time.Timer

@@ -1,0 +1,92 @@
+package transactions
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+const (
+	// inputsTimeout bounds the snapshot, and each read.
+	inputsTimeout   = 5 * time.Second
+	snapshotWorkers = 16
+	// markerBytes is the size of a read that expects only transaction markers.
+	markerBytes = 16 << 10
+)
+
+// inputs implements host.Inputs on a backend.
+type inputs struct {
+	backend backend.Backend
+	topics  map[uuid.UUID][]snapshotBounds // by partition index
+	err     error                          // why the topics are unknown
+}
+
+type snapshotBounds struct {
+	backend.Bounds
+	err error
+}
+
+func (in *inputs) Snapshot(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, inputsTimeout)
+	defer cancel()
+	topics, err := in.backend.AllTopics(ctx)
+	in.topics, in.err = map[uuid.UUID][]snapshotBounds{}, err
+	var workers errgroup.Group
+	workers.SetLimit(snapshotWorkers)
+	for _, topic := range topics {
+		if topic.Internal { // its offsets do not outlive the gateway
+			continue
+		}
+		partitions := make([]snapshotBounds, topic.Partitions)
+		in.topics[topic.ID] = partitions
+		for index := range topic.Partitions {
+			workers.Go(func() error {
+				partitions[index] = in.bounds(ctx, backend.Partition{Topic: topic.ID, Index: index})
+				return nil
+			})
+		}
+	}
+	_ = workers.Wait() // each partition has its own error
+}
+
+func (in *inputs) bounds(ctx context.Context, p backend.Partition) snapshotBounds {
+	if err := ctx.Err(); err != nil {
+		return snapshotBounds{err: err}
+	}
+	bounds, err := in.backend.Bounds(ctx, p)
+	return snapshotBounds{bounds, err}
+}
+
+// HadRecords does not count transaction markers: most applications commit the offset after their last
+// record, which is that of its marker. A gap counts, because compaction may have made it since.
+func (in *inputs) HadRecords(ctx context.Context, p transaction.Partition, from int64) (bool, error) {
+	partitions := in.topics[p.Topic]
+	if int(p.Index) >= len(partitions) {
+		return false, in.err
+	}
+	ctx, cancel := context.WithTimeout(ctx, inputsTimeout)
+	defer cancel()
+	then := partitions[p.Index]
+	var unread []byte
+	for next := max(from, then.Start); next < then.End; next++ {
+		var err error
+		if len(unread) == 0 {
+			unread, _, err = in.backend.Read(ctx, backend.Read{Partition: backend.Partition(p), Offset: next, MaxBytes: markerBytes})
+		}
+		if err != nil || len(unread) == 0 { // a batch that is too large for the read is no marker
+			return true, err
+		}
+		batch, rest, err := record.Parse(unread)
+		if err != nil || !batch.Control() || batch.BaseOffset != next {
+			return true, err
+		}
+		unread = rest
+	}
+	return false, then.err
+}
