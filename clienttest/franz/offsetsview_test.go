@@ -58,6 +58,9 @@ func TestConsumerOffsetsTopic(t *testing.T) {
 		_, err = admin.DeleteGroup(ctx, "billing")
 		require.NoError(t, err)
 		expect("billing", -1)
+		tombstone := monitor.PollRecords(ctx, 1).Records()[0]
+		require.Equal(t, (&kmsg.GroupMetadataKey{Version: 2, Group: "billing"}).AppendTo(nil), tombstone.Key)
+		require.Nil(t, tombstone.Value)
 
 		session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(addr), kgo.TransactionalID("t"), kgo.ConsumerGroup("etl"), kgo.ConsumeTopics("orders"))
 		require.NoError(t, err)

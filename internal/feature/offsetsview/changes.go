@@ -89,12 +89,29 @@ func (v *View) publish(ctx context.Context, session uint64, group string, read f
 	lock := &v.publishing[maphash.String(v.seed, group)%uint64(len(v.publishing))]
 	lock.Lock()
 	defer lock.Unlock()
-	entries, err := read(ctx, newScanner(v.Backend))
+	s := newScanner(v.Backend)
+	entries, err := read(ctx, s)
+	if err == nil {
+		entries, err = v.withGroupTombstone(ctx, s, group, entries)
+	}
 	if err != nil {
 		v.log.reset()
 		return
 	}
 	v.log.append(session, entries)
+}
+
+// withGroupTombstone adds the tombstone of the group itself to changes that have removed its last offset.
+// Burrow ignores the tombstones of offsets, and would report the group as failing until its own expiry.
+func (v *View) withGroupTombstone(ctx context.Context, s *scanner, group string, changes []entry) ([]entry, error) {
+	if !slices.ContainsFunc(changes, func(e entry) bool { return e.tombstone }) {
+		return changes, nil
+	}
+	left, err := s.entries(ctx, group, nil)
+	if err != nil || len(left) > 0 {
+		return changes, err
+	}
+	return append(changes, v.tombstone(entry{key: key{group: group}})), nil
 }
 
 // DeleteOffsets implements backend.Offsets.

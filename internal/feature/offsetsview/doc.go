@@ -19,6 +19,7 @@
 //   - A commit: OffsetCommitKey version 1 and OffsetCommitValue version 3.
 //   - A commit in a transaction: The same, when the transaction commits. Aborted offsets never appear.
 //   - An offset is deleted or expires, or its group or topic is deleted: A tombstone.
+//   - A group loses its last offset in one of these ways: Also a tombstone with GroupMetadataKey version 2.
 //
 // The topic is listed once an offset has been committed or a client has asked for it by name. The console and
 // the topic metrics leave it out. Writes, deletions and config changes fail with INVALID_TOPIC_EXCEPTION.

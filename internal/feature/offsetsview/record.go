@@ -11,10 +11,11 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// The versions of OffsetCommitKey and OffsetCommitValue. Every lag monitor reads these.
+// The versions of OffsetCommitKey, OffsetCommitValue and GroupMetadataKey. Every lag monitor reads these.
 const (
-	keyVersion   = 1
-	valueVersion = 3
+	keyVersion      = 1
+	valueVersion    = 3
+	groupKeyVersion = 2
 )
 
 const (
@@ -41,7 +42,7 @@ func comparePartitions(a, b backend.Partition) int {
 // entry is one record of the view. A tombstone has only the CommitTime of its offset set.
 type entry struct {
 	key
-	topic     string
+	topic     string // empty in the tombstone of a whole group
 	offset    backend.CommittedOffset
 	tombstone bool
 }
@@ -57,6 +58,9 @@ func (e *entry) encodable() bool {
 }
 
 func (e *entry) appendKey(b []byte) []byte {
+	if e.topic == "" {
+		return appendString(binary.BigEndian.AppendUint16(b, groupKeyVersion), e.group)
+	}
 	b = binary.BigEndian.AppendUint16(b, keyVersion)
 	b = appendString(appendString(b, e.group), e.topic)
 	return binary.BigEndian.AppendUint32(b, uint32(e.partition.Index)) // #nosec G115 -- the bits of a signed field

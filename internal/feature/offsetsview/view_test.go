@@ -53,9 +53,10 @@ func commit(t require.TestingT, b backend.Backend, group string, of backend.Topi
 
 // monitor reads the view as a lag monitor does.
 type monitor struct {
-	position int64
-	offsets  map[string]int64
-	seen     []string
+	position  int64
+	offsets   map[string]int64
+	seen      []string
+	forgotten []string // the groups that got a tombstone
 }
 
 // poll reads one batch and consumes at most limit records. It reports whether any are left.
@@ -86,6 +87,11 @@ func (m *monitor) poll(t require.TestingT, v *View, limit int) bool {
 }
 
 func (m *monitor) apply(t require.TestingT, r *record.Record) {
+	if group := new(kmsg.GroupMetadataKey); group.ReadFrom(r.Key) == nil && group.Version == 2 {
+		require.Nil(t, r.Value)
+		m.forgotten = append(m.forgotten, group.Group)
+		return
+	}
 	var k kmsg.OffsetCommitKey
 	require.NoError(t, k.ReadFrom(r.Key))
 	name, value := fmt.Sprintf("%s/%s/%d", k.Group, k.Topic, k.Partition), kmsg.OffsetCommitValue{Offset: -1}
@@ -140,6 +146,13 @@ func TestCommitsAndDeletionsAppear(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, v.DeleteTopic(ctx, other.ID))
 	require.Equal(t, []string{"a/orders/0=-1", "b/orders/1=-1", "c/other/0=-1", "d/other/0=-1"}, m.drain(t, v))
+	require.Equal(t, []string{"a", "b", "c", "d"}, m.forgotten)
+
+	commit(t, v, "e", orders, 0, 8, "")
+	commit(t, v, "e", orders, 1, 9, "")
+	commit(t, v, "e", orders, 0, -1, "")
+	require.Len(t, m.drain(t, v), 3)
+	require.NotContains(t, m.forgotten, "e", "it has another offset")
 
 	_, _, err = v.Read(ctx, backend.Read{Partition: partition, Offset: m.position + 1})
 	require.ErrorIs(t, err, backend.ErrOffsetOutOfRange)
