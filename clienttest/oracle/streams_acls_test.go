@@ -50,6 +50,7 @@ var allowedOfACLs = []allowance{
 	{`create with an any.*`, `.*ErrorMessage`, `null`, `""`, "the same"},
 	{`create with an any.*`, `.*ErrorCode`, `-1`, `42`, "the same"},
 	{`create with an any.*`, `.*ErrorMessage`, `null`, `"Invalid .*`, "the same"},
+	{`describe an? (type 8|pattern 5|operation 99|permission 4).*`, `Error(Code|Message)`, `0|""`, `42|"Unknown .*`, "an empty list would say that nobody has access"},
 	{`.* unknown 0 .*`, `.*`, `closed|absent`, `.*`, "UNKNOWN is answered as other values that nobody knows; Kafka closes"},
 }
 

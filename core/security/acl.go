@@ -3,6 +3,7 @@ package security
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -51,4 +52,19 @@ type ACLs interface {
 type DeletedACLs struct {
 	ACLs []ACL
 	Err  error
+}
+
+// Validate returns INVALID_REQUEST if the filter has an unknown resource type, pattern type, operation
+// or permission type.
+func (f ACLFilter) Validate() error {
+	const twoPhaseCommit = 15 // the last operation of Kafka 4.4
+	switch {
+	case f.Type < kmsg.ACLResourceTypeAny, f.Type > kmsg.ACLResourceTypeUser,
+		f.Pattern < kmsg.ACLResourcePatternTypeAny, f.Pattern > kmsg.ACLResourcePatternTypePrefixed:
+		return Refuse(kerr.InvalidRequest, "Unknown patternFilter.")
+	case f.Operation < kmsg.ACLOperationAny, f.Operation > twoPhaseCommit,
+		f.Permission < kmsg.ACLPermissionTypeAny, f.Permission > kmsg.ACLPermissionTypeAllow:
+		return Refuse(kerr.InvalidRequest, "Unknown entryFilter.")
+	}
+	return nil
 }

@@ -50,10 +50,16 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, &text
 		return resp, nil
 	}
-	acls, err := d.acls.DescribeACLs(ctx, security.ACLFilter{
+	filter := security.ACLFilter{
 		Type: req.ResourceType, Pattern: req.ResourcePatternType, Name: req.ResourceName,
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, Permission: req.PermissionType,
-	})
+	}
+	// An empty list would tell an auditor that nobody has access.
+	if err := filter.Validate(); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = errcode.Refusal(err)
+		return resp, nil
+	}
+	acls, err := d.acls.DescribeACLs(ctx, filter)
 	if err != nil {
 		// errcode.Refusal converts an error to a Kafka error code and message.
 		resp.ErrorCode, resp.ErrorMessage = errcode.Refusal(err)

@@ -96,3 +96,19 @@ func TestSpent(t *testing.T) {
 	t.Parallel()
 	handlertest.Spent(t, New(aclstest.Open(t)), every(3))
 }
+
+func TestUnknownValuesInAFilterAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, value := range []int8{-1, 0, 16} {
+		requests := []*kmsg.DescribeACLsRequest{every(3), every(3), every(3), every(3)}
+		requests[0].ResourceType = kmsg.ACLResourceType(value)
+		requests[1].ResourcePatternType = kmsg.ACLResourcePatternType(value)
+		requests[2].Operation = kmsg.ACLOperation(value)
+		requests[3].PermissionType = kmsg.ACLPermissionType(value)
+		for _, req := range requests {
+			resp, err := New(found{}).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, req)
+			require.NoError(t, err)
+			require.Equal(t, kerr.InvalidRequest.Code, resp.(*kmsg.DescribeACLsResponse).ErrorCode, "%+v", req)
+		}
+	}
+}

@@ -3,27 +3,12 @@ package acls
 import (
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
 )
 
 // This file matches ACLs against the filters of DescribeAcls and DeleteAcls requests.
-
-// checkFilter returns an error if a DeleteAcls filter has an unknown resource type, pattern type,
-// operation or permission type. Each call of knownOrZero passes the highest valid value of an enum, and
-// returns 0, which is Kafka's UNKNOWN, for anything out of range. Filters for DescribeAcls are not
-// validated: unknown values simply match nothing.
-func checkFilter(f security.ACLFilter) error {
-	switch {
-	case knownOrZero(f.Type, kmsg.ACLResourceTypeUser) == 0, knownOrZero(f.Pattern, kmsg.ACLResourcePatternTypePrefixed) == 0:
-		return security.Refuse(kerr.InvalidRequest, "Unknown patternFilter.")
-	case knownOrZero(f.Operation, lastOperation) == 0, knownOrZero(f.Permission, kmsg.ACLPermissionTypeAllow) == 0:
-		return security.Refuse(kerr.InvalidRequest, "Unknown entryFilter.")
-	}
-	return nil
-}
 
 // Matches reports whether a filter matches an ACL, like Kafka's AclBindingFilter.matches. Every
 // field of the filter must match. A field that is nil or ANY matches every value.

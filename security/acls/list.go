@@ -189,7 +189,7 @@ func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []s
 	results := make([]security.DeletedACLs, len(filters))
 	removed := map[security.ACL]struct{}{}
 	for i, filter := range filters {
-		if results[i].Err = cmp.Or(checkFilter(filter), ctx.Err()); results[i].Err != nil {
+		if results[i].Err = cmp.Or(filter.Validate(), ctx.Err()); results[i].Err != nil {
 			continue
 		}
 		results[i].ACLs = l.matching(filter)
