@@ -58,6 +58,9 @@ type LimitedSession interface {
 // its result.
 var ErrLogin = errors.New("not authenticated")
 
+// ErrSessionExpired is the error of Admit for a client that has not re-authenticated in time (KIP-368).
+var ErrSessionExpired = errors.New("SASL session has expired")
+
 // requester identifies the client of the in-flight request.
 func (c *Caller) requester() security.Requester {
 	who := security.Requester{Principal: c.principal(), Listener: c.Listener.Name, ClientID: c.clientID}

@@ -52,7 +52,6 @@ var (
 	errDuringAuth      = errors.New("only SaslAuthenticate is allowed during authentication")
 	errTooManyVersions = errors.New("too many ApiVersions requests before authentication")
 	errNoHandshake     = errors.New("SASL token received before SaslHandshake")
-	errExpired         = errors.New("SASL session has expired")
 	errAuthFailed      = errors.New("authentication has already failed on this connection")
 	errTokenSize       = errors.New("SASL token exceeds sasl.max_token_size")
 	errTooManyTokens   = errors.New("too many SASL tokens in one authentication exchange")
@@ -149,7 +148,7 @@ func (s *session) Admit(spec handler.Spec, _ int16, clientID string) error {
 	case loggedIn:
 		if now := time.Now(); s.expired(now) && (spec.Key != keyHandshake || !s.canReauthenticate(now)) {
 			s.sasl.metrics.expired.Inc()
-			return errExpired
+			return dispatch.ErrSessionExpired
 		}
 		return nil
 	}
@@ -400,7 +399,7 @@ func (s *session) complete(ctx context.Context, challenge []byte, login Login) h
 			lifetime = remaining
 		}
 		if lifetime = lifetime.Truncate(time.Millisecond); lifetime <= 0 { // 0 would mean no expiry
-			return s.failWithResponse(ctx, &Refused{User: login.Principal.Name, Cause: errExpired})
+			return s.failWithResponse(ctx, &Refused{User: login.Principal.Name, Cause: dispatch.ErrSessionExpired})
 		}
 	}
 	s.expires = time.Time{}

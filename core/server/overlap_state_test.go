@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +35,7 @@ func (s *expiringSession) Authenticate(ctx context.Context, token []byte) handle
 
 func (s *expiringSession) Admit(spec handler.Spec, _ int16, _ string) error {
 	if spec.Key == kmsg.Produce.Int16() && time.Now().After(s.expires) {
-		return errors.New("the session has expired")
+		return dispatch.ErrSessionExpired
 	}
 	return nil
 }
@@ -52,6 +51,21 @@ func overlapAfterLogin(t *testing.T) (*running, *client, *gated) {
 	<-c.pipeline(-1, 1, 2)
 	require.Len(t, g.begun(), 2)
 	return r, c, g
+}
+
+func TestLogNamesAClientWhoseSessionHasExpired(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, c, g := overlapAfterLogin(t)
+		g.end(nil, 2, 1)
+		c.stored(1, 1)
+		c.stored(2, 2)
+		time.Sleep(2 * time.Minute)
+		c.sendRaw(frame(produceOf(3), 9, 3))
+		c.expectClosed()
+		synctest.Wait()
+		require.Equal(t, 1, r.logs.FilterMessageSnippet("SASL session has expired").FilterFieldKey("client_id").Len())
+	})
 }
 
 func TestReauthenticationBetweenOverlappingRequests(t *testing.T) {

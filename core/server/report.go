@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"syscall"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -114,9 +115,9 @@ func (c *conn) report(err error) {
 	}
 	c.tellAudit(err)
 	level, message := levelOf(reason), "connection closed"
-	if reason == dispatch.UnsupportedVersion && c.s.versionWarnings.Allow() {
-		// The client sees only a closed connection, so nobody but the operator can learn the cause.
-		level, message = zapcore.WarnLevel, "refused a client that uses an unsupported API version"
+	failed, inRequest := errors.AsType[*dispatch.Error](err)
+	if warning := warningFor(err); warning != "" && inRequest && c.s.refusedClients.due(time.Now(), c.socket.RemoteAddr(), failed) {
+		level, message = zapcore.WarnLevel, warning
 	}
 	line := c.s.log.Check(level, message)
 	if line == nil {
@@ -126,7 +127,7 @@ func (c *conn) report(err error) {
 		zap.String("reason", string(reason)), zap.Stringer("client", c.socket.RemoteAddr()),
 		zap.String("listener", c.listener.cfg.Name), zap.Error(err),
 	}
-	if failed, ok := errors.AsType[*dispatch.Error](err); ok {
+	if inRequest {
 		fields = append(fields, zap.String("client_id", failed.ClientID))
 		if failed.Stack != nil {
 			fields = append(fields, zap.ByteString("stack", failed.Stack))

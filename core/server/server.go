@@ -64,7 +64,7 @@ type Server struct {
 
 	toldSuspect, toldFull rate.Sometimes
 	toldNoResume          rate.Sometimes
-	versionWarnings       *rate.Limiter // limits the log lines about unsupported API versions
+	refusedClients        *refusedClients // limits the log lines about clients that are disconnected without a response
 }
 
 // collaborators are a server's optional dependencies.
@@ -125,7 +125,7 @@ func New(
 	}
 	s.toldSuspect.Interval, s.toldFull.Interval = time.Minute, time.Minute
 	s.toldNoResume.Interval = time.Minute
-	s.versionWarnings = rate.NewLimiter(rate.Every(10*time.Second), 10)
+	s.refusedClients = newRefusedClients()
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }
 	if s.computing = s.with.turns; s.computing == nil {
