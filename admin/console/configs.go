@@ -34,7 +34,7 @@ type topicConfigs struct{ Effective, Inert []configRow }
 
 // configsOf returns a topic's configs, with the common ones first and the others by name.
 func configsOf(catalog *topicconfig.Catalog, t backend.Topic) (configs topicConfigs) {
-	entries := catalog.Entries(t.Overrides)
+	entries := topicconfig.AsDefaults(catalog.Entries(t.Overrides), t.Undeclared)
 	rank := func(e topicconfig.Entry) int { return slices.Index(append(slices.Clip(commonConfigs), e.Name), e.Name) }
 	slices.SortStableFunc(entries, by(rank))
 	for _, e := range entries {

@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // topics returns the "topics" command, which only holds subcommands.
@@ -282,7 +284,7 @@ func describeTopics(ctx context.Context, admin adminClient, found kadm.TopicDeta
 			failures = errors.Join(failures, fmt.Errorf("configs of %s: %w", topic.Topic, cmp.Or(err, withMessage(topicConfigs.Err, topicConfigs.ErrMessage))))
 		default:
 			for _, config := range topicConfigs.Configs {
-				if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				if config.Source == kmsg.ConfigSourceDynamicTopicConfig || topicconfig.IggyOnly(config.Key) {
 					details.Configs[config.Key] = config.MaybeValue()
 				}
 			}

@@ -68,6 +68,9 @@ type Topic struct {
 	Partitions int32
 	// Overrides holds the configs that were set explicitly on the topic, by name.
 	Overrides map[string]string
+	// Undeclared names those Overrides that the backend has added or kept by itself, in sorted order;
+	// see [TopicFormats]. Clients see them as defaults.
+	Undeclared []string
 	// Config holds the effective values of the configs that affect the topic's behavior.
 	Config topicconfig.Config
 	// Internal marks a read-only topic that the gateway itself provides. A storage backend

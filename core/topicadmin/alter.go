@@ -3,6 +3,7 @@ package topicadmin
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -192,9 +193,14 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 		return Refuse(kerr.InvalidTopicException, "%v", err)
 	}
 	changes := r.changes()
-	change := func(present map[string]string) (map[string]string, error) { return a.apply(present, changes) }
-
 	topic, err := a.Topics.Topic(ctx, r.Name)
+	change := func(present map[string]string) (map[string]string, error) {
+		after, err := a.apply(present, changes)
+		if err == nil {
+			a.keepDeclared(after, topic.Undeclared, changes)
+		}
+		return after, err
+	}
 	switch {
 	case err != nil && !errors.Is(err, backend.ErrUnknownTopic):
 		return Failed(err)
@@ -247,6 +253,26 @@ func (a Alterer) apply(present map[string]string, changes []topicconfig.Change) 
 		return nil, err
 	}
 	return after, topicconfig.CheckMirrorChange(present, after)
+}
+
+// keepDeclared leaves in overrides only those of Iggy's configs that a client has declared, in these
+// changes or earlier. A backend on which they take effect keeps the others by itself.
+func (a Alterer) keepDeclared(overrides map[string]string, undeclared []string, changes []topicconfig.Change) {
+	if _, ok := backend.As[backend.TopicFormats](a.Topics); !ok {
+		return
+	}
+	maps.DeleteFunc(overrides, func(name, _ string) bool {
+		return topicconfig.IggyOnly(name) && (a.Replace || slices.Contains(undeclared, name))
+	})
+	for _, c := range changes {
+		switch {
+		case !topicconfig.IggyOnly(c.Name):
+		case c.Op == kmsg.IncrementalAlterConfigOpDelete:
+			delete(overrides, c.Name)
+		default:
+			overrides[c.Name] = c.Value
+		}
+	}
 }
 
 // CostOfAlter returns the memory that the answer about the resources takes, for

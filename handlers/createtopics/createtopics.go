@@ -15,7 +15,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -136,7 +135,7 @@ func (c *creation) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestT
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
 	if c.validateOnly {
-		return c.created(ctx, t, backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: partitions, Overrides: overrides})
+		return c.created(ctx, t, c.Preview(t, overrides))
 	}
 	topic, fault := c.Create(ctx, t, overrides)
 	if !fault.OK() {
@@ -157,7 +156,7 @@ func (c *creation) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 		return result
 	}
 	result.NumPartitions, result.ReplicationFactor = topic.Partitions, c.ReplicationFactor(topic.ID, t.ReplicationFactor)
-	entries := c.catalog.Entries(topic.Overrides)
+	entries := topicconfig.AsDefaults(c.catalog.Entries(topic.Overrides), topic.Undeclared)
 	result.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
 	for i := range entries {
 		config := &result.Configs[i]

@@ -131,7 +131,7 @@ func (s server) describeTopic(ctx context.Context, req *kmsg.DescribeConfigsRequ
 	if err != nil {
 		return resource{fault: topicadmin.Failed(err)}
 	}
-	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
+	configs := configsOf(req, topicconfig.AsDefaults(s.Catalog.Entries(topic.Overrides), topic.Undeclared))
 	for i := range configs {
 		// Only this gateway has the configs iggy.format and iggy.rewrite. Marking them read-only
 		// keeps tools such as MirrorMaker 2 from copying them to Kafka, which would reject them.

@@ -51,6 +51,17 @@ func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, 
 	return topic, leaders.Apply(ctx, c.topics)
 }
 
+// Preview returns the topic that Create would return, with a random ID.
+func (c *Creator) Preview(t *kmsg.CreateTopicsRequestTopic, overrides map[string]string) backend.Topic {
+	topic := backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: c.Partitions(t), Overrides: overrides}
+	if formats, ok := backend.As[backend.TopicFormats](c.topics); ok && overrides[topicconfig.Format] == "" {
+		format, _ := formats.NewTopicFormat(overrides) // Check has reported the error
+		topic.Overrides = topicconfig.WithFormat(overrides, format)
+		topic.Undeclared = []string{topicconfig.Format}
+	}
+	return topic
+}
+
 // Partitions returns the number of partitions that a topic would get.
 func (c *Creator) Partitions(t *kmsg.CreateTopicsRequestTopic) int32 {
 	switch {
@@ -125,8 +136,8 @@ func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, 
 		return nil, topicadmin.Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s).", topicconfig.MirrorSource)
 	}
 	if formats, ok := backend.As[backend.TopicFormats](c.topics); ok {
-		format, err := formats.NewTopicFormat(overrides)
-		return topicconfig.WithFormat(overrides, format), topicadmin.Failed(err)
+		_, err := formats.NewTopicFormat(overrides)
+		return overrides, topicadmin.Failed(err)
 	}
 	return overrides, topicadmin.Fault{}
 }

@@ -97,3 +97,43 @@ func TestIggy08RefusesTheBatchFormat(t *testing.T) {
 	t.Run("fake", func(t *testing.T) { test(t, iggytest.StandIn(t, iggytest.At(iggytest.V08))) })
 	t.Run("real", func(t *testing.T) { test(t, iggytest.Real(t, iggytest.At(iggytest.V08))) })
 }
+
+// Terraform and topicctl compare a topic's own configs with the declared ones.
+func TestOwnConfigsAreTheDeclaredOnes(t *testing.T) {
+	t.Parallel()
+	test := func(t *testing.T, server iggytest.Server) {
+		c := connect(t, current().serve(t, append(iggyFlags(server), "--iggy.format=batch")...).address())
+		own := func(topic string) (names []string) {
+			described, err := c.admin.DescribeTopicConfigs(t.Context(), topic)
+			require.NoError(t, err)
+			values := map[string]string{}
+			for _, config := range described[0].Configs {
+				values[config.Key] = config.MaybeValue()
+				if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+					names = append(names, config.Key)
+				}
+			}
+			require.Subset(t, values, map[string]string{topicconfig.Format: "batch", topicconfig.Rewrite: "true"})
+			return names
+		}
+		after := func(responses kadm.AlterConfigsResponses, err error) []string {
+			require.NoError(t, err)
+			require.NoError(t, responses[0].Err)
+			return own(responses[0].Name)
+		}
+		const policy = "cleanup.policy"
+		c.createTopic("declared", 1, map[string]string{policy: "compact", topicconfig.Format: "batch"})
+		require.Equal(t, []string{policy, topicconfig.Format}, own("declared"))
+		c.createTopic("t", 1, map[string]string{policy: "compact"})
+		require.Equal(t, []string{policy}, own("t"))
+
+		all := []kadm.AlterConfig{{Name: policy, Value: new("compact")}, {Name: topicconfig.Format, Value: new("batch")}, {Name: topicconfig.Rewrite, Value: new("true")}}
+		require.Equal(t, []string{policy}, after(c.admin.AlterTopicConfigs(t.Context(), all[:1], "t")))
+		require.Equal(t, []string{policy, topicconfig.Rewrite}, after(c.admin.AlterTopicConfigs(t.Context(), all[2:], "t")))
+		require.Equal(t, []string{policy, topicconfig.Rewrite}, after(c.admin.AlterTopicConfigs(t.Context(), all[:1], "t")))
+		require.Equal(t, []string{policy, topicconfig.Format}, after(c.admin.AlterTopicConfigsState(t.Context(), all[:2], "t")))
+		require.Equal(t, []string{policy}, after(c.admin.AlterTopicConfigsState(t.Context(), all[:1], "t")))
+	}
+	t.Run("fake", func(t *testing.T) { test(t, iggytest.StandIn(t, iggytest.At(iggytest.V09))) })
+	t.Run("real", func(t *testing.T) { test(t, iggytest.Real(t, iggytest.At(iggytest.V09))) })
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // observer describes everything that a gateway stores, one fact a line. It uses
@@ -88,7 +89,7 @@ func (o *observer) topic(topic kadm.TopicDetail) {
 	require.NoError(o.t, described[0].Err)
 	first := len(o.lines)
 	for _, config := range described[0].Configs {
-		if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+		if config.Source == kmsg.ConfigSourceDynamicTopicConfig || topicconfig.IggyOnly(config.Key) {
 			o.add("  config %s=%s", config.Key, config.MaybeValue())
 		}
 	}

@@ -60,7 +60,9 @@ func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend
 	if err != nil {
 		return none, err
 	}
-	if n.Overrides = topicconfig.WithFormat(n.Overrides, format); n.Partitions <= maxRewrittenPartitions {
+	declared := declaredIn(n.Overrides)
+	n.Overrides = topicconfig.WithFormat(n.Overrides, format)
+	if n.Partitions <= maxRewrittenPartitions {
 		n.Overrides = c.withDefaultRewrite(n.Overrides)
 	}
 	pending := metastore.SetPending(at, n.Overrides)
@@ -83,7 +85,7 @@ func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend
 		}
 		return none, c.changeError(n.Name, err)
 	}
-	c.created = at
+	c.created, c.createdWith = at, declared
 	defer func() { c.created = driver.Topic{} }()
 	if err := c.refreshLocked(ctx); err != nil {
 		return none, fmt.Errorf("%w: topic %s was created, but: %w", backend.ErrOutcomeUnknown, n.Name, err)
@@ -271,6 +273,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	if err := topicconfig.CheckMirrorChange(t.Info.Overrides, overrides); err != nil {
 		return &backend.ConfigError{Name: topicconfig.MirrorSource, Reason: err.Error()}
 	}
+	declarations := c.deps.Meta.SetDeclared(id, declaredIn(overrides))
 	if overrides, err = topicconfig.KeepFormat(t.Info.Overrides, overrides); err != nil {
 		return &backend.ConfigError{Name: topicconfig.Format, Reason: err.Error()}
 	}
@@ -283,7 +286,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	if err := checkRewritePartitions(overrides, t.Info.Partitions); err != nil && !topicconfig.Rewrites(t.Info.Overrides) {
 		return err
 	}
-	if maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed && !c.entries[t.Slot].inDoubt {
+	if maps.Equal(overrides, t.Info.Overrides) && declarations == nil && managed == t.Managed && !c.entries[t.Slot].inDoubt {
 		return nil
 	}
 	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))
@@ -295,6 +298,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		}
 	}
 	changes := append(c.deps.Meta.RaiseVersion(overrides), metastore.SetOverrides(id, topicconfig.WithFormat(overrides, "")))
+	changes = append(changes, declarations...)
 	if managed {
 		changes = append(changes, metastore.SetManaged(id))
 	}

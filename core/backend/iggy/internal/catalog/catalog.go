@@ -104,6 +104,8 @@ type Catalog struct {
 	hidden  map[driver.Topic]error // why Kafka clients do not see these topics
 	// created is the topic that CreateTopic has just created, during the refresh that follows.
 	created driver.Topic
+	// createdWith holds the configs that were declared for that topic; see declared.go.
+	createdWith map[string]string
 	// sampled has the results of HoldsBatches until a refresh stores them, which can take several attempts.
 	sampled map[uuid.UUID]bool
 	// reviewAt is when review is due.

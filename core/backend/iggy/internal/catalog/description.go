@@ -21,6 +21,7 @@ type description struct {
 	Name       string            `json:"name"`
 	Partitions int32             `json:"partitions"`
 	Overrides  map[string]string `json:"overrides"`
+	Undeclared []string          `json:"undeclared,omitempty"`
 	Managed    bool              `json:"managed,omitempty"`
 	Deleting   bool              `json:"deleting,omitempty"`
 
@@ -39,7 +40,7 @@ type description struct {
 
 func encodeDescription(t *Topic, deleting bool) []byte {
 	b, _ := json.Marshal(description{ // strings and integers always encode
-		Name: t.Info.Name, Partitions: t.Info.Partitions, Overrides: t.Info.Overrides, Managed: t.Managed, Deleting: deleting,
+		Name: t.Info.Name, Partitions: t.Info.Partitions, Overrides: t.Info.Overrides, Undeclared: t.Info.Undeclared, Managed: t.Managed, Deleting: deleting,
 		Stream: t.At.Stream, Topic: t.At.Name, Number: t.Slot.Number, Created: t.At.Created, CreatedAt: t.created,
 		Expiry: t.Retention.Expiry, MaxSize: t.Retention.MaxSize, SegmentSize: t.segmentSize, Durability: t.Durability, Replicas: t.replicas,
 	})
@@ -55,7 +56,7 @@ func decodeDescription(id uuid.UUID, value []byte, configs Resolver) (*Topic, er
 		return nil, fmt.Errorf("%w: the stored description of topic %s is corrupt", backend.ErrStorage, id)
 	}
 	return &Topic{
-		Info: backend.Topic{Name: d.Name, ID: id, Partitions: d.Partitions, Overrides: d.Overrides, Config: configs.Resolve(d.Overrides)},
+		Info: backend.Topic{Name: d.Name, ID: id, Partitions: d.Partitions, Overrides: d.Overrides, Undeclared: d.Undeclared, Config: configs.Resolve(d.Overrides)},
 		Listing: Listing{
 			At: driver.Topic{Stream: d.Stream, Name: d.Topic, Created: d.Created}, Slot: metastore.Slot{Stream: d.Stream, Number: d.Number},
 			Retention: driver.Retention{Expiry: d.Expiry, MaxSize: d.MaxSize}, Durability: d.Durability,

@@ -195,6 +195,9 @@ func (c *Catalog) adoptPending(f found, id uuid.UUID) ([]journal.Change, error) 
 	if format != "" {
 		changes = append(changes, metastore.SetFormat(id, format))
 	}
+	if pending == metastore.PendingKey(c.created) {
+		changes = append(changes, c.deps.Meta.SetDeclared(id, c.createdWith)...)
+	}
 	epoch, err := c.deps.Meta.Number(metastore.KeyCreation)
 	if epoch != 0 {
 		fences := fence.List{{Epoch: fence.Epoch(epoch)}}

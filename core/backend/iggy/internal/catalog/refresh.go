@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -172,7 +173,7 @@ func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
 	}
 	if e.inDoubt {
 		t, err := c.describe(l, e.ID)
-		if err != nil || t.Managed != cached.Managed || !maps.Equal(t.Info.Overrides, cached.Info.Overrides) {
+		if err != nil || t.Managed != cached.Managed || !maps.Equal(t.Info.Overrides, cached.Info.Overrides) || !slices.Equal(t.Info.Undeclared, cached.Info.Undeclared) {
 			return t, err
 		}
 	}
@@ -193,12 +194,16 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	if err != nil {
 		return nil, err
 	}
+	declared := c.deps.Meta.Declared(id)
+	if format == "" && declared[topicconfig.Format] != "" {
+		format = topicconfig.FormatRecord
+	}
 	overrides := topicconfig.WithFormat(visibleOverrides(c.deps.Configs, stored, l.partitions, actual), format)
 	_, managed := c.deps.Meta.Get(metastore.TopicKey(metastore.KeyManaged, id))
 	return &Topic{
 		Info: backend.Topic{
 			Name: l.name, ID: id, Partitions: l.partitions,
-			Overrides: overrides, Config: c.deps.Configs.Resolve(overrides),
+			Overrides: overrides, Undeclared: undeclared(overrides, declared), Config: c.deps.Configs.Resolve(overrides),
 		},
 		Listing: l, Managed: managed, sizes: &sizeCache{}, totals: &latestTotals{},
 	}, nil

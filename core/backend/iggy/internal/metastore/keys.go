@@ -82,6 +82,10 @@ const (
 	suffixProducer = "p" // producer id → its last batches, which retention may have deleted
 )
 
+// declaredKey returns the key of those of Iggy's topic configs that a client has declared. Releases up to
+// 0.8.0 do not know it, but they remove it with its topic.
+func declaredKey(id uuid.UUID) string { return TopicKey(KeyFormat, id) + "d" }
+
 // LostMarkersKey returns the key of a partition's list of txnindex.Loss.
 func LostMarkersKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLost }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"strings"
 
 	"github.com/google/uuid"
@@ -160,6 +161,22 @@ func ReadFormat(view journal.View, id uuid.UUID) (string, error) {
 		return format, nil
 	}
 	return "", Corrupt(key)
+}
+
+// Declared returns what SetDeclared has stored. That does not affect the topic's records, so a damaged
+// value counts as none.
+func (s *Store) Declared(id uuid.UUID) map[string]string {
+	declared, _ := s.Overrides(declaredKey(id))
+	return declared
+}
+
+// SetDeclared returns the changes, if any are needed, that store which of topicconfig.Format and
+// topicconfig.Rewrite a client has declared for a topic.
+func (s *Store) SetDeclared(id uuid.UUID, declared map[string]string) []journal.Change {
+	if maps.Equal(declared, s.Declared(id)) {
+		return nil
+	}
+	return []journal.Change{{Key: declaredKey(id), Value: encodeOverrides(declared)}}
 }
 
 // RaiseVersion returns the changes that must be stored before a topic has these overrides, which
