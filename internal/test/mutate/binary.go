@@ -55,7 +55,7 @@ func (b *binary) fingerprint() (string, error) {
 	parts := append([]string{string(code), os.Getenv("RAPID_SEED")}, b.flags...)
 	tree := os.DirFS(b.dir)
 	err = fs.WalkDir(tree, "testdata", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || path == harmlessFile {
+		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
 		data, err := fs.ReadFile(tree, path)

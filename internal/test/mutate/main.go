@@ -4,11 +4,11 @@
 //	go run ./internal/test/mutate -tests ./core/backend/embedded/... -only trim.go ./core/backend/embedded/internal/wal
 //
 // It removes each statement, skips each call that returns only an error, forces each condition and moves
-// each boundary. Any of the packages, or of those with the tests, can have two files in its testdata:
+// each boundary. Any of the packages, or of those with the tests, can add named bugs in
+// testdata/mutants.txt; see [planter.ParsePatches].
 //
-//   - mutants.txt adds named bugs; see [planter.ParsePatches].
-//   - harmless-mutants.txt lists the mutants that need no test. A line that begins with # gives the reason for
-//     the names that follow it. A name can leave out its package and type, unless that makes it ambiguous.
+// A named bug that survives fails the run. Any other survivor is only reported, because some changes make no
+// difference. There is no list of those: the same change can become a bug when the code around it changes.
 //
 // Each package's tests are built once, with all mutants. A first run finds out which tests each mutant can
 // affect. Those then run until one fails: the cheapest first, and those that have found other mutants in the
@@ -37,6 +37,8 @@ import (
 
 	"github.com/iggykafka/gateway/internal/test/mutate/planter"
 )
+
+var errNamedSurvivor = errors.New("a named bug has survived; give it a test")
 
 type options struct {
 	packages            []string
@@ -98,19 +100,15 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 		return err
 	}
 	lists := listsOf(mutated, tested)
-	namedErr := lists.plantNamed(p)
+	outdated := lists.plantNamed(p) // fails the run, but does not prevent it
 	if err := p.Generate(ctx, o.packages...); err != nil {
 		return err
 	}
-	harmless, harmlessErr := lists.harmless(p.Mutants)
-	outdated := errors.Join(namedErr, harmlessErr) // fails the run, but does not prevent it
 
 	mutants := slices.DeleteFunc(slices.Clone(p.Mutants), func(m planter.Mutant) bool { return !lists.covers(m) || !o.selects(m) })
-	selected := len(mutants)
-	if selected == 0 {
+	if len(mutants) == 0 {
 		return errors.Join(outdated, errors.New("no mutant is selected"))
 	}
-	mutants = slices.DeleteFunc(mutants, func(m planter.Mutant) bool { return harmless[m.Name] })
 	if o.list {
 		for _, m := range mutants {
 			fmt.Fprintf(out, "%s\t%s\n", m.Name, placeOf(m))
@@ -122,13 +120,13 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	survived, err := judge(ctx, o, s, mutants, out)
+	survivors, err := judge(ctx, o, s, mutants, out)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%d mutants: %d found, %d harmless, %d survived\n", selected, len(mutants)-survived, selected-len(mutants), survived)
-	if survived > 0 {
-		return errors.Join(outdated, errors.New("give each survivor a test, or a reason in "+harmlessFile))
+	fmt.Fprintf(out, "%d mutants: %d found, %d survived\n", len(mutants), len(mutants)-len(survivors), len(survivors))
+	if slices.ContainsFunc(survivors, func(m planter.Mutant) bool { return m.Named }) {
+		return errors.Join(outdated, errNamedSurvivor)
 	}
 	return outdated
 }
@@ -144,7 +142,7 @@ func placeOf(m planter.Mutant) string {
 }
 
 // judge prints a verdict for each mutant.
-func judge(ctx context.Context, o *options, s *suite, mutants []planter.Mutant, out io.Writer) (survived int, _ error) {
+func judge(ctx context.Context, o *options, s *suite, mutants []planter.Mutant, out io.Writer) (survivors []planter.Mutant, _ error) {
 	var mu sync.Mutex
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(o.workers)
@@ -159,12 +157,12 @@ func judge(ctx context.Context, o *options, s *suite, mutants []planter.Mutant, 
 			result := "found"
 			if !v.Found {
 				result = "SURVIVED"
-				survived++
+				survivors = append(survivors, m)
 			}
 			_, err = fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", result, m.Name, placeOf(m), v.Detail)
 			return err
 		})
 	}
 	err := work.Wait()
-	return survived, err
+	return survivors, err
 }
