@@ -13,10 +13,10 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/core/wire"
 	"github.com/iggykafka/gateway/internal/common/arrival"
 	"github.com/iggykafka/gateway/internal/common/observer"
+	"github.com/iggykafka/gateway/internal/common/tracer"
 )
 
 // Limits bound one request.
@@ -39,7 +39,7 @@ type Dispatcher struct {
 	apis        *advertised      // the list that ApiVersions returns
 	limits      Limits
 	metrics     *metrics
-	tracer      *tracing.Tracer
+	tracer      *tracer.Tracer
 	placeholder partPlaceholder // marks where large fields go in an encoded response, to avoid copying them
 
 	authorizer security.Authorizer
@@ -61,7 +61,7 @@ type Option func(*Dispatcher)
 
 // WithTracer starts a span for every request of a supported version. A nil
 // tracer disables tracing.
-func WithTracer(t *tracing.Tracer) Option { return func(d *Dispatcher) { d.tracer = t } }
+func WithTracer(t *tracer.Tracer) Option { return func(d *Dispatcher) { d.tracer = t } }
 
 // WithAuthorizer sends the handlers' authorization checks to a, and records
 // denials in audit, and administrative changes too if it is a security.ChangeAudit.

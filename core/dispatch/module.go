@@ -10,9 +10,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/replacement"
+	"github.com/iggykafka/gateway/internal/common/tracer"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -55,7 +55,7 @@ type dispatcherIn struct {
 	Table   *Table
 	Limits  Limits
 	Metrics prometheus.Registerer
-	Tracer  *tracing.Tracer `optional:"true"`
+	Tracer  *tracer.Tracer `optional:"true"`
 	// Without an authorizer everything is allowed.
 	Authorizer security.Authorizer `optional:"true"`
 	Audit      security.Audit      `optional:"true"`

@@ -8,24 +8,14 @@
 package tracing
 
 import (
-	"context"
-
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/iggykafka/gateway/internal/common/tracer"
 )
 
-// Tracer begins spans. Where there is no tracing there is a nil *Tracer, which
+// Tracer begins spans with its method Start. Where there is no tracing there is a nil *Tracer, which
 // must not be asked for any.
-type Tracer struct{ tracer trace.Tracer }
-
-// scope names this program as the source of spans.
-const scope = "github.com/iggykafka/gateway"
+type Tracer = tracer.Tracer
 
 // New returns a tracer whose spans go to a provider.
-func New(p trace.TracerProvider) *Tracer { return &Tracer{p.Tracer(scope)} }
-
-// Start begins a span, below that of ctx if there is one. Whoever begins it ends
-// it.
-func (t *Tracer) Start(ctx context.Context, name string, kind trace.SpanKind, attrs ...attribute.KeyValue) (context.Context, trace.Span) {
-	return t.tracer.Start(ctx, name, trace.WithSpanKind(kind), trace.WithAttributes(attrs...))
-}
+func New(p trace.TracerProvider) *Tracer { return tracer.New(p) }

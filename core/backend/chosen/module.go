@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
-	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/common/tracer"
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
@@ -54,7 +54,7 @@ type params struct {
 	Watch      problem.Wrap                     `optional:"true"`
 	Metrics    prometheus.Registerer            `optional:"true"`
 	Log        *zap.Logger                      `optional:"true"`
-	Tracer     *tracing.Tracer                  `optional:"true"`
+	Tracer     *tracer.Tracer                   `optional:"true"`
 }
 
 type results struct {

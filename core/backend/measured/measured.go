@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/common/tracer"
 )
 
 // Backend is a backend that is measured. Watch and ClusterID are not: they only
@@ -21,7 +21,7 @@ type Backend struct {
 	backend.Backend
 	ops     operations
 	traffic traffic
-	tracer  *tracing.Tracer
+	tracer  *tracer.Tracer
 }
 
 var _ backend.Backend = (*Backend)(nil)

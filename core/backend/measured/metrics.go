@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/common/tracer"
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
@@ -92,7 +92,7 @@ type traffic struct {
 var buckets = []float64{.000005, .00002, .0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 30}
 
 // New puts measuring around a backend. A nil tracer traces nothing.
-func New(b backend.Backend, reg prometheus.Registerer, tracer *tracing.Tracer) (*Backend, error) {
+func New(b backend.Backend, reg prometheus.Registerer, tracer *tracer.Tracer) (*Backend, error) {
 	var set metric.Set
 	durations := set.Histograms("backend_operation_duration_seconds", "Duration of storage backend operations, by operation.", buckets, "operation")
 	errs := set.Counters("backend_operation_errors_total",
