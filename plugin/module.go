@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/dig"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
@@ -49,8 +50,9 @@ const ShareGroups Capability = 2
 //   - A [Middleware], [Filter], [BackendDecorator] or [CoordinatorDecorator].
 //   - A constructor that returns one of those, and optionally an error. Its arguments are
 //     injected: the plugin's settings, a *zap.Logger, a backend.Backend and so on.
-//   - Any other constructor, as for fx.Provide. It may return a handler.Out, for example,
-//     or state that other parts share.
+//   - The result of handler.Replace, a handler.Out, or any other struct that embeds fx.Out.
+//   - Any other constructor, as for fx.Provide. It may return such a struct, or state that
+//     other parts share.
 //   - An fx.Option, such as pluginconfig.Section.
 //   - [Concurrent] or [ShareGroups].
 //
@@ -108,6 +110,9 @@ func wire(p owner, index int, part any) (fx.Option, error) {
 	if link := linkers[t]; link != nil {
 		return fx.Options(fx.Supply(fx.Annotated{Name: id, Target: part}), link(p, tag)), nil
 	}
+	if t != nil && dig.IsOut(t) {
+		return fx.Supply(part), nil
+	}
 	if err := checkConstructor(t); err != nil {
 		return nil, err
 	}
@@ -120,7 +125,7 @@ func wire(p owner, index int, part any) (fx.Option, error) {
 // checkConstructor refuses functions that fx would accept and then never call.
 func checkConstructor(t reflect.Type) error {
 	if t == nil || t.Kind() != reflect.Func || t.NumOut() == 0 {
-		return errors.New("is not a Middleware, a Filter, a decorator, a constructor or an fx.Option")
+		return errors.New("is not a Middleware, a Filter, a decorator, a handler.Out or Replacement, a constructor or an fx.Option")
 	}
 	if t.NumIn() > 0 && t.In(0) == reflect.TypeFor[context.Context]() {
 		return errors.New("is not a constructor; pass it to plugin.Around, or put it into a plugin.Filter")

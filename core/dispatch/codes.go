@@ -48,7 +48,7 @@ func stepsOf(t reflect.Type, depth int) []step {
 			inner = inner.Elem()
 		}
 		switch {
-		case !f.IsExported():
+		case !f.IsExported() && !f.Anonymous:
 		case kind == reflect.Int16 && strings.HasSuffix(f.Name, "ErrorCode"):
 			steps = append(steps, step{field: i, kind: kind})
 		case inner.Kind() == reflect.Struct && depth > 0:

@@ -73,11 +73,14 @@ func (b responseBuilder) setError(to reflect.Value) bool {
 // contributes its entries too.
 func (b responseBuilder) fillLists(from, to reflect.Value) error {
 	for target, list := range to.Fields() {
-		if list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
+		if !target.IsExported() || list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
 			continue
 		}
 		for source, entries := range from.Fields() {
-			if entries.Kind() == reflect.Slice && (source.Name == target.Name || !to.FieldByName(source.Name).IsValid()) {
+			if !source.IsExported() || entries.Kind() != reflect.Slice {
+				continue
+			}
+			if source.Name == target.Name || !to.FieldByName(source.Name).IsValid() {
 				if err := b.appendEntries(entries, list); err != nil {
 					return err
 				}
@@ -103,7 +106,9 @@ func (b responseBuilder) appendEntries(from, to reflect.Value) error {
 	for i := range from.Len() {
 		to.SetLen(to.Len() + 1)
 		entry := to.Index(to.Len() - 1)
-		entry.Addr().Interface().(interface{ Default() }).Default()
+		if withDefaults, ok := entry.Addr().Interface().(interface{ Default() }); ok { // a plugin's type may have none
+			withDefaults.Default()
+		}
 		copyIdentifiers(from.Index(i), entry)
 		if !b.setError(entry) && from.Index(i).Kind() == reflect.Struct {
 			if err := b.fillLists(from.Index(i), entry); err != nil {
@@ -136,7 +141,7 @@ func copyIdentifiers(from, to reflect.Value) {
 // reports whether it did.
 func copyIfCompatible(from, to reflect.Value) bool {
 	switch {
-	case !from.IsValid() || !to.IsValid():
+	case !from.IsValid() || !to.CanSet():
 		return false
 	case from.Type() == to.Type():
 		to.Set(from)

@@ -54,3 +54,32 @@ func TestDefaultFailureReservesItsMemory(t *testing.T) {
 	_, err := fail(t.Context(), handler.Call{Memory: exhausted{}}, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, handler.Failure{Code: 1})
 	require.ErrorIs(t, err, errExhausted)
 }
+
+// These are types as a plugin may write them: with unexported fields, and without a method Default.
+type (
+	ownRequest struct {
+		kmsg.Request
+		Names   []string
+		decoded []string
+	}
+	ownResponse struct {
+		kmsg.Response
+		Results []ownResult
+		pending []ownResult
+	}
+	ownResult struct {
+		note string
+		Name string
+		ownStatus
+	}
+	ownStatus struct{ ErrorCode int16 }
+)
+
+func (*ownRequest) ResponseKind() kmsg.Response { return new(ownResponse) }
+
+func TestDefaultFailureOfAPluginsOwnTypes(t *testing.T) {
+	resp, err := fail(t.Context(), handler.Call{}, &ownRequest{Names: []string{"a"}, decoded: []string{"b"}}, handler.Failure{Code: 41})
+	require.NoError(t, err)
+	require.Equal(t, &ownResponse{Results: []ownResult{{note: "", Name: "a", ownStatus: ownStatus{41}}}, pending: nil}, resp)
+	require.NotEmpty(t, codesOf(resp).steps, "the metrics find the embedded code")
+}

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"bytes"
+	"iter"
 	"math"
 	"reflect"
 	"sync"
@@ -16,7 +17,8 @@ var derived sync.Map
 //
 //	guard.SchemaOf(new(kmsg.HeartbeatRequest))
 //
-// It finds the fields by changing each in turn and comparing the encodings.
+// It finds the fields by changing each in turn and comparing the encodings. That also works for
+// a plugin's own request, if it encodes only exported fields, in their order and as kmsg would.
 func SchemaOf(req kmsg.Request) Schema {
 	t := reflect.TypeOf(req).Elem()
 	if s, ok := derived.Load(t); ok {
@@ -80,7 +82,7 @@ func (p probe) fields(s reflect.Value) (fields []Field) {
 			ends[version] = p.position(version, tags, reflect.ValueOf(tag))
 		}
 	}
-	for member, v := range s.Fields() {
+	for member, v := range exportedFields(s) {
 		if member.Name == "UnknownTags" || member.Name == "Version" && s.Addr().Interface() == p.Request {
 			continue
 		}
@@ -95,6 +97,24 @@ func (p probe) fields(s reflect.Value) (fields []Field) {
 		}
 	}
 	return fields
+}
+
+// exportedFields returns the exported fields of a structure, with those of an embedded one in its place.
+func exportedFields(s reflect.Value) iter.Seq2[reflect.StructField, reflect.Value] {
+	return func(yield func(reflect.StructField, reflect.Value) bool) {
+		for _, member := range reflect.VisibleFields(s.Type()) {
+			if !member.IsExported() || member.Anonymous && member.Type.Kind() == reflect.Struct {
+				continue
+			}
+			v, err := s.FieldByIndexErr(member.Index)
+			if err != nil {
+				continue // it is behind an embedded pointer, which counts as a nullable structure
+			}
+			if !yield(member, v) {
+				return
+			}
+		}
+	}
 }
 
 // field returns the type of a value that has its default.
@@ -149,7 +169,10 @@ func other(v reflect.Value) reflect.Value {
 	case kind == reflect.Array:
 		o.Index(0).Set(other(v.Index(0)))
 	case kind == reflect.Struct:
-		o.Field(0).Set(other(v.Field(0)))
+		for first, value := range exportedFields(v) {
+			o.FieldByIndex(first.Index).Set(other(value))
+			break
+		}
 	case kind == reflect.Slice:
 		return reflect.Append(o, withDefaults(v.Type().Elem()))
 	case v.Type() == reflect.TypeFor[*string]():

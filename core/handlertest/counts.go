@@ -59,9 +59,9 @@ func countsOf(h handler.Handler, version int16) []count {
 	walk = func(path string, v reflect.Value) {
 		switch v.Kind() {
 		case reflect.Struct:
-			for i := range v.NumField() {
-				if name := v.Type().Field(i).Name; name != "UnknownTags" && !knownTags[v.Type().Name()+"."+name] {
-					walk(path+"."+name, v.Field(i))
+			for _, member := range fieldsOf(v) {
+				if member.name != "UnknownTags" && !knownTags[v.Type().Name()+"."+member.name] {
+					walk(path+"."+member.name, member.value)
 				}
 			}
 		case reflect.Pointer:

@@ -47,10 +47,9 @@ func fillValue(v reflect.Value, f filling) {
 	switch v.Kind() {
 	case reflect.Struct:
 		setDefaults(v)
-		for i := range v.NumField() {
-			name := v.Type().Field(i).Name
-			if name != "Version" && !knownTags[v.Type().Name()+"."+name] {
-				fillValue(v.Field(i), f)
+		for _, member := range fieldsOf(v) {
+			if member.name != "Version" && !knownTags[v.Type().Name()+"."+member.name] {
+				fillValue(member.value, f)
 			}
 		}
 	case reflect.Pointer:
@@ -130,8 +129,8 @@ func costOfValue(v reflect.Value) int64 {
 	var sum int64
 	switch v.Kind() {
 	case reflect.Struct:
-		for i := range v.NumField() {
-			sum += costOfValue(v.Field(i))
+		for _, member := range fieldsOf(v) {
+			sum += costOfValue(member.value)
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {

@@ -82,7 +82,7 @@ func assignStruct(v reflect.Value, fields map[string]any, path string) error {
 	setDefaults(v)
 	for name, value := range fields {
 		f := v.FieldByName(name)
-		if !f.IsValid() {
+		if !f.CanSet() {
 			return fmt.Errorf("%s: %s has no field %s", path, v.Type().Name(), name)
 		}
 		if err := assign(f, value, path+"."+name); err != nil {
@@ -123,8 +123,8 @@ func FormatResponse(resp kmsg.Response) string {
 // formatStruct writes the fields, the first after lead and the others after
 // indent.
 func formatStruct(b *strings.Builder, v reflect.Value, lead, indent string) {
-	for i := range v.NumField() {
-		f, name := v.Field(i), v.Type().Field(i).Name
+	for _, member := range fieldsOf(v) {
+		f, name := member.value, member.name
 		if name == "Version" || f.Type() == tagsType || name == "ThrottleMillis" && f.IsZero() {
 			continue
 		}
