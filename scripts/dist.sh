@@ -35,10 +35,10 @@ chmod -R u+w,go=u-w "$manual"
 find "$manual" -name '*.md' -exec perl -MFile::Basename -0777 -pi -e '
 	s{```.*?```|`[^`]*`|\[((?:`[^`]*`|[^][`])*)\]\(([^)#:]+)(?:#[^)]*)?\)}{defined $2 && !-e dirname($ARGV) . "/$2" ? $1 : $&}gse' {} +
 
-# debian BINARY ARCH builds a Debian package.
+# debian DIRECTORY ARCH builds a Debian package from an archive's directory.
 debian() {
 	local root=$work/deb-$2
-	install -D -m 755 "$1" "$root/usr/bin/kafka-gateway"
+	install -D -m 755 "$1/kafka-gateway" "$root/usr/bin/kafka-gateway"
 	install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/debian/*.service
 	install -D -m 755 -t "$root/usr/lib/kafka-gateway" deploy/debian/service
 	install -D -m 640 deploy/debian/config.yaml "$root/etc/kafka-gateway/config.yaml"
@@ -47,6 +47,8 @@ debian() {
 	cp -R "$manual" "$root/usr/share/doc/kafka-gateway"
 	mv "$root"/usr/share/doc/kafka-gateway/{deploy,scripts} "$root/usr/share/kafka-gateway"
 	ln -s ../../kafka-gateway/{deploy,scripts} "$root/usr/share/doc/kafka-gateway"
+	# Minimal systems do keep a file with this name.
+	cat LICENSE "$1/THIRD-PARTY-LICENSES" >"$root/usr/share/doc/kafka-gateway/copyright"
 	install -D -m 755 -t "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}
 	echo /etc/kafka-gateway/config.yaml >"$root/DEBIAN/conffiles"
 	# Debian sorts 1.2.3~rc.1 before 1.2.3, and 1.2.3+4.gabcdef (four commits later) after it.
@@ -59,15 +61,16 @@ debian() {
 for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
 	os=${platform%/*} arch=${platform#*/}
 	name=kafka-gateway_${version}_${os}_$arch
-	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath \
+	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath -tags grpcnotrace \
 		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$version" \
 		-o "$work/$name/kafka-gateway" ./app/kafka-gateway
 	cp -R "$manual/." "$work/$name"
+	GOOS=$os GOARCH=$arch scripts/third-party-licenses.sh >"$work/$name/THIRD-PARTY-LICENSES"
 	tar -C "$work" -czf "$dist/$name.tar.gz" "$name"
 	if [ "$os" != linux ]; then
 		continue
 	elif command -v dpkg-deb >/dev/null; then
-		debian "$work/$name/kafka-gateway" "$arch"
+		debian "$work/$name" "$arch"
 	else
 		echo "not built: the Debian package for $arch needs dpkg-deb" >&2
 	fi

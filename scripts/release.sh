@@ -7,6 +7,7 @@
 #
 # GITHUB_REPOSITORY is OWNER/NAME. push and announce need a token in GH_TOKEN. A tag with a
 # suffix, such as v1.2.3-rc.1, is a prerelease: its notes are "Unreleased", and it is not "latest".
+# Neither is a release if a higher one has been published.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -59,7 +60,7 @@ build() {
 # image NAME DOCKERFILE builds and pushes an image.
 image() {
 	local tags=(--tag "$registry/$owner/$1:$version")
-	$prerelease || tags+=(--tag "$registry/$owner/$1:latest")
+	if $latest; then tags+=(--tag "$registry/$owner/$1:latest"); fi
 	docker buildx build --push --platform linux/amd64,linux/arm64 --file "$2" "${tags[@]}" --build-arg "VERSION=$tag" \
 		--label "org.opencontainers.image.source=$home" --label "org.opencontainers.image.version=$version" .
 }
@@ -75,13 +76,22 @@ push() {
 announce() {
 	notes "$entry" |
 		sed -E "s|\]\(([^):]+)\)|]($home/blob/$tag/\1)|g" |
-		gh release create "$tag" --repo "$GITHUB_REPOSITORY" --verify-tag --title "$version" --prerelease=$prerelease --notes-file - \
+		gh release create "$tag" --repo "$GITHUB_REPOSITORY" --verify-tag --title "$version" --latest=$latest --prerelease=$prerelease --notes-file - \
 			"$dist/kafka-gateway_${version}_"* "$dist/$chart" "$dist/SHA256SUMS"
+}
+
+# highest prints the highest tag among this release and the published ones. A tag alone does not count, because its tests may have failed.
+highest() {
+	gh release list --repo "$GITHUB_REPOSITORY" --exclude-drafts --exclude-pre-releases --limit 10000 --json tagName --jq '.[].tagName' |
+		sort -V - <(echo "$tag") | tail -n 1
 }
 
 if [ "$1" != build ]; then
 	[ -n "${GH_TOKEN:-}" ] || fail "set GH_TOKEN"
 	[ -e "$dist/$chart" ] || fail "$dist/$chart is missing; run $0 build $tag first"
 	(cd "$dist" && shasum -a 256 --check SHA256SUMS)
+	highest_tag=$(highest) || fail "cannot list the published releases, so it is unknown whether $tag is the latest"
+	latest=false
+	if ! $prerelease && [ "$highest_tag" = "$tag" ]; then latest=true; fi
 fi
 "$1"

@@ -29,4 +29,4 @@ elif [ "$(id -u)" != 0 ] || ! command -v mmdebstrap >/dev/null; then
 	echo "$0: the namespaces need root and mmdebstrap; to use Docker, pass the word docker" >&2
 	exit 1
 fi
-CGO_ENABLED=0 exec go test -trimpath -vet=off -tags synctests,pebblegozstd,clients -count=1 -timeout 30m -v ./internal/test/containers "$@"
+CGO_ENABLED=0 exec go test -trimpath -gcflags=all=-dwarf=false -vet=off -tags synctests,pebblegozstd,grpcnotrace,clients -count=1 -timeout 30m -v ./internal/test/containers "$@"

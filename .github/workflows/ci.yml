@@ -4,18 +4,32 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # by a release
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.event.pull_request.number || github.sha }}
+  group: ${{ github.workflow }}-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 
 jobs:
   run:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # These are all steps of .ci/run but test-iggy, which has its own workflow.
+        steps:
+          - lint-format lint-steps lint-darwin lint-vet
+          - lint-analyzers
+          - test
+          - test-compat test-upgrade
+          - install-clients test-clients-short
+          - test-race-short
+          - install-clients test-system
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with:
@@ -24,4 +38,4 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}

@@ -1,10 +1,10 @@
 name: containers
 
+# These tests depend on others' images and packages, so they block neither a change nor a release.
 on:
-  push:
-    branches: [main]
-  pull_request:
   workflow_dispatch:
+  schedule:
+    - cron: "47 4 * * 1"
 
 permissions:
   contents: read

@@ -4,10 +4,18 @@ on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
 
+# A release decides whether it is the latest from those that are published, so one runs at a time.
+concurrency: release
+
 # Each job has only the permission that it needs.
 permissions: {}
 
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
@@ -29,7 +37,7 @@ jobs:
           path: dist
 
   push:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -51,7 +59,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
 
   announce:
-    needs: push
+    needs: [push]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

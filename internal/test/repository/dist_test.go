@@ -13,11 +13,12 @@ import (
 
 // fakeCompiler writes an empty file in place of the binary.
 const fakeCompiler = `#!/bin/sh
+[ "$1" = build ] || exec go "$@"
 while [ "$1" != -o ]; do shift; done
 mkdir -p "$(dirname "$2")" && : >"$2"
 `
 
-func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
+func TestPackagesHaveTheManualAndTheLicenses(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	run := func(t *testing.T, args ...string) {
@@ -32,6 +33,7 @@ func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
 	t.Run("archive", func(t *testing.T) {
 		run(t, "tar", "-C", dir, "-xzf", dir+"/kafka-gateway_1.2.3_linux_amd64.tar.gz")
 		checkManual(t, dir+"/kafka-gateway_1.2.3_linux_amd64")
+		checkLicenses(t, dir+"/kafka-gateway_1.2.3_linux_amd64/THIRD-PARTY-LICENSES")
 	})
 	t.Run("Debian", func(t *testing.T) {
 		if _, err := exec.LookPath("dpkg-deb"); err != nil {
@@ -39,8 +41,19 @@ func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
 		}
 		run(t, "dpkg-deb", "--extract", dir+"/kafka-gateway_1.2.3_amd64.deb", dir+"/extracted")
 		checkManual(t, dir+"/extracted/usr/share/doc/kafka-gateway")
+		checkLicenses(t, dir+"/extracted/usr/share/doc/kafka-gateway/copyright")
 		require.FileExists(t, dir+"/extracted/usr/share/kafka-gateway/deploy/production/pair.yaml")
 	})
+}
+
+func checkLicenses(t *testing.T, file string) {
+	text := Read(t, file)
+	for _, want := range []string{
+		"The Go Authors", "github.com/twmb/franz-go/pkg/kmsg@", "/NOTICE =",
+		"Redistributions in binary form", "Permission is hereby granted", "Mozilla Public License",
+	} {
+		require.True(t, strings.Contains(text, want), "%s lacks %q", file, want)
+	}
 }
 
 func checkManual(t *testing.T, unpacked string) {

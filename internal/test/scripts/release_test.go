@@ -22,7 +22,8 @@ func newRelease(t *testing.T) checkout {
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
 	c.fake("helm", `if [ $1 = package ]; then cp $2/values.yaml dist/kafka-gateway-$4.tgz; else note helm "$@"; fi`)
 	c.fake("docker", `note docker "$@"`)
-	c.fake("gh", `note gh "$@"; cat >~/notes`)
+	c.fake("gh", `if [ $2 = list ]; then cat ~/published; else note gh "$@"; cat >~/notes; fi`)
+	c.write("../published", "v0.1.0\n")
 	return c
 }
 
@@ -41,7 +42,7 @@ func TestRelease(t *testing.T) {
 		"linux/amd64,linux/arm64 --file deploy/Dockerfile --tag ghcr.io/example/kafka-gateway:V --tag ghcr.io/example/kafka-gateway:latest --build-arg VERSION=vV",
 		"linux/amd64,linux/arm64 --file deploy/Dockerfile.dev --tag ghcr.io/example/kafka-gateway-dev:V",
 		"helm push dist/kafka-gateway-V.tgz oci://ghcr.io/example/charts",
-		"--prerelease=false --notes-file - dist/kafka-gateway_V_amd64.deb dist/kafka-gateway-V.tgz dist/SHA256SUMS",
+		"--latest=true --prerelease=false --notes-file - dist/kafka-gateway_V_amd64.deb dist/kafka-gateway-V.tgz dist/SHA256SUMS",
 	} {
 		require.Contains(t, calls, want)
 	}
@@ -55,8 +56,22 @@ func TestPrereleaseIsNotTheLatest(t *testing.T) {
 	c.write("CHANGELOG.md", "## Unreleased\nNext\n"+latestEntry)
 	calls := c.publish("99.0.0-rc.1")
 	require.NotContains(t, calls, ":latest")
-	require.Contains(t, calls, "--prerelease=true")
+	require.Contains(t, calls, "--latest=false --prerelease=true")
 	require.Equal(t, "Next\n", c.read("../notes"))
+}
+
+func TestPatchOfAnOlderReleaseIsNotTheLatest(t *testing.T) {
+	c := newRelease(t)
+	c.write("internal/common/release/release.go", `const Latest = "1.9.1"`)
+	c.write("CHANGELOG.md", "## 1.9.1\nCommit abc123.\n")
+	c.write("../published", "v1.10.0\nv1.9.0\n")
+	calls := c.publish("1.9.1")
+	require.Contains(t, calls, "kafka-gateway-dev:V")
+	require.NotContains(t, calls, ":latest")
+	require.Contains(t, calls, "--latest=false --prerelease=false")
+
+	require.Contains(t, c.run(1, "rm ~/published; "+releaseScript+"push v1.9.1"), "cannot list the published releases")
+	require.Empty(t, c.calls())
 }
 
 func TestWrongReleaseIsNotPublished(t *testing.T) {
