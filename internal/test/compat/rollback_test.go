@@ -28,6 +28,8 @@ func TestRollbackToLatestRelease(t *testing.T) {
 		"follower":          {recordFollower, continueFollowing},
 		"migration":         {recordMigration, finishMigration},
 		"registry":          {recordRegistry, observeRegistry},
+		"spellings":         {recordSpellings, observeSpellings},
+		"size-limit":        {recordLimited, observeFlooded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

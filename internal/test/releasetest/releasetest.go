@@ -23,12 +23,13 @@ const (
 	V050 = "ee15767d"
 	V060 = "a848bc3b"
 	V070 = "cd6f63e0"
+	V080 = "fe4471d2"
 	// Latest is the commit of release.Latest.
-	Latest = V070
+	Latest = V080
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050, V060, V070}
+var All = []string{V010, V020, V030, V040, V050, V060, V070, V080}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {

@@ -1,0 +1,155 @@
+package compat_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+// These fixtures have too many records to list. Their values are zeros, so their archives are small.
+
+const floodTopic = "flood"
+
+// floodBatch is small enough for the shared write-ahead log, and does not expire.
+func floodBatch() recordtest.Batch {
+	return recordtest.New(recordtest.Record{Value: make([]byte, 48<<10)}).At(futureMs)
+}
+
+// createFloodTopic gives the topic an ordinary retention, so that the size limit may shorten it.
+func (c *client) createFloodTopic(partitions int32) {
+	c.createTopic(floodTopic, partitions, map[string]string{"retention.ms": "604800000", "message.timestamp.after.max.ms": centuryMs})
+}
+
+// flood sends requests with a batch for each partition until the connection ends, and counts those that succeed.
+func (c *client) flood(partitions int32, acknowledged *atomic.Int64) {
+	const maxRequests = 200
+	topic := kmsg.ProduceRequestTopic{Topic: floodTopic}
+	for partition := range partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: partition, Records: floodBatch().Bytes()})
+	}
+	for range maxRequests {
+		response, err := c.conn.Call(&kmsg.ProduceRequest{
+			Version: 9, Acks: -1, TimeoutMillis: int32(timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{topic},
+		})
+		if err != nil {
+			return
+		}
+		for _, p := range response.(*kmsg.ProduceResponse).Topics[0].Partitions {
+			if p.ErrorCode != 0 {
+				return
+			}
+		}
+		acknowledged.Add(1)
+	}
+}
+
+// sizesOf returns the sizes of a store's files that match a pattern, and their sum.
+func sizesOf(dir, pattern string) (sizes map[string]int64, total int64) {
+	sizes = map[string]int64{}
+	paths, _ := filepath.Glob(filepath.Join(dir, pattern)) // the pattern is valid
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			sizes[path] = info.Size()
+			total += info.Size()
+		}
+	}
+	return sizes, total
+}
+
+// recordOverloaded records a power failure while producers send as fast as the store admits them. The shared
+// log is being trimmed, and is larger than 0.7.0's could be. Every segment has lost its end.
+func recordOverloaded(t *testing.T, p program, fixture string) {
+	const partitions, producers = 32, 16
+	const lostBytes = 2 << 20
+	dir := t.TempDir()
+	s := serveSide(t, p, append(embeddedFlags(dir), "--storage.sync=true")...)
+	connect(t, s.address()).createFloodTopic(partitions)
+	var acknowledged atomic.Int64
+	var flooding sync.WaitGroup
+	for range producers {
+		c := connect(t, s.address())
+		flooding.Go(func() { c.flood(partitions, &acknowledged) })
+	}
+	require.Eventually(t, func() bool {
+		files, total := sizesOf(dir, "topics/wal/*.wal")
+		return len(files) > 1 && total > 128<<20
+	}, timeout, time.Millisecond)
+	s.kill()
+	flooding.Wait()
+
+	segments, _ := sizesOf(dir, "topics/*/*.log")
+	require.Len(t, segments, partitions)
+	for segment, size := range segments {
+		require.NoError(t, os.Truncate(segment, size-lostBytes))
+	}
+	recordFlooded(t, p, fixture, dir)
+	c := connect(t, serveSide(t, p, embeddedFlags(dir)...).address())
+	for partition := range int32(partitions) {
+		require.GreaterOrEqual(t, int64(len(c.fetch(floodTopic, partition, 0))), acknowledged.Load(), "the shared log restores every record")
+	}
+}
+
+// recordLimited records a store in which storage.size_limit has closed segments early, and deleted some.
+func recordLimited(t *testing.T, p program, fixture string) {
+	const limit = 64 << 20
+	dir := t.TempDir()
+	s := serveSide(t, p, append(embeddedFlags(dir), fmt.Sprintf("--storage.size_limit=%dMiB", limit>>20))...)
+	c := connect(t, s.address())
+	c.populateRecords()
+	c.createFloodTopic(2)
+	for i := range int32(1600) { // 75 MiB
+		c.produce(floodTopic, i%2, floodBatch())
+	}
+	require.Eventually(t, func() bool {
+		_, total := sizesOf(dir, "topics/*/*.log")
+		return total <= limit
+	}, timeout, 10*time.Millisecond)
+	s.stop(t)
+	recordFlooded(t, p, fixture, dir)
+}
+
+func recordFlooded(t *testing.T, p program, fixture, dir string) {
+	zipDir(t, dir, filepath.Join(fixture, dataFile))
+	writeFile(t, filepath.Join(fixture, expectedFile), observeFlooded(t, p, fixture))
+}
+
+// observeFlooded describes each partition of a copy of a fixture with a checksum.
+func observeFlooded(t *testing.T, p program, fixture string) string {
+	const earliest = -2
+	s := serveSide(t, p, embeddedFlags(openEmbedded(t, fixture))...)
+	o := &observer{client: connect(t, s.address())}
+	topics, err := o.admin.ListTopics(t.Context())
+	require.NoError(t, err)
+	for _, topic := range topics.Sorted() {
+		for partition := range int32(len(topic.Partitions)) {
+			start := o.listOffset(topic.Topic, partition, earliest).Offset
+			records := o.fetch(topic.Topic, partition, start)
+			sum := sha256.New()
+			for _, r := range records {
+				fmt.Fprintf(sum, "%d %d %s %s\n", r.Offset, r.Timestamp.UnixMilli(), r.Key, r.Value)
+			}
+			o.add("%s/%d start=%d records=%d SHA-256 %x", topic.Topic, partition, start, len(records), sum.Sum(nil))
+		}
+	}
+	o.appends(topics)
+	s.stop(t)
+	return strings.Join(o.lines, "\n") + "\n"
+}
+
+func TestFloodedFixtures(t *testing.T) {
+	t.Parallel()
+	eachRecording(t, "flooded-*", func(t *testing.T, fixture string) {
+		require.Equal(t, readFile(t, fixture, expectedFile), observeFlooded(t, current(), fixture))
+	})
+}
