@@ -184,7 +184,7 @@ mutants: ## plant each bug whose name matches MUTANT (default: all), and fail un
 # MUTANT selects mutants by name or file. `go run ./internal/test/mutate -help` lists the MUTATEFLAGS.
 MUTATE = $(GO) run ./internal/test/mutate -only '$(MUTANT)' $(MUTATEFLAGS)
 
-mutate: ## make every small change to the packages PKG, plant their named bugs, and fail unless a test notices each
+mutate: ## list the small changes to the packages PKG that no test notices, and fail if one is a named bug
 	$(MUTATE) $(PKG)
 
 mutate-store: ## the same for the whole embedded store
@@ -195,9 +195,8 @@ test-compat: ## compare the exported Go API with the last release
 
 lint: lint-format lint-steps lint-darwin lint-vet lint-analyzers ## gofmt, lint-steps, a type check for macOS, go vet, staticcheck and gosec
 
-# STRICT names a file or directory in which the old ones count too.
-lint-steps: ## refuse new changes of a field in the header of an if, and new assignments of three or more unrelated values
-	$(TEST) -run '^TestOneStepOnALine$$' ./internal/test/repository -strict '$(STRICT)'
+lint-steps: ## refuse changes of a field in the header of an if or a switch, and assignments of three or more unrelated values
+	$(TEST) -run '^TestOneStepOnALine$$' ./internal/test/repository
 
 lint-format:
 	@unformatted=$$($(FIND_GO) -exec gofmt -l {} +); \

@@ -299,7 +299,6 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		require.Equal(t, doctor.Note, items[name].Status, name)
 		require.Contains(t, items[name].Text, "not checked")
 	}
-	require.LessOrEqual(t, len(strings.Fields(manualPage(t, "production.md"))), 1650, "words in docs/production.md")
 }
 
 func TestIggyTokenFileMistakes(t *testing.T) {

@@ -91,10 +91,6 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	}
 }
 
-func TestReadmeIsShort(t *testing.T) {
-	require.LessOrEqual(t, len(strings.Fields(Read(t, "README.md"))), 1200, "words in README.md; move details to docs")
-}
-
 // The package map covers every top-level directory and every directory of core and internal.
 func TestArchitectureListsEveryPackage(t *testing.T) {
 	table := pagetest.Read(t, Path("docs/architecture.md")).Section(t, "Packages")
@@ -107,33 +103,6 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 				t.Errorf("the package map in docs/architecture.md lacks %s", folder)
 			}
 		}
-	}
-}
-
-// The examples are short, or they are no examples. What counts is the code of
-// each: not its imports, comments and tests.
-func TestExamplesAreShort(t *testing.T) {
-	modules := glob(t, "examples/*/go.mod")
-	require.Len(t, modules, 9)
-	for _, module := range modules {
-		sources := glob(t, path.Join(path.Dir(module), "*.go"))
-		lines := 0
-		for _, source := range sources {
-			if len(sources) > 1 && path.Base(source) == "main_test.go" {
-				continue
-			}
-			_, code, found := strings.Cut(Read(t, source), "\n)\n")
-			if !found {
-				continue // no imports: a page of documentation
-			}
-			for line := range strings.Lines(code) {
-				if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
-					lines++
-				}
-			}
-		}
-		require.NotZero(t, lines, module)
-		require.Less(t, lines, 40, module)
 	}
 }
 

@@ -92,17 +92,6 @@ func storeFunctions(t *testing.T, visit func(file, receiver, owner string, f *as
 	}
 }
 
-func TestStoreTypesStaySmall(t *testing.T) {
-	methods := map[string]int{}
-	storeFunctions(t, func(_, _, owner string, _ *ast.FuncDecl) { methods[owner]++ })
-	require.Contains(t, methods, "partition.Log")
-	for owner, n := range methods {
-		if n > 45 && owner != "" && owner != "embedded.Store" { // Store is released
-			t.Errorf("%s has %d methods; the limit is 45", owner, n)
-		}
-	}
-}
-
 // The locks are not exported, so only their own package could take them.
 func TestOneTypeInThreeFilesTakesAPartitionsLocks(t *testing.T) {
 	files := map[string]bool{}

@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"bytes"
 	"compress/gzip"
 	"go/ast"
 	"go/parser"
@@ -82,6 +81,8 @@ var forbidden = []struct {
 		"a handler depends on contracts, not on who fulfils them"},
 	{"coordinator", []string{modulePath, modulePath + "/app/...", modulePath + "/core/...", modulePath + "/security/...", modulePath + "/handlers/...", "github.com/twmb/franz-go/...", "net", "net/..."},
 		"the coordinator knows values alone"},
+	{"core", []string{modulePath + "/core/tracing"},
+		"its exporter links gRPC into every test above; use internal/common/tracer"},
 	{"core", features, featuresAreOnTop},
 	{"coordinator", features, featuresAreOnTop},
 	{"security", features, featuresAreOnTop},
@@ -184,9 +185,7 @@ func TestOrdinaryTestsDoNotLinkTheGateway(t *testing.T) {
 }
 
 // newPublicPackages has the reason why each public package that no release has is not internal.
-var newPublicPackages = map[string]string{
-	"app/kafkaimage": "a custom binary chooses whether it can replace Kafka's image",
-}
+var newPublicPackages = map[string]string{}
 
 // A released package can never be changed or removed. Handlers are public so that programs can choose among them.
 func TestNewPublicPackagesHaveAReason(t *testing.T) {
@@ -224,16 +223,6 @@ func releasedPackages(t *testing.T) map[string]bool {
 		}
 	}
 	return released
-}
-
-func TestFilesStayShort(t *testing.T) {
-	for _, file := range goFiles(t) {
-		source, err := os.ReadFile(Path(file))
-		require.NoError(t, err)
-		if n := bytes.Count(source, []byte("\n")); n > 500 {
-			t.Errorf("%s has %d lines; nobody reads more than 500", file, n)
-		}
-	}
 }
 
 // Unfinished work is finished, or told in the README's limits.

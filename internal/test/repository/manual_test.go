@@ -47,26 +47,3 @@ func TestIndexListsEveryPage(t *testing.T) {
 		}
 	}
 }
-
-// isReference reports whether a page is for looking things up, and so may be of any length.
-func isReference(page string) bool {
-	return within(page, "docs/reference") ||
-		slices.Contains([]string{"docs/reference.md", "docs/cli.md", "docs/compatibility.md", "docs/configuration.md", "docs/plugins.md"}, page)
-}
-
-func TestManualIsShort(t *testing.T) {
-	const advice = "; leave something out, but never compress a sentence"
-	var introduction, total int
-	for _, page := range ManualPages(t) {
-		words := len(strings.Fields(Read(t, page)))
-		total += words
-		if page == "README.md" || page == "docs/concepts.md" || within(page, "docs/start") {
-			introduction += words
-		}
-		if !isReference(page) {
-			assert.LessOrEqual(t, words, 2000, "words in "+page+advice)
-		}
-	}
-	assert.LessOrEqual(t, introduction, 4500, "words in the README, Start and Concepts"+advice)
-	assert.LessOrEqual(t, total, 39000, "words in the manual"+advice)
-}

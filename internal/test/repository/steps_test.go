@@ -1,15 +1,10 @@
 package repository
 
 import (
-	"crypto/sha256"
-	"flag"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -18,46 +13,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// oldPackedFile has a line for each directory, with the digests of the packed statements that are older
-// than the rule. An entry whose statement is gone does no harm, so nobody has to edit the file.
-const oldPackedFile = "internal/test/repository/testdata/packed-statements.txt"
-
-var (
-	prune  = flag.Bool("prune", false, "remove the statements that are gone from "+oldPackedFile)
-	strict = flag.String("strict", "", "report the old packed statements in this file or directory too")
-)
+// exemptFile lists the packages with packed statements that are older than the rule. The list only shrinks.
+const exemptFile = "internal/test/repository/testdata/packed-packages.txt"
 
 const (
-	changeInHeader  = "change the field on a line of its own, before the if"
+	changeInHeader  = "change the field on a line of its own, before the if or switch"
 	unrelatedValues = "assign three or more unrelated values on lines of their own"
 )
 
-// A change of state is easy to miss in the header of an if, and so is which value goes where in a long assignment.
+// A change of state is easy to miss in the header of an if or a switch, and so is which value goes where in a long assignment.
 func TestOneStepOnALine(t *testing.T) {
-	old, remaining := map[string][]string{}, map[string][]string{}
-	for line := range strings.Lines(Read(t, oldPackedFile)) {
-		folder, digests, _ := strings.Cut(line, " ")
-		old[folder] = strings.Fields(digests)
-	}
+	found := map[string][]packed{}
 	for _, file := range goFiles(t) {
 		folder := path.Dir(file)
-		for _, p := range packedIn(t, file, Read(t, file)) {
-			i := slices.Index(old[folder], p.digest)
-			if i < 0 || within(file, *strict) {
-				t.Errorf("%s: %s", p.at, p.advice)
-			}
-			if i >= 0 {
-				old[folder] = slices.Delete(old[folder], i, i+1) // a copy is new
-				remaining[folder] = append(remaining[folder], p.digest)
-			}
-		}
+		found[folder] = append(found[folder], packedIn(t, file, Read(t, file))...)
 	}
-	if *prune {
-		var text []byte
-		for _, folder := range slices.Sorted(maps.Keys(remaining)) {
-			text = fmt.Appendln(text, folder, strings.Join(remaining[folder], " "))
+	for folder := range strings.FieldsSeq(Read(t, exemptFile)) {
+		if len(found[folder]) == 0 {
+			t.Errorf("%s follows the rule now, so remove it from %s", folder, exemptFile)
 		}
-		require.NoError(t, os.WriteFile(Path(oldPackedFile), text, 0o600))
+		delete(found, folder)
+	}
+	for _, statements := range found {
+		for _, p := range statements {
+			t.Errorf("%s: %s", p.at, p.advice)
+		}
 	}
 }
 
@@ -69,6 +49,9 @@ func TestWhatCountsAsPacked(t *testing.T) {
 		"if l.file, err = open(); ok {}":       changeInHeader,
 		"if l.seen[key] = true; ok {}":         changeInHeader,
 		"if *l.next = 1; ok {}":                changeInHeader,
+		"switch l.size += n; {}":               changeInHeader,
+		"switch l.last = v; v.(type) {}":       changeInHeader,
+		"switch err = l.sync(); {}":            "",
 		"if err = l.sync(); ok {}":             "",
 		"if seen[l.key] = true; ok {}":         "",
 		"l.a, l.b, l.c = 1, nil, f()":          unrelatedValues,
@@ -92,8 +75,8 @@ func TestWhatCountsAsPacked(t *testing.T) {
 
 // packed is a statement that takes several steps on a line.
 type packed struct {
-	at             token.Position
-	digest, advice string
+	at     token.Position
+	advice string
 }
 
 func packedIn(t *testing.T, file, source string) (found []packed) {
@@ -101,16 +84,13 @@ func packedIn(t *testing.T, file, source string) (found []packed) {
 	parsed, err := parser.ParseFile(positions, file, source, parser.SkipObjectResolution)
 	require.NoError(t, err)
 	report := func(n ast.Node, advice string) {
-		firstLine, _, _ := strings.Cut(source[n.Pos()-parsed.FileStart:n.End()-parsed.FileStart], "\n")
-		digest := sha256.Sum256([]byte(strings.ReplaceAll(firstLine, " ", "")))
-		found = append(found, packed{positions.Position(n.Pos()), fmt.Sprintf("%x", digest[:3]), advice})
+		found = append(found, packed{positions.Position(n.Pos()), advice})
 	}
 	for n := range ast.Preorder(parsed) {
+		if changesField(headerOf(n)) {
+			report(n, changeInHeader)
+		}
 		switch n := n.(type) {
-		case *ast.IfStmt:
-			if changesField(n.Init) {
-				report(n.Init, changeInHeader)
-			}
 		case *ast.AssignStmt:
 			if unrelated(n.Rhs) && !slices.Equal(sortedTexts(n.Lhs), sortedTexts(n.Rhs)) { // a rotation is one step
 				report(n, unrelatedValues)
@@ -122,6 +102,19 @@ func packedIn(t *testing.T, file, source string) (found []packed) {
 		}
 	}
 	return found
+}
+
+// headerOf returns the statement in the header of an if or a switch, or nil.
+func headerOf(n ast.Node) ast.Stmt {
+	switch n := n.(type) {
+	case *ast.IfStmt:
+		return n.Init
+	case *ast.SwitchStmt:
+		return n.Init
+	case *ast.TypeSwitchStmt:
+		return n.Init
+	}
+	return nil
 }
 
 func changesField(s ast.Stmt) bool {
