@@ -62,6 +62,7 @@ func (f *schemaFile) read(c *cobra.Command, args []string) (v schemas.Version, e
 	if err != nil {
 		return v, fmt.Errorf("%s %w", name, err)
 	}
+	v.Text = schemas.FixLineEnds(v.Text) // another registry may not
 	v.Type, err = f.typeOf(name, v.Text)
 	return v, err
 }

@@ -1,7 +1,8 @@
 """Usage: identity.py FORMAT REGISTRY_URL JARS SEED COUNT [DIRECTORY WITH MORE SCHEMAS]
 
 Registers files as a build does. Whatever the libraries print for a file must find its ID, and files
-that the libraries encode or decode differently must have different IDs.
+that the libraries encode or decode differently must have different IDs. A serializer that registers
+may add one version, which it must then get at every start.
 """
 import ast
 import base64
@@ -66,9 +67,15 @@ class Registered:
         self.expect(text, lambda: registry.lookup_schema(self.subject, Schema(text, FORMAT, self.references)).schema_id)
 
     def found_by(self, new_serializer, value):
-        for register in False, True:
+        def start(register):
+            registry.clear_caches()
             serialize = new_serializer({"auto.register.schemas": register, "subject.name.strategy": lambda *_: self.subject})
-            self.expect("the serializer", lambda: int.from_bytes(serialize(value, SerializationContext("t", "value"))[1:5], "big"))
+            return int.from_bytes(serialize(value, SerializationContext("t", "value"))[1:5], "big")
+
+        self.expect("the serializer", lambda: start(False))
+        self.id = start(True)
+        for register in False, True:
+            self.expect("the restarted serializer", lambda: start(register))
 
 
 def avro_defaults(text):

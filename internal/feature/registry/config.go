@@ -6,11 +6,17 @@
 //
 // # Which schemas share an ID
 //
+// A registration reuses an ID only for the same tokens, or for the same JSON apart from the order of keys
+// and escapes. A Protobuf descriptor also reuses the ID of source code that compiles to it.
+//
+// A look-up, and a registration that would otherwise be refused, needs only the same meaning:
+//
 //   - Avro ignores layout, comments, the notation of names and numbers, and attributes that Avro's
 //     libraries drop. Types, defaults, aliases, doc, custom attributes and the order of fields count.
 //   - Protobuf ignores layout, comments, the order of fields and imports, and whether it gets source
 //     code or a descriptor. Types, options, services and the order of messages count.
 //   - JSON Schema ignores layout, the notation of numbers and the order of keys. Every value counts.
+//   - A reference may name another version of its subject that has the same meaning.
 //
 // # Limits of schemas and records
 //
@@ -24,7 +30,8 @@
 // # Rarer cases
 //
 //   - Karapace drops parts of Protobuf schemas, such as a descriptor's options and defaults. After a
-//     move, schemas that differ only in those still get the old ID, as does one that cannot be parsed.
+//     move, a look-up still finds the old ID, also of a schema that cannot be parsed.
+//   - A descriptor is stored as source code, which cannot have an option that no imported file defines.
 //   - An imported ID above two billion does not raise the next ID.
 //   - Schemas in other contexts are not served.
 //   - If references lead to several versions of one file, the most direct reference counts, and then

@@ -14,8 +14,9 @@ import (
 // is the schema's codec.
 type avroType struct {
 	kind    string
-	name    string // the full name, or the kind
-	logical string // empty if the annotation is not valid
+	name    string        // the full name, or the kind
+	logical string        // empty if the annotation is not valid
+	time    *avroTimeKind // nil unless the logical type is one of those
 	symbols []string
 	fields  []avroField
 	// otherNames are the full names of a named type's aliases.
@@ -176,6 +177,9 @@ func (t *avroType) annotate(n jsonNode) {
 	}
 	if valid {
 		t.logical = logical
+	}
+	if kind := avroTimeKinds[logical]; kind != nil && kind.underlying == t.kind {
+		t.time = kind
 	}
 }
 

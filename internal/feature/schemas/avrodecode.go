@@ -22,6 +22,7 @@ func (t *avroType) decode(payload []byte) (d Decoded, err error) {
 	w := avroDecoder{in: payload, out: make([]byte, 0, 2*len(payload))}
 	d.JSON, err = w.root(t)
 	d.Incomplete = w.replaced
+	d.Times = w.times
 	return d, err
 }
 
@@ -43,6 +44,7 @@ type avroDecoder struct {
 	validating bool
 	field      string // the one that is being read
 	replaced   error  // about the first string that is not UTF-8
+	times      []Time
 }
 
 func (w *avroDecoder) root(t *avroType) ([]byte, error) {
@@ -182,6 +184,9 @@ func (w *avroDecoder) scalar(t *avroType) {
 		n := w.long()
 		w.out = strconv.AppendInt(w.out, n, 10)
 		w.require(t.kind == "long" || fitsInt(n), t)
+		if t.time != nil && !w.validating && len(w.times) < maxTimes {
+			w.times = append(w.times, Time{len(w.out), n, t.time})
+		}
 	case "float":
 		if data, ok := w.take(4); ok {
 			w.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(data))), 32)

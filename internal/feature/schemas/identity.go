@@ -2,22 +2,22 @@ package schemas
 
 import (
 	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// Applications do not send the text that was registered, but what their library prints for it. So a
-// registry compares meanings, which avroMeaning, protobufMeaning and jsonMeaning define.
-//
-// A registry can have several IDs with one meaning, from another registry or from release 0.7.0,
-// which compared only fingerprints. A request must keep finding the same one, so the closest wins.
+// A registry compares schemas in two ways. A registration must lose nothing, so it compares their
+// [Content]. But applications do not send the text that was registered, only what their library prints
+// for it. So a look-up compares meanings, which avroMeaning, protobufMeaning and jsonMeaning define.
+// Several IDs can have one meaning, and the closest wins.
 
 // Likeness is how close a requested schema is to a stored one. A higher value is closer.
 type Likeness int
 
 const (
-	// Different schemas must not share an ID.
+	// Different schemas never match.
 	Different Likeness = iota
 	// Generated means that Avro's code generator for Java makes the requested schema of the stored one.
 	Generated
@@ -40,6 +40,10 @@ type Identity struct {
 	// withoutJava is the meaning of an Avro schema without the attribute that the code generator adds.
 	withoutJava digest
 	karapace    karapaceReprint
+	parses      bool
+	// A text has content, and a Protobuf descriptor has serialized, which covers its bytes. Protobuf in
+	// both forms has compiled, which is the result of descriptorContent.
+	content, serialized, compiled digest
 }
 
 // Identify takes the arguments of Parse, but also accepts a schema that Parse refuses, because
@@ -50,7 +54,14 @@ func Identify(format sr.SchemaType, text string, references []Reference) (id *Id
 		return id
 	}
 	defer func() { _ = recover() }() // as in Parse; the tokens then decide
+	if format == sr.TypeProtobuf && decodeDescriptor(text) != nil {
+		data, _ := base64.StdEncoding.DecodeString(text) // it has just been decoded
+		id.serialized = sha256.Sum256(data)
+	} else {
+		id.content = ContentOf(format, text).digest()
+	}
 	d, err := Parse(format, text, references)
+	id.parses = err == nil
 	if err == nil && (format != sr.TypeAvro || withoutComments(text) == text) { // 0.7.0 passed over Avro with comments
 		id.fingerprint = d.Fingerprint
 	}
@@ -58,6 +69,7 @@ func Identify(format sr.SchemaType, text string, references []Reference) (id *Id
 	case format == sr.TypeProtobuf:
 		if file, err := describeProtobuf(text, sourcesOf(references)); err == nil {
 			id.meaning = protobufMeaning(file.descriptor)
+			id.compiled = descriptorContent(file.descriptor)
 			id.karapace = reprintOf(text, file)
 		}
 	case format == sr.TypeAvro && err == nil && d.Flaw == nil:
@@ -71,6 +83,30 @@ func Identify(format sr.SchemaType, text string, references []Reference) (id *Id
 	return id
 }
 
+func (id *Identity) isDescriptor() bool { return id.serialized != digest{} }
+
+// SameContent reports whether a stored schema has all that a requested one has, and nothing else. A
+// descriptor has the content of the source code that it was compiled from, or that the registry serves it for.
+func (id *Identity) SameContent(stored *Identity) bool {
+	if id.isDescriptor() {
+		return id.compiled.matches(stored.compiled) || id.serialized.matches(stored.fingerprint)
+	}
+	return id.content.matches(stored.content) && id.parses == stored.parses // a comment may lack its end
+}
+
+// IsReprintOf reports whether Karapace stores this text for another one, or for that one's descriptor.
+func (id *Identity) IsReprintOf(original *Identity) bool {
+	return id.reprintsSource(original) || id.reprintsDescriptor(original)
+}
+
+func (id *Identity) reprintsSource(original *Identity) bool {
+	return id.karapace.fromSource && original.karapace.ofSource.matches(id.meaning)
+}
+
+func (id *Identity) reprintsDescriptor(original *Identity) bool {
+	return id.karapace.fromDescriptor && original.karapace.ofDescriptor.matches(id.meaning)
+}
+
 // Likeness compares a requested schema with a stored one of the same format.
 func (id *Identity) Likeness(stored *Identity) Likeness {
 	switch {
@@ -78,7 +114,7 @@ func (id *Identity) Likeness(stored *Identity) Likeness {
 		return SameFingerprint
 	case id.meaning.matches(stored.meaning):
 		return SameMeaning
-	case id.karapace.meaning.matches(stored.meaning) && id.karapace.canBe(stored.karapace):
+	case id.isDescriptor() && stored.reprintsDescriptor(id), !id.isDescriptor() && stored.reprintsSource(id):
 		return Reprinted
 	case id.withoutJava.matches(stored.meaning):
 		return Generated

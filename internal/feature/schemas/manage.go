@@ -72,7 +72,7 @@ func (v Version) Lines() []string {
 	if v.Type == sr.TypeProtobuf || len(v.Text) > maxIndented || checkNesting(v.Text) != nil || json.Indent(&indented, []byte(v.Text), "", "  ") != nil {
 		indented.WriteString(v.Text)
 	}
-	return strings.Split(strings.TrimSpace(strings.NewReplacer("\r\n", "\n", "\t", "  ").Replace(indented.String())), "\n")
+	return strings.Split(strings.TrimSpace(strings.NewReplacer("\r\n", "\n", "\r", "\n", "\t", "  ").Replace(indented.String())), "\n")
 }
 
 func (v Version) schema() sr.Schema {

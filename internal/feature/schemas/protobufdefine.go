@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/bufbuild/protocompile/walk"
@@ -18,6 +19,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // confluentOptions defines the options with which Confluent's serializers tag fields. Without it, a
@@ -70,7 +73,7 @@ func defineProtobuf(text string, references []source) (*Definition, error) {
 		return nil, err
 	}
 	if _, err := base64.StdEncoding.DecodeString(text); err == nil {
-		return defineFromDescriptor(file, l.files, references)
+		return defineFromDescriptor(file, root.GetWeakDependency(), l.files, references)
 	}
 	root = protodesc.ToFileDescriptorProto(file) // with full names
 	eachElement(root, func(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
@@ -101,10 +104,10 @@ func checkNameLengths(root *descriptorpb.FileDescriptorProto) error {
 //
 // Records name their message by its position, and a map field takes one for its entry. If the
 // printed maps move a message, their entries are written out instead.
-func defineFromDescriptor(file protoreflect.FileDescriptor, imports *protoregistry.Files, references []source) (*Definition, error) {
+func defineFromDescriptor(file protoreflect.FileDescriptor, weakImports []int32, imports *protoregistry.Files, references []source) (*Definition, error) {
 	order := messageOrder(file)
 	for range 2 {
-		text, err := (&protoprint.Printer{Compact: true}).PrintProtoToString(file)
+		text, err := printProtobuf(file, weakImports)
 		if err != nil {
 			return nil, err
 		}
@@ -124,6 +127,19 @@ func defineFromDescriptor(file protoreflect.FileDescriptor, imports *protoregist
 		}
 	}
 	return nil, errors.New("the descriptor cannot be printed with its messages in order; register its source code")
+}
+
+// printProtobuf needs the positions of the weak imports, because a linked file does not keep them.
+func printProtobuf(file protoreflect.FileDescriptor, weakImports []int32) (string, error) {
+	text, err := (&protoprint.Printer{Compact: true}).PrintProtoToString(file)
+	var replacements []string
+	for _, i := range lists.Set(weakImports) {
+		if i >= 0 && int(i) < file.Imports().Len() {
+			path := strconv.Quote(file.Imports().Get(int(i)).Path())
+			replacements = append(replacements, "\nimport "+path, "\nimport weak "+path)
+		}
+	}
+	return strings.NewReplacer(replacements...).Replace(text), err
 }
 
 // messageOrder lists the messages that a record can have, with their positions.

@@ -11,40 +11,34 @@ import (
 
 // karapaceReprint relates a Protobuf schema to the text that Karapace stores for it, which can mean
 // something else. An application that has moved from Karapace has always written its records with
-// the ID of that text, and must keep getting it. Only a text in Karapace's layout is matched so.
+// the ID of that text, and must keep finding it. Only a text in Karapace's layout is matched so.
 type karapaceReprint struct {
-	// meaning is that of the text that Karapace would store for this schema.
-	meaning      digest
-	isDescriptor bool
+	// ofSource and ofDescriptor are the meanings of the texts that Karapace would store for this schema.
+	ofSource, ofDescriptor digest
 	// fromSource and fromDescriptor say from what Karapace may have printed this text.
 	fromSource, fromDescriptor bool
-}
-
-func (r karapaceReprint) canBe(stored karapaceReprint) bool {
-	return r.isDescriptor && stored.fromDescriptor || !r.isDescriptor && stored.fromSource
 }
 
 // karapaceHeader has no comment, and its first empty line after the package.
 var karapaceHeader = regexp.MustCompile(`^(?:syntax = "(proto[23])";\n)?(?:package [\w.]+;\n)?\n(?:import |option |message |enum |extend |service |//)`)
 
 func reprintOf(text string, file describedFile) karapaceReprint {
-	r := karapaceReprint{isDescriptor: decodeDescriptor(text) != nil}
+	r := karapaceReprint{ofSource: reprintedMeaning(file, rearrange), ofDescriptor: reprintedMeaning(file, keepOnlyTypes)}
 	if header := karapaceHeader.FindStringSubmatch(text); header != nil {
 		r.fromSource = true
 		// A descriptor does not name the syntax proto2.
 		r.fromDescriptor = header[1] != "proto2" && !file.relativeNames && withoutComments(text) == text
 	}
+	return r
+}
+
+func reprintedMeaning(file describedFile, alter func(*descriptorpb.FileDescriptorProto)) digest {
 	printed := proto.CloneOf(file.descriptor)
-	if r.isDescriptor {
-		keepOnlyTypes(printed)
-	} else {
-		rearrange(printed)
-	}
+	alter(printed)
 	eachElement(printed, func(_ protoreflect.FullName, e *descriptorpb.EnumDescriptorProto) {
 		e.ReservedName, e.ReservedRange = nil, nil
 	})
-	r.meaning = protobufMeaning(printed)
-	return r
+	return protobufMeaning(printed)
 }
 
 // rearrange moves declarations as Karapace does in source code: fields, and thus the entries of maps,

@@ -16,27 +16,48 @@ import (
 // declarations does not count, with three exceptions: records name their message by its position,
 // an enum's first value is its default, and the first of several names for a number is printed.
 func protobufMeaning(file *descriptorpb.FileDescriptorProto) digest {
-	file = proto.CloneOf(file)
-	if file.GetSyntax() == "proto2" {
-		file.Syntax = nil
-	}
-	file.Package = new(file.GetPackage())
+	file = withoutCompilerDetails(file)
 	sortImports(file)
 	sortByName(file.EnumType)
 	sortByName(file.Extension)
 	sortByName(file.Service)
 	for _, service := range file.Service {
 		sortByName(service.Method)
-		for _, m := range service.Method {
-			m.ClientStreaming, m.ServerStreaming = new(m.GetClientStreaming()), new(m.GetServerStreaming())
-		}
 	}
 	eachElement(file, normalizeMessage)
 	eachElement(file, normalizeEnum)
 	eachElement(file, func(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
-		normalizeField(f, file.GetSyntax())
+		if f.Options != nil && f.Options.GetPacked() == (file.GetSyntax() != "") { // only proto2 does not pack by default
+			f.Options.Packed = nil
+		}
 	})
 	normalizeOptions(file.ProtoReflect())
+	return descriptorDigest(file)
+}
+
+// descriptorContent identifies a file by all that its descriptor keeps of the source code.
+func descriptorContent(file *descriptorpb.FileDescriptorProto) digest {
+	return descriptorDigest(withoutCompilerDetails(file))
+}
+
+// withoutCompilerDetails returns a copy without the differences between compilers of one source file.
+func withoutCompilerDetails(file *descriptorpb.FileDescriptorProto) *descriptorpb.FileDescriptorProto {
+	file = proto.CloneOf(file)
+	if file.GetSyntax() == "proto2" {
+		file.Syntax = nil
+	}
+	file.Package = new(file.GetPackage())
+	eachElement(file, func(_ protoreflect.FullName, m *descriptorpb.MethodDescriptorProto) {
+		m.ClientStreaming, m.ServerStreaming = new(m.GetClientStreaming()), new(m.GetServerStreaming())
+		if proto.Size(m.Options) == 0 {
+			m.Options = nil
+		}
+	})
+	eachElement(file, dropFieldDetails)
+	return file
+}
+
+func descriptorDigest(file *descriptorpb.FileDescriptorProto) digest {
 	data, err := proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(file)
 	if err != nil {
 		return digest{}
@@ -147,14 +168,14 @@ func joinRanges[T numberRange](ranges []T, extend func(a, b T) bool) (joined []T
 // floatBits has the types whose defaults compilers print differently.
 var floatBits = map[descriptorpb.FieldDescriptorProto_Type]int{descriptorpb.FieldDescriptorProto_TYPE_FLOAT: 32, descriptorpb.FieldDescriptorProto_TYPE_DOUBLE: 64}
 
-func normalizeField(f *descriptorpb.FieldDescriptorProto, syntax string) {
+func dropFieldDetails(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
 	f.Label = new(f.GetLabel())
 	f.Proto3Optional = new(f.GetProto3Optional() && f.Extendee == nil)
 	if f.GetJsonName() == camelCase(f.GetName()) {
 		f.JsonName = nil
 	}
-	if f.Options != nil && f.Options.GetPacked() == (syntax != "") { // only proto2 does not pack by default
-		f.Options.Packed = nil
+	if proto.Size(f.Options) == 0 {
+		f.Options = nil
 	}
 	if bits := floatBits[f.GetType()]; bits != 0 {
 		if value, err := strconv.ParseFloat(f.GetDefaultValue(), bits); err == nil {

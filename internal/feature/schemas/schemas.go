@@ -71,6 +71,9 @@ func (s Schema) String() string {
 	return fmt.Sprintf("%s, %v", text, schemaID{number: s.ID, guid: s.GUID})
 }
 
+// IsAvro reports whether the type is Avro.
+func (s Schema) IsAvro() bool { return s.Type == formatNames[sr.TypeAvro] }
+
 // schemaID is how a record refers to its schema.
 type schemaID struct {
 	number int
@@ -109,6 +112,8 @@ type Decoded struct {
 	Schema Schema
 	// Incomplete describes a field that JSON lacks or has altered. It is nil if there is none.
 	Incomplete error
+	// Times are the first of the numbers that have one of Avro's logical types for time, in order.
+	Times []Time
 }
 
 // Decode converts a key or value to JSON. header is the value of the record's KeyHeader or

@@ -54,6 +54,9 @@ type Version struct {
 	// foreign is set if the version was imported or another registry wrote it. For Protobuf, whose text
 	// that registry may have changed, the record shows this by having no GUID, like those of Karapace.
 	foreign bool
+	// variant is set if a look-up of the schema found another version when this one was registered.
+	// A variant takes over only those look-ups to which it is closer.
+	variant bool
 	outline schemas.Outline
 	// identity is computed when it is first needed.
 	identity *atomic.Pointer[schemas.Identity]
@@ -66,6 +69,11 @@ func (s Schema) guid() string {
 		sum = binary.BigEndian.AppendUint32(append(sum, r.Name+r.Subject...), uint32(r.Version)) // #nosec G115 -- only hashed
 	}
 	return uuid.UUID(md5.Sum(sum)).String() // #nosec G401 -- see the import
+}
+
+func (s Schema) withFixedLineEnds() Schema {
+	s.Text = schemas.FixLineEnds(s.Text)
+	return s
 }
 
 // Catalog is the state of a registry. Only Apply modifies it, and any number of goroutines can use

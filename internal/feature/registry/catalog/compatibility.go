@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
 // maxConflicts is how many conflicts are worth finding.
@@ -15,19 +16,18 @@ const maxConflicts = 10
 const maxNameParses = 20
 
 // Check returns why a schema cannot follow a version of a subject, at the subject's compatibility
-// level. With the version 0, it checks the versions that a registration would.
+// level. With the version 0, it checks the versions that a registration would. Any valid schema can follow
+// the latest version of a subject that has none, because builds ask that before their first registration.
 func (c *Catalog) Check(ctx context.Context, subject string, version int, s Schema) ([]string, error) {
 	earlier := c.comparedVersions(subject)
-	if version != 0 {
+	if version > 0 || version == Latest && len(earlier) > 0 {
 		v, err := c.Version(subject, version, false)
-		if err != nil && version != Latest {
+		if err != nil {
 			return nil, Errorf(VersionNotFound, "Version %d not found.", version)
-		} else if err != nil {
-			return nil, err
 		}
 		earlier = []*Version{v}
 	}
-	updated, err := c.candidate(s)
+	updated, err := c.candidate(s.withFixedLineEnds())
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (c *Catalog) addInvalidNames(names map[string]bool, v *Version) {
 // conflicts fails if the schema is not valid, unless the registry has it already.
 func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, earlier []*Version) (found []string, err error) {
 	if flaw := c.checkValid(subject, s); flaw != nil {
-		if stored, err := c.findShared(ctx, s); stored == nil {
+		if stored, err := c.closest(ctx, s, c.shareable(s), schemas.SameMeaning); stored == nil {
 			return nil, cmp.Or(err, flaw)
 		}
 	}
@@ -97,7 +97,7 @@ func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, ea
 		if level == "NONE" || len(found) >= maxConflicts || ctx.Err() != nil {
 			break
 		}
-		if same, _ := c.find(ctx, s, slices.Values([]*Version{v})); same != nil { // its errors recur below
+		if same, _ := c.findWithAlikeReferences(ctx, s, []*Version{v}); same != nil { // its errors recur below
 			continue
 		}
 		updated, err := s.define()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -55,20 +56,24 @@ func (c *Catalog) candidate(s Schema) (candidate, error) {
 	}, nil
 }
 
-// find returns the one of some versions that has the schema, or nil. If none has it, it fails for a
-// schema that cannot be parsed.
+// find returns the one of some versions that has the schema's meaning, or nil. If none has it, it fails
+// for a schema that cannot be parsed.
 func (c *Catalog) find(ctx context.Context, s candidate, among iter.Seq[*Version]) (*Version, error) {
-	v, err := c.closest(ctx, s, s.similar(among), schemas.Reprinted)
+	return c.closestValid(ctx, s, s.similar(among))
+}
+
+// closestValid is find for versions whose references are known to match.
+func (c *Catalog) closestValid(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	v, err := c.closest(ctx, s, among, schemas.Reprinted)
 	if v == nil && err == nil {
 		_, err = s.define()
 	}
 	return v, err
 }
 
-// findShared returns a version of any subject whose ID and text a new version can share, or nil.
-func (c *Catalog) findShared(ctx context.Context, s candidate) (*Version, error) {
-	similar := slices.DeleteFunc(s.similar(c.under(outlineKey(s.outline))), func(v *Version) bool { return v.Metadata != nil || v.RuleSet != nil })
-	return c.closest(ctx, s, similar, schemas.SameMeaning)
+// shareable returns the similar versions of all subjects whose ID and text a new version may share.
+func (c *Catalog) shareable(s candidate) []*Version {
+	return slices.DeleteFunc(s.similar(c.under(outlineKey(s.outline))), func(v *Version) bool { return v.Metadata != nil || v.RuleSet != nil })
 }
 
 // similar returns the versions that may have the schema. It parses nothing.
@@ -96,30 +101,95 @@ func (s candidate) withSameText(among []*Version) *Version {
 	return nil
 }
 
-// closest returns the first of the versions that are most like the schema, or nil if none reaches least.
-func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (best *Version, err error) {
+// withSameContent returns one of the similar versions that loses nothing of the schema, or nil.
+func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	// A version that repeats one reference is similar to a schema with any other in its place.
+	among = slices.DeleteFunc(slices.Clone(among), func(v *Version) bool { return !sameReferences(s.References, v.References) })
 	if v := s.withSameText(among); v != nil {
 		return v, nil
 	}
-	compared := map[string]bool{} // many subjects can share a schema
-	for _, v := range among {
-		if err := ctx.Err(); err != nil {
-			return nil, err // the identities so far are kept for the next attempt
+	var same []*Version
+	for v, stored := range c.identities(ctx, among) {
+		if s.identify().SameContent(stored) {
+			same = append(same, v)
 		}
-		if compared[v.GUID] {
+	}
+	return c.breakTie(ctx, s, same)
+}
+
+// closest returns the version that is most like the schema, or nil if none reaches least.
+func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (*Version, error) {
+	if v := s.withSameText(among); v != nil {
+		return v, nil
+	}
+	var best []*Version
+	for v, stored := range c.identities(ctx, among) {
+		likeness := s.identify().Likeness(stored)
+		if likeness < least || likeness == schemas.Reprinted && !v.foreign {
 			continue
 		}
-		compared[v.GUID] = true
-		switch likeness := s.identify().Likeness(c.identityOf(v)); {
-		case likeness == schemas.SameFingerprint:
+		if likeness > least {
+			best, least = nil, likeness
+		}
+		best = append(best, v)
+		if likeness == schemas.SameFingerprint && !v.variant {
+			break
+		}
+	}
+	return c.breakTie(ctx, s, best)
+}
+
+// breakTie chooses among versions that are equally like the schema, and have the newest first. It takes
+// the newest that is no variant, unless the text of a later variant is closer. It returns nil for none.
+func (c *Catalog) breakTie(ctx context.Context, s candidate, tied []*Version) (best *Version, _ error) {
+	if err := ctx.Err(); err != nil || len(tied) == 0 {
+		return nil, err
+	}
+	if i := slices.IndexFunc(tied, func(v *Version) bool { return !v.variant }); i >= 0 {
+		tied = tied[:i+1]
+	}
+	if len(tied) == 1 {
+		return tied[0], nil
+	}
+	wanted, shortest := s.content(), math.MaxInt
+	for _, v := range slices.Backward(tied) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if s.identify().SameContent(c.identityOf(v)) {
 			return v, nil
-		case likeness == schemas.Reprinted && !v.foreign:
-			delete(compared, v.GUID) // another version with this text may be foreign
-		case likeness >= least:
-			best, least = v, likeness+1
+		}
+		if distance := wanted.Distance(schemas.ContentOf(v.Type, v.Text)); distance < shortest {
+			best, shortest = v, distance
 		}
 	}
 	return best, nil
+}
+
+// content is that of the source code, even for a descriptor.
+func (s candidate) content() schemas.Content {
+	if d, err := s.define(); err == nil {
+		return schemas.ContentOf(s.Type, d.Text)
+	}
+	return schemas.ContentOf(s.Type, s.Text)
+}
+
+// identities stops early if ctx ends. The identities so far are then kept for the next attempt.
+func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2[*Version, *schemas.Identity] {
+	return func(yield func(*Version, *schemas.Identity) bool) {
+		byGUID := map[string]*schemas.Identity{} // many subjects can share a schema
+		for _, v := range versions {
+			if ctx.Err() != nil {
+				return
+			}
+			if byGUID[v.GUID] == nil {
+				byGUID[v.GUID] = c.identityOf(v)
+			}
+			if !yield(v, byGUID[v.GUID]) {
+				return
+			}
+		}
+	}
 }
 
 func (c *Catalog) identityOf(v *Version) *schemas.Identity {
@@ -140,31 +210,4 @@ func newestFirst(versions []*Version) iter.Seq[*Version] {
 	versions = slices.Clone(versions)
 	slices.Reverse(versions)
 	return slices.Values(versions)
-}
-
-// Lookup returns the version of a subject that has the schema. Of equally close ones, it is the newest.
-//
-// It also finds the Avro schema from which a class was generated, although the class includes the
-// referenced types and may name Java's string type. To register such a text still adds a version,
-// because its author may want that difference.
-func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted bool) (*Version, error) {
-	versions, err := c.Versions(subject, deleted)
-	if err != nil {
-		return nil, err
-	}
-	wanted, err := c.candidate(s)
-	if err != nil {
-		return nil, err
-	}
-	v, err := c.find(ctx, wanted, newestFirst(versions))
-	if v == nil && err == nil && s.Type == sr.TypeAvro && len(s.References) == 0 {
-		origins := slices.DeleteFunc(slices.Collect(newestFirst(versions)), func(v *Version) bool {
-			return v.Type != s.Type || len(v.References) == 0 && v.outline != wanted.outline
-		})
-		v, err = c.closest(ctx, wanted, origins, schemas.Generated)
-	}
-	if v == nil && err == nil {
-		err = Errorf(SchemaNotFound, "Schema not found.")
-	}
-	return v, err
 }

@@ -116,13 +116,14 @@ func TestUnparsedSchemaStaysUsable(t *testing.T) {
 	}
 }
 
-// Karapace drops the reserved numbers of an enum. To add some to a file of one's own is a change.
+// Karapace drops the reserved numbers of an enum. A file of one's own has not lost any.
 func TestOnlyAForeignTextCanBeAReprint(t *testing.T) {
 	stored := Schema{Type: sr.TypeProtobuf, Text: "syntax = \"proto3\";\n\nenum E {\n  A = 0;\n}\n"}
 	file := protoFile(`enum E { A = 0; reserved 1; }`)
 	c := subjects{New(), t}
 	id := c.inherit("migrated", stored)
-	require.Equal(t, id, c.register("migrated", file))
+	require.Equal(t, id, c.lookup("migrated", file))
+	require.NotEqual(t, id, c.register("migrated", file))
 
 	records, err := c.SetMode("copied", importing, false)
 	require.NoError(t, err)
@@ -133,7 +134,8 @@ func TestOnlyAForeignTextCanBeAReprint(t *testing.T) {
 	require.Equal(t, id, c.lookup("copied", file))
 
 	require.Equal(t, id, c.register("own", stored))
-	require.NotEqual(t, id, c.register("own", file))
+	_, err = c.Lookup(t.Context(), "own", file, false)
+	require.ErrorContains(t, err, "Schema not found")
 }
 
 func TestInvalidAvroNames(t *testing.T) {

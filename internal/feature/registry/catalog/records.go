@@ -45,8 +45,14 @@ func encode[T any](value T) []byte {
 	return bytes.TrimSpace(out.Bytes())
 }
 
+// storedVersion is the value of a version's record. Other registries ignore the field that it adds.
+type storedVersion struct {
+	Version
+	Variant bool `json:"variant,omitempty"`
+}
+
 func (v *Version) record() Record {
-	stored := *v
+	stored := storedVersion{*v, v.variant}
 	if v.foreign && v.Type == sr.TypeProtobuf && v.GUID == v.guid() {
 		stored.GUID = ""
 	}
@@ -122,8 +128,11 @@ func (c *Catalog) applyVersion(at *Version, r Record) error {
 		}
 		return nil
 	}
-	v := &Version{identity: new(atomic.Pointer[schemas.Identity])}
-	err := json.Unmarshal(r.Value, v)
+	var stored storedVersion
+	err := json.Unmarshal(r.Value, &stored)
+	v := &stored.Version
+	v.variant = stored.Variant
+	v.identity = new(atomic.Pointer[schemas.Identity])
 	c.ids.use(v.ID)
 	if err != nil {
 		return err

@@ -31,17 +31,28 @@ type Registration struct {
 	Deleted bool `json:"-"`
 }
 
-// Registered returns the version that makes a registration unnecessary, or nil. A serializer
-// registers its schema whenever it starts, and that works even while the registry is read-only.
+// IsImport reports whether the request chooses its ID, or has to.
+func (r Registration) IsImport() bool { return r.ID > 0 || r.Import }
+
+// schema returns what to register. An import keeps its text, because records have its ID.
+func (r Registration) schema() Schema {
+	if r.IsImport() {
+		return r.Schema
+	}
+	return r.withFixedLineEnds()
+}
+
+// Registered returns the version that makes a registration unnecessary, because it has the same content,
+// or nil. A serializer registers its schema whenever it starts, and that works in every mode.
 func (c *Catalog) Registered(ctx context.Context, subject string, r Registration) *Version {
-	if r.ID > 0 || r.Import || c.mode(subject) == importing {
+	if r.IsImport() {
 		return nil
 	}
-	s, err := c.candidate(r.Schema)
+	s, err := c.candidate(r.schema())
 	if err != nil { // Register reports the errors
 		return nil
 	}
-	v, _ := c.closest(ctx, s, s.similar(newestFirst(c.versionsOf(subject, false))), schemas.Reprinted)
+	v, _ := c.withSameContent(ctx, s, s.similar(newestFirst(c.versionsOf(subject, false))))
 	return v
 }
 
@@ -50,7 +61,7 @@ func (c *Catalog) Register(ctx context.Context, subject string, r Registration) 
 	if v := c.Registered(ctx, subject, r); v != nil {
 		return v, nil, nil
 	}
-	s, err := c.candidate(r.Schema)
+	s, err := c.candidate(r.schema())
 	if err = cmp.Or(ctx.Err(), c.checkWritable(subject), err, c.checkNoRules(subject)); err != nil {
 		return nil, nil, err
 	}
@@ -76,6 +87,8 @@ func (c *Catalog) Register(ctx context.Context, subject string, r Registration) 
 	case r.Version > 0 && r.Version != v.Version:
 		err = Errorf(InvalidSchema, "The next version of subject '%s' is %d, not %d.", subject, v.Version, r.Version)
 	default:
+		alike, _ := c.Lookup(ctx, subject, r.Schema, false) // admit reports the errors
+		v.variant = alike != nil
 		err = c.admit(ctx, v, s)
 	}
 	switch {
@@ -107,7 +120,7 @@ func (c *Catalog) checkNoRules(subject string) error {
 	return nil
 }
 
-// admit checks a new version, and sets its ID and text. Equal schemas share both.
+// admit checks a new version, and sets its ID and text. Schemas with the same content share both.
 func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 	for _, ref := range s.References {
 		if _, err := c.referenced(s.Schema, ref, false); err != nil {
@@ -122,7 +135,7 @@ func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", whose compatibility is %s: %s",
 			v.Subject, c.Level(v.Subject), strings.Join(conflicts, "; "))
 	}
-	same, err := c.findShared(ctx, s)
+	same, err := c.findShared(ctx, v, s)
 	switch {
 	case err != nil:
 	case same != nil:
@@ -133,6 +146,23 @@ func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 		v.ID, err = c.nextID()
 	}
 	return err
+}
+
+// findShared returns a version of any subject whose ID and text the new version v shares, or nil.
+//
+// A schema that is not valid cannot get an ID of its own. If the registry has inherited one with its
+// meaning, it shares that one's rather than being refused, but only once in each subject.
+func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Version, error) {
+	shareable := c.shareable(s)
+	same, err := c.withSameContent(ctx, s, shareable)
+	if same != nil || err != nil {
+		return same, err
+	}
+	flaw := c.checkValid(v.Subject, s)
+	if flaw == nil || v.variant {
+		return nil, flaw
+	}
+	return c.closest(ctx, s, shareable, schemas.SameMeaning) // conflicts has found one
 }
 
 // admitImport checks an imported version, and returns the existing one if it has been imported

@@ -221,15 +221,20 @@ func (r *request) lookup() (response, error) {
 	posted, c, err := r.posted()
 	var v *catalog.Version
 	if err == nil {
-		err = r.parse(func() (err error) {
-			v, err = c.Lookup(r.ctx, r.subject, posted.Schema, r.flag("deleted"))
-			return err
-		})
+		v, err = r.closest(c, posted.Schema, r.flag("deleted"))
 	}
 	if err != nil {
 		return nil, err
 	}
 	return r.formatted(c, v)
+}
+
+func (r *request) closest(c *catalog.Catalog, s catalog.Schema, deleted bool) (v *catalog.Version, err error) {
+	err = r.parse(func() (err error) {
+		v, err = c.Lookup(r.ctx, r.subject, s, deleted)
+		return err
+	})
+	return v, err
 }
 
 func (r *request) check() (response, error) {

@@ -68,12 +68,14 @@ type API struct {
 	parsing  *semaphore.Weighted
 	log      *zap.Logger
 	warnings rate.Sometimes
+	// substitutions limits the log messages of closestInstead.
+	substitutions rate.Sometimes
 }
 
 // New returns the API of a store.
 func New(s *store.Store, log *zap.Logger) *API {
 	a := &API{
-		store: s, mux: http.NewServeMux(), log: log, warnings: rate.Sometimes{Interval: time.Minute},
+		store: s, mux: http.NewServeMux(), log: log, warnings: rate.Sometimes{Interval: time.Minute}, substitutions: rate.Sometimes{Interval: time.Second},
 		buffered: semaphore.NewWeighted(maxBufferedBytes), parsing: semaphore.NewWeighted(int64(min(max(runtime.GOMAXPROCS(0)/2, 2), 4))),
 	}
 	byPath := map[string][]route{}

@@ -2,6 +2,7 @@ package rest_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
 	"github.com/iggykafka/gateway/internal/feature/registry/rest"
 	"github.com/iggykafka/gateway/internal/feature/registry/store"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
@@ -133,6 +135,32 @@ func TestKarapaceTopic(t *testing.T) {
 	}
 	_, body = r.call("POST", "/subjects/new/versions", "application/json", `{"schema":"\"long\""}`)
 	require.Contains(t, body, `"id":1007`)
+}
+
+// failingWriter is a topic whose appends fail.
+type failingWriter struct {
+	store.Topic
+	err error
+}
+
+func (w failingWriter) Append(context.Context, store.Extent, []catalog.Record) error { return w.err }
+
+func TestOnlyARefusalGetsTheClosestVersion(t *testing.T) {
+	r := newRegistry(t)
+	r.call("POST", "/subjects/s/versions", "application/json", `{"schema":"\"int\""}`)
+	topic := store.Topic{Backend: r.backend}
+	for _, test := range []struct {
+		writer store.Writer
+		want   string
+	}{
+		{nil, `"id":1,`},
+		{failingWriter{topic, store.ErrClosed}, `"error_code":50001`},
+		{failingWriter{topic, os.ErrInvalid}, `"error_code":50001`},
+	} {
+		r.api = rest.New(store.New(topic, test.writer, zap.NewNop()), zap.NewNop())
+		_, body := r.call("POST", "/subjects/s/versions", "application/json", `{"schema":"{\"type\":\"int\"}"}`)
+		require.Contains(t, body, test.want)
+	}
 }
 
 // In virtual time, parsing megabytes on a busy machine cannot exceed the timeout of a request.

@@ -2,8 +2,12 @@ package rest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
+
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
 )
@@ -35,7 +39,26 @@ func (r *request) register() (response, error) {
 		r.unchanged = true
 		return v, nil
 	}
-	return r.add(posted)
+	added, err := r.add(posted)
+	if refusal, ok := errors.AsType[*catalog.Error](err); ok && refusal.Status() < http.StatusInternalServerError && !posted.IsImport() {
+		return r.closestInstead(c, posted.Schema, refusal)
+	}
+	return added, err
+}
+
+// closestInstead treats a refused registration as a look-up, so that an application keeps working if its
+// library prints a known schema differently. A storage failure is no refusal: a retry may store the change.
+func (r *request) closestInstead(c *catalog.Catalog, s catalog.Schema, refusal error) (response, error) {
+	v, err := r.closest(c, s, false)
+	if err != nil {
+		return nil, cmp.Or(r.ctx.Err(), refusal)
+	}
+	r.unchanged = true
+	r.substitutions.Do(func() {
+		r.log.Info("a schema cannot be registered, so it gets the ID of a version with the same meaning",
+			zap.String("subject", r.subject), zap.Int("version", v.Version), zap.Int("id", v.ID), zap.NamedError("reason", refusal))
+	})
+	return v, nil
 }
 
 // importVersion is register as in the mode IMPORT, but needs no such mode, which would stop serializers.
