@@ -53,12 +53,19 @@ func newField(f browse.Field, format payload.Format) field {
 // newContent renders a key or a value, decoded if the format allows. subject is the one that its
 // schema is expected to belong to.
 func newContent(f browse.Field, format payload.Format, preview int, subject string) field {
-	if format == payload.Text || format == payload.Hex {
+	raw := format == payload.Text || format == payload.Hex
+	if raw {
 		f = browse.Field{Data: f.Data, Size: f.Size}
 	}
 	content := *cmp.Or(f.JSON, &f)
-	shown := newField(content, format)
-	shown.Preview = payload.Preview(content.Data, len(content.Data) < content.Size, format, preview)
+	text, cut := content.Data, len(content.Data) < content.Size
+	if !raw && !f.Avro {
+		text = payload.Legible(text, cut)
+	}
+	shown := field{
+		Rendered: payload.RenderWithNotes(text, cut, format, f.Times), Preview: payload.Preview(text, cut, format, preview),
+		Null: content.Data == nil, Shown: len(content.Data), Size: content.Size,
+	}
 	shown.Schema, shown.Undecoded = f.Schema, f.Undecoded
 	if f.SchemaID != 0 {
 		shown.SchemaLink = link("subject", subject) + "&id=" + strconv.Itoa(f.SchemaID)

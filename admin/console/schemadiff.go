@@ -51,9 +51,9 @@ func compareSchemas(from, to schemas.Version) *schemaChanges {
 	return changes
 }
 
-// comparedText includes the references, because a version may differ only in them.
+// comparedText has one layout for all versions. It includes the references, because a version may differ only in them.
 func comparedText(v schemas.Version) []byte {
-	text := fmt.Appendf(nil, "%s\n", strings.Join(v.Lines(), "\n"))
+	text := []byte(schemas.ContentOf(v.Type, v.Text).String())
 	for _, r := range v.References {
 		text = fmt.Appendf(text, "reference %q: %q, version %d\n", r.Name, r.Subject, r.Version)
 	}

@@ -159,9 +159,10 @@ func baseVersion(query url.Values, all []int, number int) int {
 func renderSchema(v schemas.Version) (_ payload.Rendered, truncated bool) {
 	text := strings.ReplaceAll(v.Text, "\r\n", "\n")
 	truncated = len(text) > shownSchemaBytes
+	start := []byte(text[:min(len(text), shownSchemaBytes)])
 	format := payload.JSON
 	if v.Type == sr.TypeProtobuf {
 		format = payload.Text
 	}
-	return payload.Render([]byte(text[:min(len(text), shownSchemaBytes)]), truncated, format), truncated
+	return payload.Render(payload.Legible(start, truncated), truncated, format), truncated
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -78,6 +79,9 @@ type Field struct {
 	Schema, Undecoded string
 	// SchemaID is 0 unless the field names its schema by ID.
 	SchemaID int
+	// Avro is set if JSON is Avro's encoding, whose escapes stand for bytes. Times explains its numbers.
+	Avro  bool
+	Times payload.Notes
 }
 
 // Header is a record header.

@@ -115,11 +115,24 @@ func (c *contents) shorten(f *wholeField, r *record.Record, limit int) Field {
 	case f.decoded != nil:
 		field.JSON, field.Schema = new(newField(f.decoded.JSON, limit)), f.decoded.Schema.String()
 		field.SchemaID = f.decoded.Schema.ID
+		field.Avro = f.decoded.Schema.IsAvro()
+		field.Times = timeNotes(f.decoded.Times, limit)
 		if f.decoded.Incomplete != nil {
 			field.Schema += "; " + f.decoded.Incomplete.Error()
 		}
 	}
 	return field
+}
+
+// timeNotes formats the times in the first bytes of decoded JSON.
+func timeNotes(times []schemas.Time, limit int) payload.Notes {
+	notes := payload.Notes{}
+	for _, t := range times {
+		if t.End <= limit {
+			notes[t.End] = t.String()
+		}
+	}
+	return notes
 }
 
 // maxEscaping is how deeply JSON may be nested in JSON strings for a search to see through it.

@@ -31,6 +31,7 @@ const (
 	String  Token = "string"
 	Number  Token = "number"
 	Literal Token = "literal" // true, false or null
+	Note    Token = "note"    // not a part of the data
 )
 
 // Node is a line of JSON. If it opens an object or an array that has members, it also has their lines.
@@ -58,13 +59,15 @@ func isContainer(data []byte) bool {
 // outline splits a text that passes isJSON into lines. It copies each token, so numbers, escapes, the
 // order of names and repeated names stay as they are. Members that are nested too deeply, or that
 // come after too many lines, stay on one line of plain text.
-func outline(text []byte) *Node {
-	o := outliner{rest: text, linesLeft: minLines + len(text)/bytesPerLine}
+func outline(text []byte, notes Notes) *Node {
+	o := outliner{rest: text, size: len(text), notes: notes, linesLeft: minLines + len(text)/bytesPerLine}
 	return new(o.member(0))
 }
 
 type outliner struct {
 	rest      []byte
+	size      int // of the whole text
+	notes     Notes
 	linesLeft int
 }
 
@@ -91,7 +94,9 @@ func (o *outliner) member(depth int) (n Node) {
 	default:
 		n.Line = append(n.Line, tokenSpans(o.take(wordLength(o.rest)), Number)...)
 	}
+	note := o.notes.at(o.size - len(o.rest))
 	n.Line = append(n.Line, o.punctuation(',')...)
+	n.Line = append(n.Line, note...)
 	return n
 }
 

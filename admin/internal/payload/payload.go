@@ -46,14 +46,29 @@ type Rendered struct {
 
 // Render returns data in a format. cut says that data is only the start of a field.
 func Render(data []byte, cut bool, format Format) Rendered {
+	return RenderWithNotes(data, cut, format, nil)
+}
+
+// Notes explain numbers in JSON. The key is the offset after the number.
+type Notes map[int]string
+
+func (n Notes) at(offset int) []Span {
+	if n[offset] == "" {
+		return nil
+	}
+	return []Span{{Text: n[offset], Token: Note}}
+}
+
+// RenderWithNotes is Render with each note at the end of its number's line.
+func RenderWithNotes(data []byte, cut bool, format Format, notes Notes) Rendered {
 	text := wholeRunes(data, cut)
 	switch {
 	case HexOrText(data, cut, format) == Hex:
 		return Rendered{Format: Hex, Spans: []Span{{Text: hexText(data)}}}
 	case (format == JSON || format == Auto && isContainer(text)) && isJSON(text, cut):
-		return Rendered{Format: JSON, Outline: outline(text)}
+		return Rendered{Format: JSON, Outline: outline(text, notes)}
 	}
-	return Rendered{Format: Text, Spans: escape(text)}
+	return Rendered{Format: Text, Spans: append(escape(text), notes.at(len(text))...)}
 }
 
 // Preview returns the first bytes of data as Hex or Text, for a single line. An ellipsis follows if there are more.

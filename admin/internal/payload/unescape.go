@@ -10,7 +10,19 @@ import (
 
 // UnescapeJSON replaces JSON's escapes in any text, and keeps other backslashes. The result is
 // shorter than the text unless it is the same.
-func UnescapeJSON(text []byte) []byte {
+func UnescapeJSON(text []byte) []byte { return unescape(text, func(rune) bool { return true }) }
+
+// Legible returns the same JSON with visible characters in the place of their escapes, and any other
+// data unchanged. cut says that data is only the start of a field.
+func Legible(data []byte, cut bool) []byte {
+	if bytes.IndexByte(data, '\\') < 0 || !isJSON(wholeRunes(data, cut), cut) {
+		return data
+	}
+	return unescape(data, func(r rune) bool { return r >= ' ' && r != '"' && r != '\\' && isVisible(r) })
+}
+
+// unescape replaces the escapes of the wanted characters.
+func unescape(text []byte, wanted func(rune) bool) []byte {
 	var plain []byte
 	for {
 		before, after, found := bytes.Cut(text, []byte{'\\'})
@@ -21,7 +33,12 @@ func UnescapeJSON(text []byte) []byte {
 			return plain
 		}
 		r, size := escaped(after)
-		plain, text = utf8.AppendRune(plain, r), after[size:]
+		if wanted(r) {
+			plain = utf8.AppendRune(plain, r)
+		} else {
+			plain = append(append(plain, '\\'), after[:size]...)
+		}
+		text = after[size:]
 	}
 }
 

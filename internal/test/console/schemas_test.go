@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"github.com/iggykafka/gateway/admin"
@@ -64,6 +65,25 @@ func TestRecordsWithSchemas(t *testing.T) {
 	found, _ := g.searchAll(t, "name=shop&search=%22state%22:%22paid%22")
 	require.Equal(t, []string{"1"}, found, "only the decoded value has that text")
 	require.Contains(t, words(g.page(t, "messages?name=shop&search=absent")), "Some records were searched only as raw bytes: schema 99")
+}
+
+func TestRecordsShowCharactersAndTimes(t *testing.T) {
+	t.Parallel()
+	registry, schemas := withOrderSchema(t)
+	const timestamp = `{"type":"long","logicalType":"timestamp-millis"}`
+	registry.SeedSchema("visits-key", 1, 2, sr.Schema{Schema: timestamp})
+	registry.SeedSchema("visits-value", 1, 3, sr.Schema{
+		Schema: `{"type":"record","name":"Visit","fields":[{"name":"at","type":["null",` + timestamp + `]},{"name":"hash","type":"bytes"}]}`,
+	})
+	g := run(t, schemas)
+	g.create(t, "visits", 1, kgo.StringRecord(`{"name":"M\u00fcller"}`), kgo.KeyStringRecord("\x00\x00\x00\x00\x02\x02", "\x00\x00\x00\x00\x03\x02\x04\x02\xfc"))
+	list := words(g.decoded(t, "messages?name=visits"))
+	for _, want := range []string{
+		`{"name":"Müller"}`, `"name" : "Müller"`, "Key 1 1970-01-01 00:00:00.001 UTC", `"at" : 2 , 1970-01-01 00:00:00.002 UTC "hash" : "\u00fc"`,
+	} {
+		require.Contains(t, list, want)
+	}
+	require.Contains(t, g.page(t, "message?name=visits&partition=0&offset=0&format=text"), `M\u00fcller`)
 }
 
 func TestCredentialsInTheRegistryURLAreRefused(t *testing.T) {

@@ -66,11 +66,26 @@ func TestChangesBetweenVersions(t *testing.T) {
 	require.Equal(t, `reference "shop.Order": "orders-value", version 2`, added)
 }
 
+func TestLayoutIsNoChange(t *testing.T) {
+	t.Parallel()
+	registry, schemas := withOrderSchema(t)
+	registry.SeedSchema("avro", 1, 2, sr.Schema{Schema: `{"type":"enum","name":"E","symbols":["B"]}`})
+	registry.SeedSchema("avro", 2, 3, sr.Schema{Schema: `{"symbols": ["A", "B"], "name": "E", "type": "enum"}`})
+	registry.SeedSchema("proto", 1, 4, sr.Schema{Type: sr.TypeProtobuf, Schema: "enum E {\n\tA = 0; // why\n}"})
+	registry.SeedSchema("proto", 2, 5, sr.Schema{Type: sr.TypeProtobuf, Schema: "enum E{A=0;B=1;}"})
+	g := run(t, schemas)
+	for subject, want := range map[string]string{"avro": `"A",`, "proto": "B = 1;"} {
+		removed, added := changes(g.page(t, "subject?name="+subject))
+		require.Empty(t, removed)
+		require.Equal(t, want, added)
+	}
+}
+
 func TestChangesAreTextOfLimitedSize(t *testing.T) {
 	t.Parallel()
 	registry, schemas := withOrderSchema(t)
 	for version := 1; version <= 2; version++ {
-		text := strings.Repeat(fmt.Sprintln("//", script, "\u202e", version), 8000)
+		text := strings.Repeat(fmt.Sprintf("%q \"\u202e\" %d;\n", script, version), 8000)
 		registry.SeedSchema("long", version, 1+version, sr.Schema{Type: sr.TypeProtobuf, Schema: text})
 	}
 	page := run(t, schemas).page(t, "subject?name=long")
