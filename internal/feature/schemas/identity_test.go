@@ -62,6 +62,7 @@ var spellings = []struct {
 		{`import public "google/protobuf/any.proto"; import "google/type/date.proto";`},
 		{`message M {} service S { rpc A(M) returns (M) {} rpc B(M) returns (M); }`, `service S { rpc B(M) returns (M); rpc A(.p.M) returns (M); } message M {}`},
 		{`enum E { A = 1; } message M { E e = 1; }`, "message M {\n .p.E e = 1;\n}\nenum E { A = 1; }"},
+		{`option optimize_for = SPEED;`, `option optimize_for = 1;`}, {`option optimize_for = 2;`},
 		{`option (a) = {x: 1, y: 2}; option (b) = 1;`, `option (b) = 1; option (a) = {x: 1 y: 2};`}, {`option (a) = {x: 1, y: 3}; option (b) = 1;`},
 		{`message M { int32 a = 1 }`, "message M {\n int32 a=1 // no semicolon\n}"},
 	}},

@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"math"
 	"regexp"
 	"slices"
 
@@ -82,4 +83,16 @@ func keepOnlyTypes(file *descriptorpb.FileDescriptorProto) {
 			}
 		}
 	})
+}
+
+// interpretOptimizeFor reads the number that Karapace prints for this option, where compilers need a name.
+func interpretOptimizeFor(options *descriptorpb.FileOptions) {
+	for i, option := range options.GetUninterpretedOption() {
+		number := option.GetPositiveIntValue()
+		if len(option.Name) == 1 && option.Name[0].GetNamePart() == "optimize_for" && number > 0 && number <= math.MaxInt32 {
+			options.OptimizeFor = new(descriptorpb.FileOptions_OptimizeMode(number)) // #nosec G115 -- checked above
+			options.UninterpretedOption = slices.Delete(options.UninterpretedOption, i, i+1)
+			return
+		}
+	}
 }

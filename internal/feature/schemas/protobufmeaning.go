@@ -17,6 +17,7 @@ import (
 // an enum's first value is its default, and the first of several names for a number is printed.
 func protobufMeaning(file *descriptorpb.FileDescriptorProto) digest {
 	file = withoutCompilerDetails(file)
+	interpretOptimizeFor(file.Options)
 	sortImports(file)
 	sortByName(file.EnumType)
 	sortByName(file.Extension)

@@ -85,7 +85,7 @@ func TestChangesAreTextOfLimitedSize(t *testing.T) {
 	t.Parallel()
 	registry, schemas := withOrderSchema(t)
 	for version := 1; version <= 2; version++ {
-		text := strings.Repeat(fmt.Sprintf("%q \"\u202e\" %d;\n", script, version), 8000)
+		text := strings.Repeat(fmt.Sprintf("'%s \u202e' = %d;\n", script, version), 8000)
 		registry.SeedSchema("long", version, 1+version, sr.Schema{Type: sr.TypeProtobuf, Schema: text})
 	}
 	page := run(t, schemas).page(t, "subject?name=long")
