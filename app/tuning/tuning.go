@@ -9,8 +9,7 @@ import (
 	"runtime/metrics"
 	"sync"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-
+	"github.com/iggykafka/gateway/internal/util/cgroup"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
 )
 
@@ -31,7 +30,7 @@ const (
 // limit, because it may always double. The records of the memory backend come on top, and count only
 // once. The memory limit of a cgroup takes precedence.
 func Start(limit int64) (stop func()) {
-	undo := []func(){followCgroupLimit(memlimit.FromCgroup), tuneGCPercent(limit)}
+	undo := []func(){followCgroupLimit(cgroup.MemoryLimit), tuneGCPercent(limit)}
 	return func() {
 		for _, f := range undo {
 			f()

@@ -4,7 +4,7 @@ package resources
 import (
 	"math"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/iggykafka/gateway/internal/util/cgroup"
 )
 
 // Limits are the limits of a process. Zero means unlimited or unknown.
@@ -18,7 +18,7 @@ func Detect() Limits { return Limits{OpenFiles: OpenFiles(), Memory: Memory()} }
 
 // Memory returns the memory limit of this process's cgroup in bytes, or 0 if there is none.
 func Memory() int64 {
-	limit, err := memlimit.FromCgroup()
+	limit, err := cgroup.MemoryLimit()
 	if err != nil {
 		return 0
 	}

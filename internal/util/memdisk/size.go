@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/iggykafka/gateway/internal/util/cgroup"
 )
 
 // minSize is the smallest result of DefaultSize. A store cannot use much less, because it keeps a reserve.
@@ -13,7 +15,7 @@ const minSize = 64 << 20
 // DefaultSize returns half of the memory that the process may use now, and leaves the rest for its other work.
 // That memory is the least of the machine's, the cgroup's limit, Go's soft limit and the limit on the data segment.
 func DefaultSize() int64 {
-	return halfOf(memlimit.FromSystem, memlimit.FromCgroup, softLimit, dataLimit)
+	return halfOf(memlimit.FromSystem, cgroup.MemoryLimit, softLimit, dataLimit)
 }
 
 // halfOf returns half of the lowest limit that is known.
