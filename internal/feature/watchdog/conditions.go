@@ -100,6 +100,15 @@ func (c *conditions) list() (found []finding, down bool) {
 	return found, down
 }
 
+// overloaded reports whether the volume is at its limit now.
+func (c *conditions) overloaded() bool {
+	if c.meter == nil {
+		return false
+	}
+	_, lasted := c.meter.Saturation()
+	return lasted > 0
+}
+
 // findImmediate does no I/O; mu is held.
 func (c *conditions) findImmediate() (found []finding) {
 	if c.source != nil {

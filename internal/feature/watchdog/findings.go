@@ -97,8 +97,8 @@ func byCause(found []finding) map[problem.Cause][]finding {
 	return groups
 }
 
-// describe returns the cause of such a group.
-func describe(group []finding) problem.Cause {
+// describe returns the cause of such a group. overloaded says that the volume is at its limit.
+func describe(group []finding, overloaded bool) problem.Cause {
 	first := group[0]
 	if first.err == nil {
 		return first.Cause
@@ -118,6 +118,9 @@ func describe(group []finding) problem.Cause {
 		Message: fmt.Sprintf("its %s keep failing: %.*v", english.WordSeries(activities, "and"), maxErrorLength, first.err),
 	}
 	switch {
+	case overloaded && isTimeout(first.err): // nothing has failed, so the log has nothing
+		c.Message = fmt.Sprintf("its %s take too long, because the volume is at its limit", english.WordSeries(activities, "and"))
+		c.Remedy = saturated.Remedy
 	case first.op.ofClients():
 		c.Remedy = "see the gateway's log; this is listed until clients succeed, or for 5 minutes after the last failure"
 	case slices.ContainsFunc(group, func(f finding) bool { return f.needsWrite }):

@@ -41,3 +41,16 @@ func TestSaturationIsAMetric(t *testing.T) {
 	require.Equal(t, "kafka_gateway_log_dir_saturation", families[0].GetName())
 	require.Equal(t, 0.95, families[0].Metric[0].Gauge.GetValue())
 }
+
+func TestTimeoutsUnderOverloadNameTheVolume(t *testing.T) {
+	explain := func(err error, lasted time.Duration) problem.Cause {
+		c := &conditions{meter: saturatedFor(lasted)}
+		return describe([]finding{{subject: subject{op: opAppend}, err: err}}, c.overloaded())
+	}
+	for _, err := range []error{errOverdue, errNoResponse} {
+		require.Equal(t, "its writes take too long, because the volume is at its limit", explain(err, time.Second).Message)
+		require.Equal(t, saturated.Remedy, explain(err, time.Second).Remedy)
+		require.Contains(t, explain(err, 0).Message, err.Error())
+	}
+	require.Equal(t, "its writes keep failing: strange", explain(errStrange, time.Second).Message)
+}

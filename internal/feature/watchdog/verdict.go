@@ -91,3 +91,8 @@ func judgeCall(ctx context.Context, err error, age alarm.Ticks, decorated bool) 
 func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
+
+// isTimeout reports whether an error says no more than that a call or request was late.
+func isTimeout(err error) bool {
+	return isAny(err, errOverdue, errNoResponse, context.DeadlineExceeded) || err.Error() == kerr.RequestTimedOut.Message
+}

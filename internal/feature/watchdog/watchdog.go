@@ -106,10 +106,11 @@ func (w *watchdog) Problems(context.Context) (problems []problem.Problem) {
 		return nil
 	}
 	index := indexTopics(w.topics.all())
+	overloaded := w.conditions.overloaded()
 	for _, group := range byCause(found) {
 		oldest := slices.MinFunc(group, func(a, b finding) int { return a.since.Compare(b.since) })
 		p := problem.Problem{
-			Cause: describe(group), Partitions: w.partitionsOf(group, index),
+			Cause: describe(group, overloaded), Partitions: w.partitionsOf(group, index),
 			Gateway: w.gateways.self, Since: oldest.since.UTC().Truncate(time.Second),
 		}
 		if p.Kind == problem.GatewayDown {
