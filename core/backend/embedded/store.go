@@ -162,7 +162,7 @@ func (s *Store) metaOpener() kv.Opener {
 }
 
 // Close waits for in-flight calls, syncs all data and unlocks the directory.
-// The store cannot be used afterwards.
+// The store cannot be used afterwards. Close fails if a sync has failed, unless the store has reopened since.
 func (s *Store) Close() error {
 	s.lifecycle.RLock()
 	stop := s.stopSupervisor
@@ -178,11 +178,10 @@ func (s *Store) Close() error {
 	}
 	err := s.reopenErr
 	if s.up {
-		failedEarlier := s.failedSync() != nil
 		s.maintainer.stop()
 		err = s.shutDown()
-		if err == nil && !failedEarlier {
-			err = s.failedSync() // a queued sync returns no error, and only takes its partition offline
+		if err == nil {
+			err = s.dir.Health.SyncErr() // the shutdown skips the partitions that a failed sync has taken offline
 		}
 		_ = s.dir.FS.Remove(s.dir.Join(volume.ProbeFile)) // there may be none
 		// The ballast file only reserves disk space, so that the next start works even on a full disk.
@@ -193,18 +192,6 @@ func (s *Store) Close() error {
 	s.stopSupervisor = nil
 	if err := errors.Join(err, s.dir.Release()); err != nil {
 		return fmt.Errorf("close %s: %w", s.cfg.Dir, err)
-	}
-	return nil
-}
-
-// failedSync returns the error of a partition that a failed fsync has taken offline, or nil.
-func (s *Store) failedSync() error {
-	for _, t := range s.topics.All() {
-		for _, p := range t.Logs() {
-			if err := p.Err(); errors.Is(err, volume.ErrFsync) {
-				return err
-			}
-		}
 	}
 	return nil
 }
