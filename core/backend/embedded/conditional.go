@@ -14,7 +14,7 @@ type conditionalAppender = conditional.Appender
 
 // appendAt is the store's conditional.Appender.
 func (s *Store) appendAt(ctx context.Context, a conditional.Append) error {
-	return s.appendAll(ctx, 1, func(int) (backend.Appended, durability.Waiter) {
+	return s.appendAll(ctx, 1, nil, func(int) (backend.Appended, durability.Waiter) {
 		p, err := s.topics.Partition(a.Partition)
 		if err == nil {
 			err = cmp.Or(ctx.Err(), p.Topic.CheckSource(""), s.disk.Room())

@@ -55,14 +55,12 @@ func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string
 // how the source's retention reaches the mirror.
 func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.Imported {
 	out := make([]backend.Imported, len(imports))
+	size := func(i int) int64 {
+		return lists.Sum(imports[i].Batches, func(b record.Batch) int64 { return int64(len(b.Bytes)) })
+	}
 	// appendAll calls the function for each import, and then waits for the syncs that it returned.
 	// The errors in written therefore include failed syncs.
-	written := s.appendAll(ctx, len(imports), func(i int) (backend.Appended, durability.Waiter) {
-		permit, err := s.mode.Admit(ctx, lists.Sum(imports[i].Batches, func(b record.Batch) int64 { return int64(len(b.Bytes)) }))
-		if err != nil {
-			return partition.Refused(err), nil
-		}
-		defer permit.Release()
+	written := s.appendAll(ctx, len(imports), size, func(i int) (backend.Appended, durability.Waiter) {
 		s.topics.Pin()
 		defer s.topics.Unpin()
 		p, err := s.topics.Partition(imports[i].Partition)

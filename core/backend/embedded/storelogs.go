@@ -29,7 +29,8 @@ var (
 
 // Append implements backend.Logs.
 func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
-	return s.appendAll(ctx, len(batches), func(i int) (backend.Appended, durability.Waiter) {
+	size := func(i int) int64 { return int64(len(batches[i].Batch.Bytes)) }
+	return s.appendAll(ctx, len(batches), size, func(i int) (backend.Appended, durability.Waiter) {
 		a := &batches[i]
 		p, err := s.topics.Partition(a.Partition)
 		if err == nil {
@@ -49,11 +50,6 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		if err != nil {
 			return partition.Refused(err), nil
 		}
-		permit, err := s.mode.Admit(ctx, int64(len(batch.Bytes)))
-		if err != nil {
-			return partition.Refused(err), nil
-		}
-		defer permit.Release()
 		return p.Append(batch, a.Guard, a.Follows)
 	})
 }
@@ -68,8 +64,8 @@ func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 }
 
 // appendAll calls write for each of n batches, and then waits for all the syncs
-// that they need, which run concurrently.
-func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend.Appended, durability.Waiter)) []backend.Appended {
+// that they need, which run concurrently. With a nil size, they need no admission.
+func (s *Store) appendAll(ctx context.Context, n int, size func(i int) int64, write func(i int) (backend.Appended, durability.Waiter)) []backend.Appended {
 	out := make([]backend.Appended, n)
 	if err := s.enter(); err != nil {
 		for i := range out {
@@ -78,25 +74,15 @@ func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend
 		return out
 	}
 	defer s.lifecycle.RUnlock()
-	var syncs []durability.Waiter
-	var waiting []int // for each of them, the index in out
-	for i := range out {
-		var pending durability.Waiter
-		out[i], pending = write(i)
-		if pending != nil {
-			syncs = append(syncs, pending)
-			waiting = append(waiting, i)
-		}
-	}
-	if len(syncs) > 0 {
-		// The batches are written in order, so the connection's next Produce request may begin.
-		backend.Queued(ctx)
-	}
-	for i, err := range durability.Await(ctx, syncs) {
-		if err != nil {
-			out[waiting[i]] = partition.Refused(err)
-		}
-	}
+	durability.Appends{
+		Count: n,
+		Size:  size,
+		Write: func(i int) (pending durability.Waiter) {
+			out[i], pending = write(i)
+			return pending
+		},
+		Fail: func(i int, err error) { out[i] = partition.Refused(err) },
+	}.Run(ctx, s.mode)
 	return out
 }
 
@@ -261,7 +247,7 @@ func (s *Store) GuardAppend(_ context.Context, w backend.TransactionalWrite) (ba
 // WriteMarkers implements backend.Transactions. Commit and abort markers may use the disk space
 // that is reserved for metadata, so that transactions can end on a full disk.
 func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	results := s.appendAll(ctx, len(markers), func(i int) (backend.Appended, durability.Waiter) {
+	results := s.appendAll(ctx, len(markers), nil, func(i int) (backend.Appended, durability.Waiter) {
 		p, err := s.topics.Partition(markers[i].Partition)
 		if err == nil {
 			err = ctx.Err()

@@ -11,8 +11,8 @@
 //   - A failed sync takes its partition offline until the store has reopened (syncer.go). If a file
 //     merely cannot be opened for a sync, the partition stays online and the next sync tries again.
 //     Either way the batch is in the log, so its producer gets backend.ErrOutcomeUnknown.
-//   - More load never makes a write more expensive. When the volume is the limit, small appends wait for
-//     room in the shared log, and large ones for a slot (volume.Slots), while more of them share each sync.
+//   - More load never makes a write more expensive. When the volume is the limit, appends wait for their
+//     admission, and those of the busiest connections wait longest.
 //
 // Package wal states the invariants of the shared write-ahead log.
 package durability
@@ -30,10 +30,9 @@ import (
 
 // Mode is how the writes of a store become durable.
 type Mode interface {
-	// Admit waits until the volume can take an append of a size. The caller holds no lock of a partition,
-	// and releases the permit when it has written. Markers and the gateway's own records are not admitted,
-	// so that they get their turn when producers overload the volume.
-	Admit(ctx context.Context, appendSize int64) (wal.Permit, error)
+	// Admit waits until the volume can take the first of n appends, and returns how many of them the permit
+	// covers. The caller holds no lock of a partition.
+	Admit(ctx context.Context, n int, size func(i int) int64) (_ wal.Permit, count int, _ error)
 	// Track returns the part of the mode that belongs to one partition.
 	Track(Log, Topic) Tracker
 	// VisibleIsDurable reports whether all that readers see survives a power failure, which a checkpoint

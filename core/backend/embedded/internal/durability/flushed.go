@@ -39,7 +39,9 @@ func NewFlushed(syncer Syncer, meta *kv.DB, guard *disk.Guard, background *tasks
 }
 
 // Admit implements Mode. The operating system makes writes wait when its page cache is full.
-func (*Flushed) Admit(context.Context, int64) (wal.Permit, error) { return wal.Permit{}, nil }
+func (*Flushed) Admit(_ context.Context, n int, _ func(int) int64) (wal.Permit, int, error) {
+	return wal.Permit{}, n, nil
+}
 
 // Track implements Mode.
 func (m *Flushed) Track(p Log, t Topic) Tracker { return &flusher{mode: m, log: p, topic: t} }

@@ -105,14 +105,6 @@ func (s *SharedLog) takes(appendSize int64) bool {
 	return appendSize < s.Limits.LargeAppend && !s.Guard.Full()
 }
 
-// admit waits until the log has room for an append that may go to it.
-func (s *SharedLog) admit(ctx context.Context, appendSize int64) (wal.Permit, error) {
-	if appendSize >= s.Limits.LargeAppend {
-		return wal.Permit{}, nil
-	}
-	return s.log.Admit(ctx, appendSize)
-}
-
 // syncEarly has a segment synced in the background if it has sent enough bytes to the log, and reports whether it does.
 func (s *SharedLog) syncEarly(p Log, f *segment.File, sharedBytes int64) bool {
 	if sharedBytes < earlySyncAppends*s.Limits.LargeAppend {

@@ -36,8 +36,8 @@ func NewSynced(syncer Syncer, shared *SharedLog, guard *disk.Guard, background *
 }
 
 // Admit implements Mode.
-func (m *Synced) Admit(ctx context.Context, appendSize int64) (wal.Permit, error) {
-	return m.shared.admit(ctx, appendSize)
+func (m *Synced) Admit(ctx context.Context, n int, size func(int) int64) (wal.Permit, int, error) {
+	return m.shared.log.Admit(ctx, n, size)
 }
 
 // Track implements Mode.

@@ -34,16 +34,29 @@ func TestOnlySmallAppendsGoThroughTheSharedLog(t *testing.T) {
 	})
 }
 
-func TestOnlySmallAppendsWaitForRoomInTheSharedLog(t *testing.T) {
+func TestOnlyAppendsWithASizeWaitForRoom(t *testing.T) {
 	withStore(t, func(t *testing.T, s *store) {
-		_, err := s.log.Admit(t.Context(), s.Limits.MaxBytes)
+		huge := func(int) int64 { return s.Limits.MaxBytes }
+		permit, _, err := s.log.Admit(t.Context(), 1, huge)
 		require.NoError(t, err)
+		permit.Written()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, err = s.synced.Admit(ctx, s.Limits.LargeAppend-1)
-		require.ErrorIs(t, err, context.Canceled)
-		_, err = s.synced.Admit(ctx, s.Limits.LargeAppend)
-		require.NoError(t, err)
+		var written, failed []int
+		appends := Appends{
+			Count: 2,
+			Write: func(i int) Waiter { written = append(written, i); return nil },
+			Fail:  func(i int, _ error) { failed = append(failed, i) },
+		}
+		appends.Run(ctx, s.synced)
+		appends.Size = huge
+		appends.Run(ctx, s.synced)
+		require.Equal(t, []int{0, 1}, written)
+		require.Equal(t, []int{0, 1}, failed)
+
+		permit.Release(0)
+		appends.Run(t.Context(), s.synced)
+		require.Equal(t, []int{0, 1, 0, 1}, written, "each part gives its room to the next")
 	})
 }
 

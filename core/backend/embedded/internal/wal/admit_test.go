@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,31 +16,66 @@ func TestSmallEntriesCountAsTheMinimum(t *testing.T) {
 	require.EqualValues(t, entryHeaderSize+1000, costOf(1000))
 }
 
+func sized(bytes int64) func(int) int64 { return func(int) int64 { return bytes } }
+
 func TestAdmitWaitsUntilAPermitIsReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLog(volume.NewMemoryFS(), 2*minCost*32/15+1) // a round has two entries
-		first, err := l.Admit(t.Context(), 1)
+		l := newLog(volume.NewMemoryFS(), 1<<30)
+		first, _, err := l.Admit(t.Context(), 1, sized(minWindow))
 		require.NoError(t, err)
-		_, err = l.Admit(t.Context(), 1)
-		require.NoError(t, err)
+		first.Written()
 
 		ctx, cancel := context.WithCancel(t.Context())
 		results := make(chan error, 2)
 		for range 2 {
 			go func() {
-				_, err := l.Admit(ctx, 1)
+				_, _, err := l.Admit(ctx, 1, sized(minWindow))
 				results <- err
 			}()
 		}
-		Permit{}.Release()
-		synctest.Wait()
+		Permit{}.Release(0)
+		time.Sleep(time.Minute)
 		require.Empty(t, results)
-		first.Release()
+		_, _, err = l.Admit(ctx, 200, sized(200))
+		require.NoError(t, err, "a light producer passes")
+		first.Release(0)
 		require.NoError(t, <-results)
 		cancel()
 		require.ErrorIs(t, <-results, context.Canceled)
-		require.Zero(t, l.throttle.queue.Len())
 	})
+}
+
+func TestLargeRequestIsAdmittedInParts(t *testing.T) {
+	l := newLog(volume.NewMemoryFS(), 1<<30)
+	for size, want := range map[int64]int{1: 1000, maxPart / 4: 4, 2 * maxPart: 1} {
+		permit, count, err := l.Admit(t.Context(), 1000, sized(size))
+		require.NoError(t, err)
+		require.Equal(t, want, count)
+		permit.Release(0)
+	}
+}
+
+func TestWindowIsWhatTheVolumeCompletesInAShortTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w window
+		after := func(bytesPerMs int64, pageSync time.Duration) int64 {
+			for range 2000 {
+				time.Sleep(time.Millisecond)
+				w.add(bytesPerMs, pageSync)
+			}
+			return w.size()
+		}
+		require.InEpsilon(t, 50e6, after(1e6, time.Millisecond), 0.02)
+		require.InEpsilon(t, 30e6, after(1e5, 100*time.Millisecond), 0.02, "a distant volume needs more in flight")
+		require.EqualValues(t, minWindow, after(1e4, time.Millisecond))
+	})
+}
+
+func TestTrimSyncsAboutOneCommitAtATime(t *testing.T) {
+	require.Equal(t, 1, helpers(240e6, 12, false))
+	require.Equal(t, 18, helpers(240e6, 1000, false))
+	require.Equal(t, volume.ConcurrentSyncs, helpers(240e6, 4000, false))
+	require.Equal(t, volume.ConcurrentSyncs, helpers(240e6, 12, true))
 }
 
 func TestTrimIsDueAtThreeQuartersOfARound(t *testing.T) {
@@ -57,30 +93,16 @@ func TestRoundIsNeverLargerThanAFullOne(t *testing.T) {
 	th := newThrottle(256_000)
 	th.add(1000)
 	th.beginTrim(1000, 4, false)
-	require.Equal(t, 120, fill(t, th))
+	require.Equal(t, 120, fill(th))
 }
 
-func TestWaitingAppendHurriesTheTrimAndIsAdmittedByIt(t *testing.T) {
+func TestScarceRoomHurriesTheTrim(t *testing.T) {
 	th := newThrottle(256_000)
-	fill(t, th)
-	place := th.reserve(40_000)
+	fill(th)
 	th.beginTrim(th.size(), 2, false)
-	require.Zero(t, th.queue.Len(), "the beginning of a trim makes some room")
-	require.NoError(t, th.await(t.Context(), place))
 	require.False(t, th.lags())
-
-	require.NotNil(t, th.reserve(1000))
+	require.Equal(t, 30, fill(th), "the beginning of a trim makes some room")
 	require.True(t, th.lags())
-	th.next(true)
-	th.finish()
-	require.Zero(t, th.queue.Len())
-}
-
-func TestMemoryLimitIsExact(t *testing.T) {
-	th := newThrottle(1 << 40)
-	th.add(maxBuffered - 1)
-	require.Nil(t, th.reserve(1))
-	require.NotNil(t, th.reserve(1))
 }
 
 func TestEveryWaitingWorkerWakesWhileTheTrimLags(t *testing.T) {

@@ -1,9 +1,10 @@
 package wal
 
 import (
-	"container/list"
-	"context"
 	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
 // throttle keeps the appends and the trims in step. A round is what arrives from the beginning of one
@@ -16,12 +17,12 @@ import (
 type throttle struct {
 	round int64 // the size of a full one
 	due   chan struct{}
+	gate  *fair.Gate // has the appends from their admission until they are durable (admit.go)
 
 	mu       sync.Mutex
-	arrived  int64     // in this round
-	reserved int64     // admitted, but not appended yet
-	buffered int64     // appended, and in memory until its commit ends
-	queue    list.List // of *admission, oldest first
+	arrived  int64 // in this round
+	buffered int64 // appended, and in memory until its commit ends
+	window   window
 	trim     progress
 	lagging  sync.Cond // signaled when the trim should begin a segment at once
 }
@@ -33,17 +34,11 @@ type progress struct {
 	urgent                    bool // it runs at full speed
 }
 
-// admission is an append that waits.
-type admission struct {
-	size    int64
-	granted chan struct{}
-}
-
 // minCost is the least that an entry counts. It bounds their number, and so the memory that describes them.
 const minCost = 512
 
-// maxBuffered bounds the memory of the commits that wait for the volume, and so the wait of an entry
-// that needs no admission.
+// maxBuffered bounds the memory of the commits that wait for the volume. The window does not, because
+// an append that times out leaves its entry behind.
 const maxBuffered = 96 << 20
 
 func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost) }
@@ -51,6 +46,7 @@ func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost
 // newThrottle leaves a sixteenth of the log to the entries that do not wait.
 func newThrottle(maxBytes int64) *throttle {
 	t := &throttle{round: maxBytes * 15 / 32, due: make(chan struct{}, 1)}
+	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{Headroom: min(maxGroup, t.round/32), Lapse: windowTime})
 	t.lagging.L = &t.mu
 	return t
 }
@@ -58,15 +54,14 @@ func newThrottle(maxBytes int64) *throttle {
 // dueAt is the size of a round by which the last trim should have ended, and the next is due.
 func (t *throttle) dueAt() int64 { return t.round * 3 / 4 }
 
-// hasRoom reports whether another append may begin; mu is held. If not, a trim is running or due, a
-// full commit has been started, or an admitted append is about to end.
-func (t *throttle) hasRoom() bool {
+// room returns how much more the round may take now; mu is held. If nothing, a trim is running or due.
+func (t *throttle) room() int64 {
 	limit := t.round
 	if p := t.trim; p.finished < p.segments {
 		unstored := p.bytes * (p.segments - p.finished) / p.segments
 		limit = min(limit, t.round*5/4-unstored) // the quarter lasts while the trim gets going
 	}
-	return t.arrived+t.reserved < limit && t.buffered+t.reserved < maxBuffered
+	return limit - t.arrived
 }
 
 // lags reports whether the trim has a segment that must not wait for its pace; mu is held.
@@ -75,56 +70,22 @@ func (t *throttle) lags() bool {
 	if p.begun == p.segments {
 		return false
 	}
-	return p.urgent || t.queue.Len() > 0 || (p.begun+1)*t.dueAt() <= p.segments*t.arrived
+	return p.urgent || t.room() < t.round/16 || (p.begun+1)*t.dueAt() <= p.segments*t.arrived
 }
 
 // update wakes those that a change lets go on; mu is held.
 func (t *throttle) update() {
-	for t.queue.Len() > 0 && t.hasRoom() {
-		first := t.queue.Remove(t.queue.Front()).(*admission)
-		t.reserved += first.size
-		close(first.granted)
-	}
+	t.gate.SetLimit(min(t.window.size(), t.room(), maxBuffered-t.buffered))
 	if t.lags() {
 		t.lagging.Signal()
 	}
 }
 
-// reserve admits an append, or else queues it and returns its place.
-func (t *throttle) reserve(size int64) *list.Element {
+// stored counts bytes that have become durable.
+func (t *throttle) stored(bytes int64, pageSync time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.queue.Len() == 0 && t.hasRoom() {
-		t.reserved += size
-		return nil
-	}
-	defer t.update()
-	return t.queue.PushBack(&admission{size, make(chan struct{})})
-}
-
-// await waits until a queued append is admitted. After an error, it has reserved nothing.
-func (t *throttle) await(ctx context.Context, place *list.Element) error {
-	a := place.Value.(*admission)
-	select {
-	case <-a.granted:
-		return nil
-	case <-ctx.Done():
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	select {
-	case <-a.granted:
-		return nil
-	default:
-		t.queue.Remove(place)
-		return ctx.Err()
-	}
-}
-
-func (t *throttle) release(size int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.reserved -= size
+	t.window.add(bytes, pageSync)
 	t.update()
 }
 
@@ -198,34 +159,6 @@ func (t *throttle) finish() {
 	defer t.mu.Unlock()
 	t.trim.finished++
 	t.update()
-}
-
-// Permit is an admitted append's room in the log. The zero value has none.
-type Permit struct {
-	throttle *throttle
-	size     int64
-}
-
-// Release follows the Append, or the decision against it.
-func (p Permit) Release() {
-	if p.throttle != nil {
-		p.throttle.release(p.size)
-	}
-}
-
-// Admit waits until the log has room for so many bytes, in the order of the calls. That takes only as long
-// as the volume needs, provided that Trim is called when it is due. The caller must hold no lock that
-// the trim or another append needs.
-func (l *Log) Admit(ctx context.Context, size int64) (Permit, error) {
-	size = costOf(size)
-	if place := l.throttle.reserve(size); place != nil {
-		end := l.fs.Saturation.Begin()
-		defer end()
-		if err := l.throttle.await(ctx, place); err != nil {
-			return Permit{}, err
-		}
-	}
-	return Permit{l.throttle, size}, nil
 }
 
 // Due receives a value when the log has grown enough to need a Trim.

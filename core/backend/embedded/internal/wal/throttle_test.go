@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,47 +11,42 @@ import (
 )
 
 // fill appends and commits entries of 1,000 bytes until one has to wait, and returns their number.
-func fill(t *testing.T, th *throttle) (n int) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
+func fill(th *throttle) (n int) {
 	for ; ; n++ {
-		if place := th.reserve(1000); place != nil {
-			require.Error(t, th.await(ctx, place))
+		ticket := th.gate.TryEnter(1000)
+		if ticket == nil {
 			return n
 		}
 		th.add(1000)
-		th.release(1000)
 		th.committed(1000)
+		ticket.Leave()
 	}
 }
 
 func TestAppendsAreAdmittedAsTheTrimAdvances(t *testing.T) {
 	th := newThrottle(256_000)
-	require.Equal(t, 120, fill(t, th))
+	require.Equal(t, 120, fill(th))
 	require.Len(t, th.due, 1)
 	th.beginTrim(th.size(), 4, false)
 	require.Empty(t, th.due)
 	require.False(t, th.lags(), "nothing has arrived")
 	for _, want := range []int{30, 30, 30, 30} {
-		require.Equal(t, want, fill(t, th))
+		require.Equal(t, want, fill(th))
 		require.True(t, th.lags())
 		_, ok := th.next(true)
 		require.True(t, ok)
 		th.finish()
 	}
-	require.Zero(t, fill(t, th), "the next round is full")
+	require.Zero(t, fill(th), "the next round is full")
 	require.Len(t, th.due, 1)
 }
 
-func TestAppendsWaitInOrderForMemory(t *testing.T) {
+func TestEntriesOfAppendsThatGaveUpStillCount(t *testing.T) {
 	th := newThrottle(1 << 40)
 	th.add(maxBuffered)
-	first, second := th.reserve(1000), th.reserve(1)
-	th.committed(1000)
-	require.NoError(t, th.await(t.Context(), first))
-	require.Equal(t, 1, th.queue.Len())
-	th.release(1000)
-	require.NoError(t, th.await(t.Context(), second))
+	require.Nil(t, th.gate.TryEnter(maxPart))
+	th.committed(1)
+	require.NotNil(t, th.gate.TryEnter(maxPart))
 }
 
 func TestFullCommitsThatWaitCountAsSaturation(t *testing.T) {

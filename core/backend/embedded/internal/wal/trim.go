@@ -100,7 +100,7 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 	backlogs := slices.Collect(maps.Values(l.backlogs(files)))
 	l.throttle.beginTrim(round, len(backlogs), pace == nil)
 	var stored sync.Map
-	l.inStep(ctx, len(backlogs), pace, func(i int64) {
+	l.inStep(ctx, len(backlogs), helpers(round, len(backlogs), pace == nil), pace, func(i int64) {
 		if ctx.Err() == nil && store(backlogs[i]) {
 			stored.Store(backlogs[i].Segment, true)
 		}
@@ -127,8 +127,17 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 	return errors.Join(errs...)
 }
 
+// helpers returns how many segments a trim that lags stores at a time. Every commit waits behind those in
+// the volume's queue, so together they have about the size of a full one.
+func helpers(round int64, segments int, urgent bool) int {
+	if urgent {
+		return volume.ConcurrentSyncs
+	}
+	return int(min(1+maxGroup*int64(segments)/max(round, 1), volume.ConcurrentSyncs))
+}
+
 // inStep calls store with the index of each of the trim's segments, as fast as the throttle requires.
-func (l *Log) inStep(ctx context.Context, segments int, pace Pace, store func(int64)) {
+func (l *Log) inStep(ctx context.Context, segments, helpers int, pace Pace, store func(int64)) {
 	ctx, endPace := context.WithCancel(ctx)
 	defer endPace()
 	storeNext := func(onlyIfLagging bool) bool {
@@ -142,7 +151,7 @@ func (l *Log) inStep(ctx context.Context, segments int, pace Pace, store func(in
 		return true
 	}
 	var workers sync.WaitGroup
-	for range min(volume.ConcurrentSyncs, segments) {
+	for range min(helpers, segments) {
 		workers.Go(func() {
 			for storeNext(true) {
 			}

@@ -1,0 +1,74 @@
+package wal
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/util/fair"
+)
+
+// Whatever has been written is ahead of every later write, in the log and in the volume's own queue. So
+// producers wait before they write, where the order can be fair, and only a window of their bytes is on its
+// way to the volume. That includes the large appends, which bypass the log but not that queue.
+
+const (
+	// windowTime is how long the volume should need for a window, unless windowSyncs take longer when it is idle.
+	windowTime  = 50 * time.Millisecond
+	windowSyncs = 3
+	// minWindow lets one commit fill while another is written. With less, a volume whose syncs have become
+	// slow would store less, which would shrink the window further.
+	minWindow = 2 * maxGroup
+	// maxPart is the size from which the rest of a request needs another admission.
+	maxPart = 1 << 20
+)
+
+// window measures what the volume has recently completed.
+type window struct {
+	completed float64 // bytes, which decay exponentially
+	updated   time.Time
+}
+
+func (w *window) add(bytes int64, pageSync time.Duration) {
+	now := time.Now()
+	span := max(windowTime, windowSyncs*pageSync)
+	w.completed = w.completed*math.Exp(-now.Sub(w.updated).Seconds()/span.Seconds()) + float64(bytes)
+	w.updated = now
+}
+
+func (w *window) size() int64 { return max(int64(w.completed), minWindow) }
+
+// Permit is the room of admitted appends. The zero value has none.
+type Permit struct {
+	log    *Log
+	ticket *fair.Ticket
+}
+
+// Written follows the last of the writes. Until then, the room is only kept for windowTime, because a
+// write may wait for its partition or for a new file.
+func (p Permit) Written() { p.ticket.Use() }
+
+// Release follows the syncs, which have made so many bytes durable.
+func (p Permit) Release(stored int64) {
+	if p.log != nil {
+		p.log.throttle.stored(stored, p.log.fs.Saturation.PageSync())
+		p.ticket.Leave()
+	}
+}
+
+// Admit waits until there is room for the first of n appends, and returns how many of them the permit covers.
+// That takes only as long as the volume needs, provided that Trim is called when it is due. The caller must
+// hold no lock that the trim or another append needs.
+func (l *Log) Admit(ctx context.Context, n int, size func(i int) int64) (_ Permit, count int, err error) {
+	var cost int64
+	for ; count < n && cost <= min(maxPart, l.throttle.round/16); count++ {
+		cost += costOf(size(count))
+	}
+	ticket := l.throttle.gate.TryEnter(cost)
+	if ticket == nil {
+		end := l.fs.Saturation.Begin()
+		defer end()
+		ticket, err = l.throttle.gate.Enter(ctx, cost)
+	}
+	return Permit{l, ticket}, count, err
+}
