@@ -33,6 +33,9 @@ var _ handler.ElasticMemory = (*memory)(nil)
 
 func (m *memory) Reserve(ctx context.Context, bytes int64) error { return m.lease.Reserve(ctx, bytes) }
 
+// Return serves budget.Return.
+func (m *memory) Return(bytes int64) { m.lease.Return(bytes) }
+
 func (m *memory) Buffer(ctx context.Context, n int) ([]byte, error) {
 	if err := m.lease.Reserve(ctx, bufferCharge*int64(n)); err != nil {
 		return nil, err

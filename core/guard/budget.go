@@ -187,6 +187,18 @@ func (l *Lease) hold(n int64) {
 	l.budget.used.Add(n)
 }
 
+// Return frees n bytes that Reserve has charged, and that the request no longer uses.
+func (l *Lease) Return(n int64) {
+	if early := min(n, l.early); early > 0 {
+		l.releaseEarly(early)
+		n -= early
+	}
+	if held := min(n, l.held-l.elastic); held > 0 {
+		l.hold(-held)
+		l.budget.sem.Release(held)
+	}
+}
+
 // Held returns the bytes charged to the lease.
 func (l *Lease) Held() int64 { return l.held + l.early }
 

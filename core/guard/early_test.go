@@ -120,3 +120,18 @@ func TestReadEarlyEnds(t *testing.T) {
 	require.Zero(t, b.Stats().Used)
 	free(t, b, 80, 20)
 }
+
+func TestReturnedMemoryIsFreeAtOnce(t *testing.T) {
+	for _, before := range []Before{nil, &inWork{}} {
+		b := NewBudget(200, 100, 0)
+		l := b.LeaseAbove(10)
+		l.ReadEarly(before)
+		require.NoError(t, l.Reserve(t.Context(), 110))
+		l.Return(60)
+		require.EqualValues(t, 40, b.Stats().Used)
+		require.NoError(t, l.Reserve(t.Context(), 60))
+		l.Return(110)
+		require.Zero(t, l.Held())
+		require.Zero(t, b.Stats().Used)
+	}
+}

@@ -18,6 +18,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
 	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/common/connection"
+	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
 // The state of a connection is the number of its requests in progress, or one of these. A
@@ -80,7 +82,8 @@ func (c *conn) begin() {
 	}
 	c.setCallerAddress()
 	c.nextCaller = &c.caller
-	c.ctx, c.cancel = context.WithCancel(cause.WithNotes(c.s.base))
+	numbered := connection.With(c.s.base, connection.Number(c.s.accepted.Add(1)))
+	c.ctx, c.cancel = context.WithCancel(cause.WithNotes(numbered))
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)
 	c.watch.timer.Stop()
 }
@@ -98,8 +101,9 @@ func (c *conn) setCallerAddress() {
 type turn struct {
 	frame wire.Frame
 	lease guard.Lease
-	early bool // the previous request may still be in flight
-	size  int  // in bytes
+	share *fair.Ticket // of a large Produce request (producers.go)
+	early bool         // the previous request may still be in flight
+	size  int          // in bytes
 	conn  *conn
 
 	before  *yielded // the last request that was in progress when this one began, or nil
@@ -108,8 +112,14 @@ type turn struct {
 	extra   bool     // it holds one of the server's extra slots
 }
 
-func (t *turn) release() {
+func (t *turn) releaseFrame() {
 	t.frame.Release()
+	t.share.Leave()
+	t.share = nil
+}
+
+func (t *turn) release() {
+	t.releaseFrame()
 	t.lease.Release()
 	if t.extra {
 		t.conn.s.extraSlots.Release(1)
@@ -208,7 +218,7 @@ func (c *conn) answer(t *turn) error {
 	caller := c.nextCaller
 	caller.Overlap = t
 	answer, err := c.s.dispatch.Dispatch(c.ctx, caller, t.frame.Payload, &t.lease, &c.s.pool)
-	t.frame.Release()
+	t.releaseFrame()
 	if err := cmp.Or(t.before.Wait(), err); err != nil {
 		if answer != nil {
 			answer.Release()
@@ -362,6 +372,9 @@ func (c *conn) read(t *turn) error {
 
 // frame reads the rest of a request of size bytes.
 func (c *conn) frame(t *turn, size int) (err error) {
+	if err := c.awaitProducerShare(t); err != nil {
+		return err
+	}
 	if c.listener.transport != nil {
 		if size > 2*oneRecord && !c.in.FrameArrived(size) {
 			c.socket.readAhead(c.s.bulk, size)
@@ -369,6 +382,7 @@ func (c *conn) frame(t *turn, size int) (err error) {
 		defer c.socket.readNoMore()
 	}
 	t.frame, err = c.in.Frame(c.ctx, size, &t.lease)
+	t.share.Use()
 	return err
 }
 

@@ -84,6 +84,11 @@
 // All throttled addresses share a sixteenth of the capacity. Once the oldest has waited 8 s, the newest is
 // served first, because the older clients have usually given up.
 //
+// # Waiting producers
+//
+// Produce requests of more than 64 KiB share a quarter of memory_budget. Beyond that they wait unread, in a fair
+// order (package fair), for up to read_timeout plus budget_wait. Their connection is then closed.
+//
 // # Slow consumers
 //
 // A Fetch response stays in memory until its client has read it, and its records are charged at twice their
@@ -104,7 +109,8 @@
 // for memory, and counts that as a write_timeout.
 //
 // A TLS connection takes up to an estimated 50 KB outside the budgets, and fetch sessions up to 64 MiB. Under a
-// cgroup's limit, Go's soft limit is 90% of it, and the default memory_budget never falls below 164 MiB. An
+// cgroup's limit, which is the lower of memory.max and memory.high,
+// Go's soft limit is 90% of it, and the default memory_budget never falls below 164 MiB. An
 // explicit memory_budget, GOMEMLIMIT or GOGC takes precedence.
 //
 // The heap may grow to five times its live size while that stays below seven eighths of memory_budget, and

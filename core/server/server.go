@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/util/fair"
 	"github.com/iggykafka/gateway/internal/util/lists"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
@@ -47,6 +48,8 @@ type Server struct {
 	rate      *rate.Limiter // across all listeners; nil: unlimited
 	// extraSlots limits the requests that exceed handler.MaxOverlap.
 	extraSlots *semaphore.Weighted
+	// producers is the share of the budget for large Produce requests.
+	producers *fair.Gate
 	// computing limits concurrent handshake computation.
 	computing *security.CPULimiter
 	// drain ends when the shutdown begins, base when requests are abandoned.
@@ -54,6 +57,7 @@ type Server struct {
 	beginDrain, endCalls context.CancelFunc
 
 	running   sync.WaitGroup // the accepting goroutines and every connection
+	accepted  atomic.Uint64  // numbers the connections
 	draining  atomic.Bool
 	listening atomic.Bool
 	withdrawn atomic.Bool // see withdraw.go
@@ -113,6 +117,7 @@ func New(
 		rate:   newRate(cfg.ConnectionRate, 1),
 
 		extraSlots: semaphore.NewWeighted(extraSlots(cfg)),
+		producers:  newProducerShare(cfg),
 	}
 	for _, opt := range opts {
 		opt(&s.with)

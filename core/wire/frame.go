@@ -89,6 +89,14 @@ func (r *Reader) Prefix() (int, error) {
 	return n, nil
 }
 
+// Key reads the API key of the frame whose Prefix has returned at least 2. It stays part of the frame.
+func (r *Reader) Key() (int16, error) {
+	if err := r.need(PrefixSize + 2); err != nil {
+		return 0, unexpected(err)
+	}
+	return int16(binary.BigEndian.Uint16(r.buf[r.r+PrefixSize:])), nil // #nosec G115 -- the same bits, as the protocol has them
+}
+
 // foreign says what is spoken by who begins like this, if it is known, and is not Kafka's protocol.
 func foreign(begin [PrefixSize]byte) string {
 	switch s := string(begin[:]); {

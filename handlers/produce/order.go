@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/connection"
 	"github.com/iggykafka/gateway/internal/common/observer"
 )
 
@@ -40,6 +41,8 @@ import (
 //     continue with the next sequence, so the partition must accept that gap. A producer that
 //     repeats a later batch without retrying the refused one has also given up, and gets the real
 //     error.
+//  4. A batch that got a non-retriable error is not stored later from a connection that its
+//     producer has abandoned; see copies.go.
 //
 // The state is the refusals table, which despite its name also covers permanent failures. For each
 // principal, topic, partition and producer with a failed batch, it holds the lowest batch that must
@@ -154,7 +157,7 @@ func (o order) observe(
 	resp, err := next.Handle(ctx, call, req)
 	call.AwaitTurn() // wait for the connection's earlier requests, to record results in request order
 	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil && (hasErrors(produced) || hasRefusals()) {
-		err = o.recordResults(batches, produced)
+		err = o.recordResults(ctx, batches, produced)
 	}
 	return resp, err
 }
@@ -163,7 +166,7 @@ func (o order) observe(
 // only because an earlier one must be retried, recordResults changes its error in resp to the
 // retriable NOT_ENOUGH_REPLICAS. It returns an error, which closes the connection, if the table is
 // full.
-func (o order) recordResults(batches []sentBatch, resp *kmsg.ProduceResponse) error {
+func (o order) recordResults(ctx context.Context, batches []sentBatch, resp *kmsg.ProduceResponse) error {
 	type partition struct {
 		topic   string
 		topicID [16]byte
@@ -185,7 +188,7 @@ func (o order) recordResults(batches []sentBatch, resp *kmsg.ProduceResponse) er
 			if p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && o.postpone(b) {
 				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr(observer.AwaitsEarlierBatch)
 			}
-			if !o.recordResult(b, p.ErrorCode) {
+			if !o.recordResult(b, p.ErrorCode, connection.Of(ctx)) {
 				// handler.Refusal is unrelated to the table. It makes the server log the error at
 				// debug level only.
 				err = &handler.Refusal{Err: errTooManyRefusals}
@@ -219,9 +222,9 @@ func (o order) postpone(b *sentBatch) (postponed bool) {
 	return postponed
 }
 
-// recordResult records a batch's error code in the table. It returns false if the batch must be
-// retried and the table has no space to remember that.
-func (o order) recordResult(b *sentBatch, code int16) bool {
+// recordResult records a batch's error code in the table. It returns false if the batch will be
+// sent again, in this epoch or the next, and the table has no space to remember that.
+func (o order) recordResult(b *sentBatch, code int16, on connection.Number) bool {
 	recorded := o.refusals.update(b.key, func(f *failedBatches) {
 		switch {
 		case code == 0:
@@ -231,12 +234,14 @@ func (o order) recordResult(b *sentBatch, code int16) bool {
 		default:
 			// The error is permanent, so stop waiting for a retry of this batch. If the batch is
 			// transactional, the producer's next transaction may skip its sequences.
-			if f.abandon(b.span); b.transactional && !slices.Contains(producerErrors, code) {
+			f.abandon(b.span)
+			f.markRejected(b.span, on, time.Now())
+			if b.transactional && !slices.Contains(producerErrors, code) {
 				f.markSkippable(b.span, time.Now())
 			}
 		}
 	})
-	return recorded || !retriable(code)
+	return recorded || !retriable(code) && code != kerr.OutOfOrderSequenceNumber.Code
 }
 
 // producerErrors are the error codes that concern a producer's state, and not the contents of its
@@ -277,11 +282,11 @@ func (o order) hasRefusals(entries []entry) bool {
 // each valid batch that would overtake a refused one. It also sets entry.follows if the producer's
 // previous batch is still in progress, and entry.skipped if the batch may skip the sequences of
 // batches that failed permanently. txns is nil if transactions are disabled. It is then never used,
-// because all transactional batches have already failed validation.
-func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
+// because all transactional batches have already failed validation. An error closes the connection.
+func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) error {
 	anyRefusals := o.hasRefusals(entries)
 	if !anyRefusals && call.Overlap == nil {
-		return
+		return nil
 	}
 	renamed := o.originalScopes(ctx, call.Principal, req)
 	for i := range entries {
@@ -294,6 +299,11 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
 			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
+		if anyRefusals && slices.ContainsFunc(scopes, func(scope uint64) bool {
+			return o.refusals.get(keyIn(scope)).rejected.rulesOut(e.batch.ProducerEpoch, connection.Of(ctx))
+		}) {
+			return &handler.Refusal{Err: errSuperseded}
+		}
 		// call.Overlap is nil unless several requests of the connection may be in progress. Its
 		// Claimed method reports whether an earlier, unfinished request has the batch that directly
 		// precedes this one.
@@ -308,6 +318,7 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 			}
 		}
 	}
+	return nil
 }
 
 // renamedBatchID is what identifies a batch after middleware has changed its topic or principal.

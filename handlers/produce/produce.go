@@ -35,6 +35,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/sharedsync"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
@@ -75,7 +76,7 @@ func NewHandler(p Params) handler.Handler {
 // producer's failed batches, so that later ones cannot overtake their retries (see order.go).
 func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handler.Handler {
 	store := params.Store
-	s := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}}
+	s := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}, inProgress: newInProgress()}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		s.txns = transactions{params.Transactions, logs}
 	}
@@ -128,6 +129,8 @@ type server struct {
 	txns     transactions // checks transactional batches with the coordinator
 	order    order        // keeps each idempotent producer's batches in sequence
 	fallback txnapi.Fallback
+
+	inProgress *inProgress // keeps the copies of a batch apart
 }
 
 // produce handles one request. It validates each partition's batch, enforces producer ordering
@@ -156,9 +159,15 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 			return nil, err
 		}
 	}
-	s.order.enforce(ctx, call, req, s.txns.coordinator, set.entries) // fail the batches that would overtake one that must be retried
-	s.txns.admit(ctx, req, set.entries)                              // fail the transactional batches that are not in an open transaction
-	if call.Overlap != nil {                                         // several requests of this connection may be in progress at once
+	budget.Return(call, c.reserved)
+	leave := s.inProgress.enter(ctx, set.entries)
+	defer leave()
+	// Fail the batches that would overtake one that must be retried.
+	if err := s.order.enforce(ctx, call, req, s.txns.coordinator, set.entries); err != nil {
+		return nil, err
+	}
+	s.txns.admit(ctx, req, set.entries) // fail the transactional batches that are not in an open transaction
+	if call.Overlap != nil {            // several requests of this connection may be in progress at once
 		// Let the connection's next request start as soon as the store has queued these batches.
 		ctx = s.order.withYield(ctx, &call, req)
 	}
@@ -175,7 +184,7 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	resp := set.response(hints)
 	// Remember which batches must be retried, and forget those whose retry has now been stored.
 	if hasErrors(resp) || s.order.hasRefusals(set.entries) {
-		if err := s.order.recordResults(s.order.batches(call.Principal, req), resp); err != nil {
+		if err := s.order.recordResults(ctx, s.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
 		// For each batch that must be retried, also record the leader epoch in which it failed.

@@ -5,12 +5,14 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/common/connection"
 )
 
 // This file holds the refusals table, which remembers the batches of idempotent producers that
 // failed. The handler uses it to keep a later batch from being stored before the retry of an
 // earlier one. A batch is "refused" if it got a retriable error, so that its producer will send it
-// again. The table also remembers transactional batches that failed permanently. The comment at the
+// again. The table also remembers batches that failed permanently. The comment at the
 // top of order.go explains the design.
 
 const (
@@ -62,6 +64,17 @@ type refusal struct {
 
 func (r refusal) exists() bool { return !r.at.IsZero() }
 
+// rejection is a permanent failure, and the newest connection that has had one in that epoch.
+type rejection struct {
+	refusal
+	on connection.Number
+}
+
+// rulesOut reports whether a batch may have been sent before the rejected one.
+func (r rejection) rulesOut(epoch int16, on connection.Number) bool {
+	return epoch == r.epoch && 0 < on && on < r.on
+}
+
 // leaderTerm is a partition's leader epoch plus one, so that the zero value means none. It is set
 // only when several gateways are active.
 type leaderTerm int64
@@ -82,10 +95,12 @@ type failedBatches struct {
 	// skippable covers the latest consecutive transactional batches that got a non-retriable error.
 	// The producer's next transaction may skip their sequences.
 	skippable refusal
+	// rejected keeps out the batches of abandoned connections (copies.go).
+	rejected rejection
 }
 
 func (f *failedBatches) olderThan(age time.Duration, now time.Time) bool {
-	return now.Sub(f.firstRefused.at) > age && now.Sub(f.skippable.at) > age
+	return now.Sub(f.firstRefused.at) > age && now.Sub(f.skippable.at) > age && now.Sub(f.rejected.at) > age
 }
 
 // markStored records that the batch s was stored, and clears the refusals that this makes obsolete. The
@@ -96,6 +111,16 @@ func (f *failedBatches) markStored(s span) {
 	}
 	if s.epoch >= f.skippable.epoch && !f.skippable.after(s) {
 		f.skippable = refusal{}
+	}
+	if s.epoch > f.rejected.epoch {
+		f.rejected = rejection{}
+	}
+}
+
+// markRejected records that the batch s got a non-retriable error on a connection.
+func (f *failedBatches) markRejected(s span, on connection.Number, now time.Time) {
+	if on > 0 && (s.epoch > f.rejected.epoch || s.epoch == f.rejected.epoch && on >= f.rejected.on) {
+		f.rejected = rejection{refusal{s, now}, on}
 	}
 }
 
@@ -198,7 +223,7 @@ func (r *refusals) update(key sequenceKey, change func(*failedBatches)) bool {
 	f := r.current(key)
 	change(&f)
 	r.remove(key)
-	if !f.firstRefused.exists() && !f.skippable.exists() {
+	if !f.firstRefused.exists() && !f.skippable.exists() && !f.rejected.exists() {
 		return true
 	}
 	if now := time.Now(); len(r.entries) >= r.capacity && now.Sub(r.sweptAt) >= sweepInterval {

@@ -24,3 +24,10 @@ func Reserve(ctx context.Context, call handler.Call, api string, size, memory in
 func Results(topic string, partitions int) int64 {
 	return int64(1+partitions) * topicadmin.Cost(slices.Values([]string{topic}))
 }
+
+// Return frees reserved bytes that a request no longer uses, so that it does not hold them while it waits.
+func Return(call handler.Call, bytes int64) {
+	if memory, ok := call.Memory.(interface{ Return(bytes int64) }); ok {
+		memory.Return(bytes)
+	}
+}

@@ -1,0 +1,56 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/internal/util/fair"
+)
+
+// A Produce request stays in memory until the backend has stored it. If producers send more than the
+// backend takes, enough connections would fill any budget, and all other requests would wait behind them.
+// So large Produce requests have a share of the budget. The rest wait unread, in their sockets.
+
+// producerLapse is how long a request counts towards that share while it is still arriving. Announcing a
+// size must not be enough to keep other producers waiting.
+const producerLapse = 250 * time.Millisecond
+
+func newProducerShare(cfg Config) *fair.Gate {
+	share := cfg.MemoryBudget / 4
+	return fair.NewGate(share, fair.Options{Headroom: share / 16, Lapse: producerLapse})
+}
+
+// awaitProducerShare waits until a request may be read, if it is a large Produce request.
+func (c *conn) awaitProducerShare(t *turn) error {
+	if t.size <= freeMemory || c.caller.Session != nil && !c.begun {
+		return nil
+	}
+	key, err := c.in.Key()
+	if err != nil || key != kmsg.Produce.Int16() {
+		return err
+	}
+	t.share = c.s.producers.TryEnter(int64(t.size))
+	if t.share != nil {
+		return nil
+	}
+	// While the share is scarce, each connection has only one such request.
+	if err := t.Wait(); err != nil {
+		return err
+	}
+	// The end of an unread connection goes unnoticed, so the wait has a limit.
+	limit := c.s.cfg.ReadTimeout + c.s.cfg.BudgetWait
+	ctx, cancel := context.WithTimeout(c.ctx, limit)
+	defer cancel()
+	began := time.Now()
+	t.share, err = c.s.producers.Enter(ctx, int64(t.size))
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w: producers send more than the backend stores, and a request has waited for %v", guard.ErrBudget, limit)
+	}
+	c.socket.readBy = c.socket.readBy.Add(time.Since(began))
+	return err
+}

@@ -1,0 +1,55 @@
+package server
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+func budgetOf16MiB(c *Config) {
+	c.MemoryBudget = 16 << 20
+	c.MaxFrameSize = 2 << 20
+	c.RequestMemory = 2 << 20
+}
+
+func TestWaitingProducersLeaveMemoryToOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const heavy, light = 1 << 20, 100 << 10
+		g := newGated()
+		r, connect := greets(t, false, budgetOf16MiB, handler.Overlapping(g))
+		for range 30 {
+			connect().pipeline(0, heavy)
+		}
+		require.Len(t, g.begun(), 4)
+		require.LessOrEqual(t, r.budget.Stats().Used, int64(4*heavy))
+		require.Zero(t, r.budget.Stats().Waits)
+
+		connect().pipeline(0, light)
+		g.end(nil, 1)
+		require.Equal(t, []int{light, heavy}, g.begun()[4:])
+
+		time.Sleep(time.Minute)
+		r.closed(string(dispatch.OverBudget), 25)
+		g.end(nil, 2, 3, 4, 5, 6)
+	})
+}
+
+func TestAnnouncedRequestsDoNotHoldTheProducersShare(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGated()
+		_, connect := greets(t, false, budgetOf16MiB, handler.Overlapping(g))
+		for range 8 {
+			connect().sendRaw(frame(produceOf(1<<20), 9, 1)[:100])
+		}
+		connect().pipeline(0, 1<<20)
+		require.Len(t, g.begun(), 1)
+		g.end(nil, 1)
+	})
+}
