@@ -52,6 +52,15 @@ func (b *Budget) Stats() Stats {
 	}
 }
 
+// RecordWait adds to the statistics a wait for a share of the budget that the caller manages.
+func (b *Budget) RecordWait(waited time.Duration, refused bool) {
+	b.waits.Add(1)
+	b.waited.Add(int64(waited))
+	if refused {
+		b.refused.Add(1)
+	}
+}
+
 // NewBudget returns a budget of total bytes, of which early bytes are set aside
 // for early requests. wait limits how long a reservation waits.
 func NewBudget(total, early int64, wait time.Duration) *Budget {

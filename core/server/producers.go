@@ -48,7 +48,9 @@ func (c *conn) awaitProducerShare(t *turn) error {
 	defer cancel()
 	began := time.Now()
 	t.share, err = c.s.producers.Enter(ctx, int64(t.size))
-	if errors.Is(err, context.DeadlineExceeded) {
+	refused := errors.Is(err, context.DeadlineExceeded)
+	c.s.budget.RecordWait(time.Since(began), refused)
+	if refused {
 		return fmt.Errorf("%w: producers send more than the backend stores, and a request has waited for %v", guard.ErrBudget, limit)
 	}
 	c.socket.readBy = c.socket.readBy.Add(time.Since(began))

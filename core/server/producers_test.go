@@ -36,6 +36,7 @@ func TestWaitingProducersLeaveMemoryToOthers(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		r.closed(string(dispatch.OverBudget), 25)
+		require.EqualValues(t, 25, r.budget.Stats().Refused)
 		g.end(nil, 2, 3, 4, 5, 6)
 	})
 }
