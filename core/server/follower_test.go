@@ -124,6 +124,7 @@ func TestEarlyMemory(t *testing.T) {
 		r, connect := greets(t, true, func(c *Config) {
 			c.MaxFrameSize, c.RequestMemory, c.MemoryBudget = 2<<20, 2<<20, 5<<20
 		}, storingFor(time.Minute))
+		r.producers.SetLimit(2 * r.cfg.MemoryBudget) // so that only the memory for early requests is scarce
 		first, second, third := connect(), connect(), connect()
 		for _, c := range []*client{first, second, third} {
 			c.sendRaw(frame(produceOf(large), 9, 1))

@@ -21,7 +21,7 @@ import (
 func sendOn(h handler.Handler, on connection.Number, epoch int16, sequence int32) error {
 	b := recordtest.Values("v")
 	b.ProducerID, b.ProducerEpoch, b.BaseSequence = 7, epoch, sequence
-	resp, err := h.Handle(connection.With(context.Background(), on), handler.Call{}, request(9, -1, topic("plain", part(0, b.Bytes()))))
+	resp, err := h.Handle(connection.With(context.Background(), on), handler.Call{}, request(9, -1, topic("stamped", part(0, b.Bytes()))))
 	if err != nil {
 		return err
 	}

@@ -70,6 +70,12 @@ func (b *box) close() {
 	}
 }
 
+// closeAfterFailedSync closes a store that has not reopened since, which Close must report.
+func (b *box) closeAfterFailedSync() {
+	require.ErrorContains(b, b.store.Close(), "fsync failed")
+	b.store = nil
+}
+
 func (b *box) reopen() backend.Backend {
 	b.close()
 	return b.open()

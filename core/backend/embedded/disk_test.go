@@ -177,6 +177,7 @@ func TestSyncFails(t *testing.T) {
 	b := newBox(t, errorfs.Wrap(mem, bad), cfg)
 	p, other := newTopic(b, "t"), newTopic(b, "other")
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("safe")).Err)
+	b.store.StopSupervisor()
 	bad.On()
 	got := appendOne(b.store, p, largeBatch(0))
 	bad.Off()
@@ -184,7 +185,8 @@ func TestSyncFails(t *testing.T) {
 	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("x")).Err, backend.ErrStorage)
 	require.NoError(t, appendOne(b.store, other, recordtest.Values("x")).Err)
 	b.fs = crashed(mem, 0, 1)
-	b.reopen()
+	b.closeAfterFailedSync()
+	b.open()
 	require.Len(t, readLog(t, b.store, p), 1, "readers never saw what was not on the disk")
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("x")).Err)
 }

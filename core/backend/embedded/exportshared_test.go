@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -10,7 +11,7 @@ import (
 // LimitSharedLog sets the size from which an append syncs its own segment, and that of the shared
 // log. It precedes Start.
 func (s *Store) LimitSharedLog(largeAppend, maxBytes int64) {
-	s.sharedLogLimits = durability.Limits{LargeAppend: largeAppend, MaxBytes: maxBytes}
+	s.sharedLogLimits = durability.Limits{LargeAppend: largeAppend, MaxBytes: cmp.Or(maxBytes, durability.DefaultLimits.MaxBytes)}
 }
 
 // Trim runs one round of the shared log's background work.

@@ -65,6 +65,7 @@ func TestFlushMsRetriesAfterOpenFails(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				d := newFlushDisk(t, kind, syscall.EIO)
+				d.store.StopSupervisor()
 				p := newTopic(d.box, "t", "flush.ms", "10")
 				put(d.box, p, recordtest.Values("a"))
 				for i := range 3 * embedded.MinOpenFiles { // closes the segment's file
@@ -93,6 +94,7 @@ func TestFailedFsyncOfFlushTakesPartitionOffline(t *testing.T) {
 		d.Off()
 		_, err := d.store.Bounds(t.Context(), p)
 		require.ErrorIs(t, err, backend.ErrStorage, name)
+		d.closeAfterFailedSync()
 	}
 }
 

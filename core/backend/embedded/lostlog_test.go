@@ -28,6 +28,9 @@ func (v *volumeBox) problems() []embedded.Problem {
 	return report.Problems
 }
 
+// lengthOfGroups leaves out the zeros that a file of the shared log was prepared with. Its last record ends in one.
+func lengthOfGroups(data []byte) int { return len(bytes.TrimRight(data, "\x00")) + 1 }
+
 func TestCommitBeyondTheEndIsEvidenceOfALoss(t *testing.T) {
 	withSharedLog(t, func(t *testing.T, v *volumeBox) {
 		p := newTopic(v.box, "t")
@@ -39,7 +42,7 @@ func TestCommitBeyondTheEndIsEvidenceOfALoss(t *testing.T) {
 		v.commitOffset("ahead of the copy", newTopic(v.box, "mirror", topicconfig.MirrorSource, "source"), 5)
 		v.powerOff()
 		for path := range v.sharedLog() {
-			edit(t, v.fs, path, func(data []byte) []byte { return data[:len(data)/2] }) // between its groups, before a witness is stored
+			edit(t, v.fs, path, func(data []byte) []byte { return data[:lengthOfGroups(data)/2] }) // between its groups, before a witness is stored
 		}
 
 		problems := v.problems()
@@ -90,8 +93,8 @@ func TestLostEndOfSharedLogIsReported(t *testing.T) {
 		end  int64
 	}{
 		"flipped bit":        {change(func(data []byte) []byte { return flipAt(bytes.Index(data, []byte("record 3")))(data) }), "is damaged", 3},
-		"cut between groups": {change(func(data []byte) []byte { return data[:len(data)/2] }), "is shorter than what was synced", 2},
-		"cut in a group":     {change(func(data []byte) []byte { return data[:len(data)-1] }), "is shorter than what was synced", 3},
+		"cut between groups": {change(func(data []byte) []byte { return data[:lengthOfGroups(data)/2] }), "is shorter than what was synced", 2},
+		"cut in a group":     {change(func(data []byte) []byte { return data[:lengthOfGroups(data)-1] }), "is shorter than what was synced", 3},
 		"deleted file":       {func(v *volumeBox, path string) { require.NoError(v, v.fs.Remove(path)) }, "is missing", 0},
 		"deleted directory":  {func(v *volumeBox, _ string) { require.NoError(v, v.fs.RemoveAll(sharedLogDir)) }, "is missing", 0},
 	} {

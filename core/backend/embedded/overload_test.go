@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
+	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
 // limitSharedLog restarts the store with a small shared log.
@@ -99,7 +100,7 @@ func TestMoreLoadNeverStoresLess(t *testing.T) {
 		require.Empty(t, v.sharedLog())
 		commits := v.fail(always, errorfs.OpFileSyncData, sharedLogDir, nil)
 		v.send(request)
-		require.EqualValues(t, 1, always-commits.Load())
+		require.LessOrEqual(t, always-commits.Load(), int32(5), "so small a log admits the request in five parts")
 		require.Equal(t, len(request), strings.Count(v.logged(), "wide"), "no batch needs a sync of its own")
 	})
 }
@@ -180,6 +181,45 @@ func TestHungVolumeGetsABoundedNumberOfOperations(t *testing.T) {
 			}
 			synctest.Wait()
 			assert.EqualValues(t, test.limit, blocked.Load())
+			resume()
+			clients.Wait()
+		})
+	}
+}
+
+func TestLightWritersPassThoseWhoOverloadTheVolume(t *testing.T) {
+	t.Parallel()
+	for name, size := range map[string]int{"shared log": 60_000, "own syncs": 500_000} {
+		onVolume(t, name, true, func(t *testing.T, v *volumeBox) {
+			const producers = 20
+			light := newTopic(v.box, "light")
+			put(v.box, light, smallBatch("creates its file"))
+			request := v.wideTopic(int32(1e6 / size))
+			v.send(request)
+			_, resume := v.hang(func(op errorfs.Op) bool {
+				return op.Kind == errorfs.OpFileSyncData && strings.Contains(op.Path, "topics")
+			})
+			var clients sync.WaitGroup
+			var written atomic.Int32
+			send := func(request []backend.Append) {
+				clients.Go(func() {
+					for _, got := range v.store.Append(backend.WithQueued(t.Context(), func() { written.Add(1) }), request) {
+						assert.NoError(t, got.Err)
+					}
+				})
+			}
+			for range producers {
+				own := slices.Clone(request)
+				for i := range own {
+					own[i].Batch = recordtest.Values(strings.Repeat("x", size)).Batch(t)
+				}
+				send(own)
+			}
+			v.wait(time.Second)
+			assert.EqualValues(t, 9, written.Swap(0), "megabytes that a marker would wait for")
+			send([]backend.Append{{Partition: light, Batch: smallBatch("passes").Batch(t)}})
+			synctest.Wait()
+			assert.EqualValues(t, 1, written.Load())
 			resume()
 			clients.Wait()
 		})

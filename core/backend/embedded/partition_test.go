@@ -313,7 +313,7 @@ func TestSharedLogLosesItsMarkBesideAnOfflinePartition(t *testing.T) {
 		p := newTopic(v.box, "t")
 		v.fail(1, errorfs.OpFileSyncData, p.Topic.String(), syscall.EIO)
 		require.ErrorIs(t, appendOne(v.store, p, largeBatch(0)).Err, backend.ErrOutcomeUnknown)
-		v.close()
+		v.closeAfterFailedSync()
 		require.Equal(t, "1", v.storedLayout())
 	})
 }

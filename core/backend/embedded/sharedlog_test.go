@@ -218,7 +218,7 @@ func TestSharedLogKeepsOnlySegmentThatCannotBeStored(t *testing.T) {
 				require.Contains(t, v.logged(), "stuck")
 				require.NotContains(t, v.logged(), "free")
 			}
-			v.close()
+			require.Equal(t, name != "open", v.store.Close() != nil, "Close reports a failed sync")
 			require.Equal(t, "4", v.storedLayout())
 			v.mend()
 			v.powerFailure()

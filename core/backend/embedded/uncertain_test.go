@@ -37,6 +37,7 @@ func TestResentBatchIsSynced(t *testing.T) {
 			})), cfg)
 			p, batch := newTopic(b, "t"), recordtest.Values("second").From(1, 0, 1)
 			require.NoError(t, appendOne(b.store, p, recordtest.Values("first").From(1, 0, 0)).Err)
+			b.store.StopSupervisor()
 			hold.Store(true)
 			var producer sync.WaitGroup
 			producer.Go(func() { appendOne(b.store, p, batch) })
@@ -51,7 +52,8 @@ func TestResentBatchIsSynced(t *testing.T) {
 			producer.Wait()
 
 			b.fs = mem
-			b.reopen()
+			b.closeAfterFailedSync()
+			b.open()
 			require.NoError(t, appendOne(b.store, p, batch).Err)
 			b.opts.BootID = func() string { return "last boot" }
 			b.lose(0)

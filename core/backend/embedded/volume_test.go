@@ -120,7 +120,7 @@ func TestRetryAfterFailedSyncIsStored(t *testing.T) {
 	t.Parallel()
 	for ending, end := range map[string]func(*volumeBox){
 		"reopening": func(v *volumeBox) { v.wait(2 * time.Second) },
-		"restart":   func(v *volumeBox) { v.close(); v.start() },
+		"restart":   func(v *volumeBox) { v.closeAfterFailedSync(); v.start() },
 		"eviction":  func(v *volumeBox) { v.crash(); v.disk.Evict(); v.start() },
 		"crash before the failure is recorded": func(v *volumeBox) {
 			require.NoError(v, v.fs.Remove("/data/SYNC_FAILED"))
@@ -128,7 +128,7 @@ func TestRetryAfterFailedSyncIsStored(t *testing.T) {
 			v.start()
 		},
 		"repair": func(v *volumeBox) {
-			v.close()
+			v.closeAfterFailedSync()
 			_, err := embedded.Repair(v.Context(), v.cfg, v.opts)
 			require.NoError(v, err)
 			v.start()

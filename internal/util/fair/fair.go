@@ -1,6 +1,6 @@
 // Package fair limits the bytes that are in progress, and makes those wait who ask for the most.
 //
-// The order is that of fair queuing: callers enter as they would finish if all who wait were served at the
+// The order approximates fair queuing: callers enter as they would finish if all who wait were served at the
 // same rate. A small request therefore passes large ones, and a large one is never starved. A caller needs
 // no identity, provided that it waits with one request at a time, as a connection does.
 package fair

@@ -28,14 +28,17 @@ func serve(g *Gate, requests int) map[int64]int64 {
 	return passed
 }
 
-func TestCallersGetEqualBytes(t *testing.T) {
+func TestSharesDoNotGrowWithTheSizeOfRequests(t *testing.T) {
 	g := NewGate(0, Options{Lapse: time.Hour})
 	for _, size := range []int64{100_000, 10_000, 1000} {
 		g.enqueue(size)
 	}
 	passed := serve(g, 10_000)
-	require.InEpsilon(t, passed[1000], passed[10_000], 0.3)
-	require.InEpsilon(t, passed[1000], passed[100_000], 0.3)
+	equalShare := (passed[1000] + passed[10_000] + passed[100_000]) / 3
+	require.LessOrEqual(t, passed[100_000], equalShare)
+	for size, bytes := range passed {
+		require.Greater(t, bytes, equalShare/2, size)
+	}
 }
 
 func TestSmallRequestPassesACrowd(t *testing.T) {

@@ -28,7 +28,7 @@ func afterCrash(t *testing.T, test func(t *testing.T, s *store, p *testLog, walN
 	})
 }
 
-// walSize is the size of that file.
+// walSize is the size of the groups in that file.
 const walSize = 2 * (16 + 40 + 3)
 
 func (s *store) overwrite(name string, at int64) {
@@ -41,7 +41,7 @@ func (s *store) overwrite(name string, at int64) {
 func TestReplayRestoresAndSyncsTheSegments(t *testing.T) {
 	afterCrash(t, func(t *testing.T, s *store, p *testLog, walName string) {
 		disktest.CreateWith(t, s.disk, "/RESERVE", "")
-		s.overwrite(walName, walSize)
+		s.overwrite(walName, 512) // a group that has lost its first sector
 		require.Equal(t, "0-0", s.syncs(func() { require.NoError(t, s.Replay(t.Context())) }))
 		require.Equal(t, "onetwo", p.contents())
 		require.NoError(t, p.Err())

@@ -218,15 +218,13 @@ func (s *pendingSync) awaitSharedLog(ctx context.Context) error {
 	if s.commit == nil {
 		return nil
 	}
-	select {
-	case <-s.commit.Start():
-		// The batch is now visible, unless the commit has failed or an earlier append is not synced.
-		s.commit = nil
-		s.start()
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := s.commit.Wait(ctx); err != nil {
+		return err
 	}
+	// The batch is now visible, unless the commit has failed or an earlier append is not synced.
+	s.commit = nil
+	s.start()
+	return nil
 }
 
 func (s *pendingSync) awaitSegment(ctx context.Context) error {

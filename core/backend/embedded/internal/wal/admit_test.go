@@ -71,11 +71,11 @@ func TestWindowIsWhatTheVolumeCompletesInAShortTime(t *testing.T) {
 	})
 }
 
-func TestTrimSyncsAboutOneCommitAtATime(t *testing.T) {
-	require.Equal(t, 1, helpers(240e6, 12, false))
-	require.Equal(t, 18, helpers(240e6, 1000, false))
-	require.Equal(t, volume.ConcurrentSyncs, helpers(240e6, 4000, false))
-	require.Equal(t, volume.ConcurrentSyncs, helpers(240e6, 12, true))
+func TestTrimKeepsTheVolumesQueueShort(t *testing.T) {
+	require.Equal(t, 1, pacedHelpers(240e6, 12, 0))
+	require.Equal(t, 9, pacedHelpers(240e6, 1000, time.Millisecond))
+	require.Equal(t, volume.ConcurrentSyncs, pacedHelpers(240e6, 4000, time.Millisecond))
+	require.Equal(t, volume.ConcurrentSyncs, pacedHelpers(240e6, 1000, 20*time.Millisecond))
 }
 
 func TestTrimIsDueAtThreeQuartersOfARound(t *testing.T) {

@@ -19,7 +19,7 @@
 //     segment that was deleted or compacted. It leaves no hole in a file, unless the log is damaged.
 //  6. Recovery can give lost positions to new records. So a partition takes no append until its
 //     entries from earlier processes are durably gone.
-//  7. The log has at most Options.MaxBytes. Appends wait for the trim instead of filling it (throttle.go).
+//  7. The groups have at most Options.MaxBytes. Appends wait for the trim instead of filling it (throttle.go).
 //     One that it cannot take nevertheless, as after a failure, syncs its own segment.
 //  8. While the log may have entries, the store's layout version makes earlier releases refuse it.
 //  9. Compaction removes a record only after trimming its copy from the log.
@@ -29,7 +29,7 @@
 // # Format
 //
 // A file is named SEQUENCE-SALT.wal, with 16 hexadecimal digits for each. It is a series of groups,
-// one for each sync. Numbers are big-endian.
+// one for each sync, and may end in up to 1 MiB of zeros (prepare.go). Numbers are big-endian.
 //
 //	group: salt (8 bytes), length of the entries (4), their CRC-32C (4), entries
 //	entry: topic ID (16), partition (4), the segment's base offset (8), position (8), length (4), bytes

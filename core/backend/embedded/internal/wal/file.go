@@ -17,6 +17,8 @@ type file struct {
 	path string
 	// size is what it counts towards the limit, and synced how much of it must be valid.
 	size, synced int64
+	// prepared is where the zeros end that follow its groups (prepare.go).
+	prepared int64
 	// witnessed is the length in the name of its witness.
 	witnessed int64
 	// from has the position of the first entry of each segment.

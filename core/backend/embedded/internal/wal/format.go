@@ -70,7 +70,7 @@ type contents struct {
 	entries map[Segment][]location // in the order of their positions
 	intact  int64                  // the length of the valid groups
 	damaged bool                   // a group that was synced is invalid
-	tail    Flaw                   // of the bytes after the last valid group; 0 if there are none
+	tail    Flaw                   // of the bytes after the last valid group; 0 if there are only zeros
 }
 
 // location says where a file has an entry's data, which is too much to keep in memory.

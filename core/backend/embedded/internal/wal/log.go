@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/internal/util/iolock"
@@ -30,7 +32,8 @@ type Log struct {
 	opts     Options
 	throttle *throttle
 	commits  sync.WaitGroup
-	damaged  []string // set by Load
+	joined   chan struct{} // receives a value when a request begins to wait for a commit
+	damaged  []string      // set by Load
 
 	trimming iolock.Mutex
 	// unsettled is set if the directory may have lost a file only in memory.
@@ -43,6 +46,9 @@ type Log struct {
 	sequence uint64      // of the last file
 	used     bool        // the directory may exist
 	hasDir   bool        // the directory exists, and its name is synced
+
+	preparer  preparer
+	gathering gathering
 
 	mu     sync.Mutex
 	queue  []*Commit // not begun yet, oldest first; the last takes the next entry unless it is full
@@ -57,7 +63,7 @@ const maxGroup = 4 << 20
 
 // New returns a log that does nothing until Load.
 func New(fs *volume.FS, dir string, opts Options) *Log {
-	return &Log{fs: fs, dir: dir, opts: opts, throttle: newThrottle(opts.MaxBytes)}
+	return &Log{fs: fs, dir: dir, opts: opts, throttle: newThrottle(opts.MaxBytes), joined: make(chan struct{}, 1)}
 }
 
 // Load reads the files of earlier processes, for the first Trim, and changes nothing. It returns the
@@ -109,6 +115,8 @@ type Commit struct {
 	members []member
 	cost    int64  // of the entries, for the throttle
 	endWait func() // nil unless it is full
+
+	requests atomic.Int64 // that have called Wait
 }
 
 type member struct {
@@ -189,6 +197,7 @@ func (l *Log) commitThrough(last *Commit) {
 			return
 		default:
 		}
+		l.gather()
 		l.mu.Lock()
 		c := l.queue[0]
 		l.queue = slices.Delete(l.queue, 0, 1)
@@ -200,6 +209,7 @@ func (l *Log) commitThrough(last *Commit) {
 // commit writes and syncs a commit that has left the queue; writing is held.
 func (l *Log) commit(c *Commit) {
 	defer close(c.done)
+	began := time.Now()
 	err := l.opts.Run(func() error { return l.write(c) })
 	if err == nil {
 		for _, m := range c.members {
@@ -211,6 +221,11 @@ func (l *Log) commit(c *Commit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failed = l.failed || err != nil
+	inFlight := c.requests.Load()
+	for _, next := range l.queue {
+		inFlight += next.requests.Load()
+	}
+	l.gathering.expect(inFlight, time.Since(began))
 	l.spare = c.group
 	c.group, c.members = nil, nil
 	l.throttle.committed(c.cost)
@@ -238,7 +253,7 @@ func (l *Log) write(c *Commit) error {
 			f.from[m.segment] = m.position
 		}
 	}
-	if err := writeAndSync(l.out, sealGroup(c.group, f.salt)); err != nil {
+	if err := l.writeGroup(f, sealGroup(c.group, f.salt)); err != nil {
 		return err
 	}
 	f.synced = f.size

@@ -87,7 +87,7 @@ func TestDirectoryAndFileAreCreatedOnlyWhenNeeded(t *testing.T) {
 	require.Equal(t, []string{
 		"mkdir /wal", "sync /", "create /wal/1.wal", "sync /wal", "create /SYNCED-1-0", "write /wal/1.wal", "sync /wal/1.wal", "rename /SYNCED-1-0",
 	}, changes(disk, write))
-	require.Equal(t, []string{"write /wal/1.wal", "sync /wal/1.wal", "rename /SYNCED-1-58"}, changes(disk, write))
+	require.Equal(t, []string{"write /wal/1.wal", "write /wal/1.wal", "sync /wal/1.wal", "rename /SYNCED-1-58"}, changes(disk, write))
 	require.False(t, l.RemoveIfEmpty())
 	require.Equal(t, []string{"remove /SYNCED-1-116", "sync /", "remove /wal/1.wal", "remove /wal/rewrite.tmp", "sync /wal"}, changes(disk, trim))
 	require.Empty(t, changes(disk, trim))

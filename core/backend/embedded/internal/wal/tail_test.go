@@ -60,3 +60,32 @@ func FuzzParseWitness(f *testing.F) {
 		require.Equal(t, w.name() == name, ok)
 	})
 }
+
+func TestInterruptedWriteIsToldFromDamageInAPreparedFile(t *testing.T) {
+	// The last group, which ends in a zero as a record does, begins and ends at all kinds of places in a sector.
+	for shift := range 2 * groupHeaderSize {
+		first := group(0, strings.Repeat("a", sectorSize-2*groupHeaderSize-entryHeaderSize+shift))
+		groups := slices.Concat(first, group(2, strings.Repeat("x", 2*sectorSize)+"\x00"))
+		tail := func(change func(file []byte)) Flaw {
+			file := slices.Concat(groups, zeros[:10*sectorSize])
+			change(file)
+			c, _ := parsed(t, file, salt)
+			require.False(t, c.damaged)
+			return c.tail
+		}
+		require.Zero(t, tail(func([]byte) {}))
+		for at := len(first); at < len(groups); at += 1 + (at-len(first))/groupHeaderSize {
+			require.Equal(t, Garbled, tail(func(file []byte) { file[at] ^= 0x10 }), "byte %d", at)
+		}
+		from, to := len(first)/sectorSize, len(groups)/sectorSize+1
+		for lost := 1; lost < 1<<(to-from)-1; lost++ { // any of its sectors, but not all
+			require.NotEqual(t, Garbled, tail(func(file []byte) {
+				for sector := from; sector < to; sector++ {
+					if lost>>(sector-from)&1 == 1 {
+						clear(file[max(sector*sectorSize, len(first)) : (sector+1)*sectorSize])
+					}
+				}
+			}), "shift %d, sectors %b", shift, lost)
+		}
+	}
+}

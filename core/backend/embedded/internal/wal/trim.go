@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 )
@@ -17,6 +18,8 @@ const (
 	rewriteName = "rewrite.tmp"
 	// maxWrite is the size from which adjacent entries no longer share a write.
 	maxWrite = 256 << 10
+	// trimBytesPerMs is how much a trim syncs at a time, for each millisecond of the volume's latency.
+	trimBytesPerMs = 1 << 20
 )
 
 // Backlog is the entries of one segment.
@@ -99,8 +102,12 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 	files, round := l.sealAll()
 	backlogs := slices.Collect(maps.Values(l.backlogs(files)))
 	l.throttle.beginTrim(round, len(backlogs), pace == nil)
+	helpers := volume.ConcurrentSyncs
+	if pace != nil {
+		helpers = pacedHelpers(round, len(backlogs), l.fs.Saturation.PageSync())
+	}
 	var stored sync.Map
-	l.inStep(ctx, len(backlogs), helpers(round, len(backlogs), pace == nil), pace, func(i int64) {
+	l.inStep(ctx, len(backlogs), helpers, pace, func(i int64) {
 		if ctx.Err() == nil && store(backlogs[i]) {
 			stored.Store(backlogs[i].Segment, true)
 		}
@@ -127,13 +134,11 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 	return errors.Join(errs...)
 }
 
-// helpers returns how many segments a trim that lags stores at a time. Every commit waits behind those in
-// the volume's queue, so together they have about the size of a full one.
-func helpers(round int64, segments int, urgent bool) int {
-	if urgent {
-		return volume.ConcurrentSyncs
-	}
-	return int(min(1+maxGroup*int64(segments)/max(round, 1), volume.ConcurrentSyncs))
+// pacedHelpers returns how many segments a trim that lags stores at a time. Every commit waits behind those in
+// the volume's queue, so together they have no more bytes than keep a volume busy.
+func pacedHelpers(round int64, segments int, pageSync time.Duration) int {
+	inFlight := trimBytesPerMs * max(pageSync.Milliseconds(), 2)
+	return int(min(1+inFlight*int64(segments)/max(round, 1), volume.ConcurrentSyncs))
 }
 
 // inStep calls store with the index of each of the trim's segments, as fast as the throttle requires.

@@ -1,0 +1,90 @@
+package wal
+
+import (
+	"context"
+	"time"
+)
+
+// A producer keeps a fixed number of requests in flight, and sends another for each response. If a commit
+// began as soon as it could, those requests would split into two sets that take turns, and each would wait
+// for two syncs. So a commit waits briefly for as many requests as were in flight when the last one ended.
+//
+// A lone request never waits, and neither does one after a pause. Clients that send at their own pace gain
+// nothing, so each wait in vain makes the next attempt rarer.
+
+const (
+	// minGather is the shortest wait that Go's timers can keep. A faster volume needs none.
+	minGather = time.Millisecond
+	// maxGather is enough for a client in the same region to react to its responses.
+	maxGather = 3 * time.Millisecond
+	// maxSkipped is the most commits between two attempts.
+	maxSkipped = 64
+)
+
+// gathering is what a commit knows of those before it.
+type gathering struct {
+	expected int64     // requests
+	until    time.Time // after which they are no longer expected
+	// backoff is the number of commits that do not wait after a wait in vain, and skip how many of them are left.
+	backoff, skip int
+}
+
+// expect follows a commit. To wait longer than that has taken would cost more than another one.
+func (g *gathering) expect(requests int64, took time.Duration) {
+	g.expected = requests
+	g.until = time.Now().Add(min(took, maxGather))
+	if took < minGather || g.skip > 0 {
+		g.expected = 0
+	}
+	g.skip = max(g.skip-1, 0)
+}
+
+// await waits until a commit has the expected requests, or they are overdue.
+func (g *gathering) await(c *Commit) {
+	if c.requests.Load() >= g.expected || !time.Now().Before(g.until) {
+		return
+	}
+	overdue := time.NewTimer(time.Until(g.until))
+	defer overdue.Stop()
+	for c.requests.Load() < g.expected {
+		select {
+		case <-c.log.joined:
+		case <-overdue.C:
+			g.skip = g.backoff
+			g.backoff = min(2*g.backoff+1, maxSkipped)
+			return
+		}
+	}
+	g.backoff = g.backoff * 3 / 4
+}
+
+// Wait starts the commit for a request, and waits until it has succeeded or failed. The error is the context's.
+func (c *Commit) Wait(ctx context.Context) error {
+	select {
+	case <-c.done:
+		return nil
+	default:
+	}
+	c.requests.Add(1)
+	select {
+	case c.log.joined <- struct{}{}:
+	default:
+	}
+	select {
+	case <-c.Start():
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// gather lets more requests join the next commit, unless its size already decides how long it takes; writing is held.
+func (l *Log) gather() {
+	l.mu.Lock()
+	c := l.queue[0]
+	large := len(c.group) >= largeGroup
+	l.mu.Unlock()
+	if !large {
+		l.gathering.await(c)
+	}
+}

@@ -1,0 +1,70 @@
+package wal
+
+import (
+	"cmp"
+	"time"
+)
+
+// The sync of a file that has grown also waits for the file system's journal, which doubles the time of a
+// small commit. So a commit that makes its file grow adds zeros, which the next ones overwrite. Reserving
+// the blocks would not do, because the first write to each still goes through the journal.
+//
+// Reusing an old file would save writing the zeros. But it would keep values that compaction has erased,
+// and its old bytes in an interrupted group would look like damage.
+
+const (
+	// preparedGroups is for how many commits of the usual size the zeros last, unless that exceeds maxPrepared.
+	preparedGroups = 128
+	maxPrepared    = 1 << 20
+	// largeGroup is the usual size from which the zeros cost a typical network volume more than they save.
+	largeGroup = 128 << 10
+)
+
+var zeros [maxPrepared]byte
+
+// preparer decides how many zeros are worth writing.
+type preparer struct {
+	usual  int64         // the moving average of the groups' sizes
+	perMiB time.Duration // the best time of a large write; 0 until there is one
+}
+
+// observe takes a commit of a group, which has also written so many zeros.
+func (p *preparer) observe(group, prepared int64, took time.Duration) {
+	p.usual += (group - p.usual) / 8
+	if written := group + prepared; written >= maxPrepared/2 {
+		perMiB := took << 20 / time.Duration(written)
+		p.perMiB = min(perMiB, cmp.Or(p.perMiB, perMiB))
+	}
+}
+
+// ahead returns the number of zeros to add. They double what each commit writes, and save it about the sync
+// of a page. Commits grow when the volume gets busy, so one near its limit writes none.
+func (p *preparer) ahead(pageSync time.Duration) int64 {
+	if p.usual >= largeGroup || p.perMiB*time.Duration(p.usual)>>20 > pageSync {
+		return 0
+	}
+	return min(preparedGroups*p.usual, maxPrepared)
+}
+
+// writeGroup adds a group to the open file, whose size already counts it, and syncs that; writing is held.
+func (l *Log) writeGroup(f *file, group []byte) error {
+	began := time.Now()
+	if _, err := l.out.Write(group); err != nil {
+		return err
+	}
+	var ahead int64
+	if f.size > f.prepared && f.synced > 0 { // a store that is nearly idle has one group in each file
+		ahead = min(l.preparer.ahead(l.fs.Saturation.PageSync()), l.opts.MaxBytes/64)
+	}
+	if ahead > 0 {
+		if _, err := l.out.WriteAt(zeros[:ahead], f.size); err != nil {
+			return err
+		}
+		f.prepared = f.size + ahead
+	}
+	if err := l.out.SyncData(); err != nil {
+		return err
+	}
+	l.preparer.observe(int64(len(group)), ahead, time.Since(began))
+	return nil
+}
