@@ -24,7 +24,7 @@ func TestMeasurements(t *testing.T) {
 	o := options{
 		rounds: 1, bytes: 256 << 10, rate: 200, duration: 100 * time.Millisecond, requests: 50,
 		groups: 20, live: 5, idle: 20, members: []int{3}, sizes: []int{100, 64 << 10}, partition: 2, clients: 2, acks: []string{"0", "1", "all"}, batch: 1 << 20,
-		records: 1000, evict: 64 << 10, kinds: []string{libraryClient, preparedBatches}, active: 1, offered: []int{1},
+		records: 1000, evict: 64 << 10, kinds: []string{libraryClient, preparedBatches}, active: 1, offered: []int{1}, bystanders: true,
 		good: 3, flood: 40, stall: 50 * time.Millisecond, attackers: attackersHere,
 	}
 	want := map[string][]string{
@@ -38,7 +38,8 @@ func TestMeasurements(t *testing.T) {
 		"rebalance":    {"3 members to Stable"},
 		"transactions": {"transactions", "transaction p99"},
 		"synced":       {"request to 200 partitions p99", "request to 200 partitions rate", "produce 200/s to 4 partitions p99", "produce 200/s to 1000 partitions p50"},
-		"overload":     {"offer 1 MB/s to 2 partitions stored", "offer 1 MB/s to 2 partitions p99"},
+		"overload":     {"offer 1 MB/s to 2 partitions stored", "offer 1 MB/s to 2 partitions p99", "offer 1 MB/s to 2 partitions light producer p99", "offer 1 MB/s to 2 partitions small transaction p99"},
+		"single":       {"one record p50"},
 		"queue":        {"queue 100 B", "queue 64 KiB"},
 		"idle":         {"each idle connection"},
 		"flood":        {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},
@@ -47,7 +48,7 @@ func TestMeasurements(t *testing.T) {
 		if m.name == "converge" || m.name == "sparse" {
 			continue // see TestConverge and TestSparse
 		}
-		if m.name == "startup" || m.name == "native" || m.name == "rewriting" {
+		if m.name == "startup" || m.name == "native" || m.name == "rewriting" || m.name == "stock" {
 			continue // need a program of their own; see TestStartup, TestIggy and TestRewriting
 		}
 		t.Run(m.name, func(t *testing.T) {

@@ -110,3 +110,5 @@ func deviceUse(dir string) (used deviceWork, _ error) {
 	_, err = fmt.Sscan(string(text), &reads, &other, &other, &other, &writes, &other, &sectors)
 	return deviceWork{operations: reads + writes, written: sectors * 512}, err
 }
+
+func syncData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }

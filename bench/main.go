@@ -52,38 +52,41 @@ func main() {
 
 // options says how much load a run makes.
 type options struct {
-	rounds    int
-	warmup    int // unreported rounds before the reported ones
-	bytes     int64
-	records   int64
-	evict     int64    // bytes
-	kinds     []string // keys of clientKinds
-	active    int      // partitions
-	consumer  string   // a command
-	producer  string   // a command
-	offered   []int    // MB/s
-	rate      int
-	duration  time.Duration
-	requests  int
-	groups    int
-	live      int
-	idle      int
-	members   []int
-	sizes     []int
-	partition int
-	clients   int
-	acks      []string
-	batch     int           // bytes
-	rest      time.Duration // before memory is read
-	native    string        // the Iggy server behind the gateway
-	stream    string        // and the stream of its topics
-	good      int           // clients of the measurement flood
-	flood     int           // connections of its attackers
-	stall     time.Duration // how long each of those stalls, at most
-	metrics   string        // URL
-	disk      string        // a directory on the servers' device
-	beside    *target       // takes the flood before the server does; nil: none
-	attackers func(context.Context, *target, options) (stop func() map[string]int64, err error)
+	rounds     int
+	warmup     int // unreported rounds before the reported ones
+	bytes      int64
+	records    int64
+	evict      int64    // bytes
+	kinds      []string // keys of clientKinds
+	active     int      // partitions
+	consumer   string   // a command
+	producer   string   // a command
+	java       string   // a command
+	librdkafka string   // a command
+	bystanders bool
+	offered    []int // MB/s
+	rate       int
+	duration   time.Duration
+	requests   int
+	groups     int
+	live       int
+	idle       int
+	members    []int
+	sizes      []int
+	partition  int
+	clients    int
+	acks       []string
+	batch      int           // bytes
+	rest       time.Duration // before memory is read
+	native     string        // the Iggy server behind the gateway
+	stream     string        // and the stream of its topics
+	good       int           // clients of the measurement flood
+	flood      int           // connections of its attackers
+	stall      time.Duration // how long each of those stalls, at most
+	metrics    string        // URL
+	disk       string        // a directory on the servers' device
+	beside     *target       // takes the flood before the server does; nil: none
+	attackers  func(context.Context, *target, options) (stop func() map[string]int64, err error)
 }
 
 func defaults() options {
@@ -118,13 +121,13 @@ func run(ctx context.Context, args []string) error {
 		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench formats [flags]\n       bench scaleout [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
-	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, rewriting, transactions, synced, overload, queue, converge, flood, native and startup)")
+	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, rewriting, transactions, single, stock, synced, overload, queue, converge, flood, native and startup)")
 	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
 	startA := flags.String("start-a", "", "command that starts server A, for startup, kept and flood")
 	startB := flags.String("start-b", "", "command that starts server B")
 	flags.IntVar(&o.rounds, "rounds", o.rounds, "number of reported rounds of each measurement on each server")
 	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; kept, idle, flood and startup have none")
-	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput, readback, cleaning and rewriting")
+	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput, stock, readback, cleaning and rewriting")
 	flags.Int64Var(&o.records, "records", o.records, "maximum number of records to write per topic, for throughput and readback")
 	flags.Func("client", "comma-separated clients, for throughput: library (franz-go or the Iggy SDK; the default) and prepared", oneOrMore(&o.kinds, clientKinds))
 	flags.Int64Var(&o.evict, "evict", o.evict, "bytes to write to another topic before consuming, to empty the gateway's batch cache, for readback")
@@ -132,14 +135,17 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&o.consumer, "consumer", "", "command that consumes {topic} at {address} from its start and prints each value as a line, for sparse (default: franz-go)")
 	flags.Func("offered", "comma-separated loads in MB/s, for overload (default 10,20,40,80)", positiveNumbers(&o.offered))
 	flags.StringVar(&o.producer, "producer", "", "command that produces the load of overload, such as 'python3 bench/librdkafka.py' (default: franz-go)")
+	flags.BoolVar(&o.bystanders, "bystanders", false, "also measure a light producer and small transactions, for overload")
+	flags.StringVar(&o.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock")
+	flags.StringVar(&o.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py', for stock")
 	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency, sparse, cleaning and synced")
-	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, sparse, transactions and native, and of each phase of cleaning, synced, overload and flood")
+	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, single, sparse, transactions and native, and of each phase of cleaning, synced, overload and flood")
 	flags.IntVar(&o.requests, "requests", o.requests, "number of requests per API, for roundtrip")
 	flags.IntVar(&o.groups, "groups", o.groups, "number of groups, for groups and kept")
 	flags.IntVar(&o.live, "live", o.live, "number of additional groups with an active member, for kept")
 	flags.IntVar(&o.idle, "idle", o.idle, "number of connections, for idle")
-	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput, sparse, readback, transactions and overload")
-	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput; of producers, for transactions")
+	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput, stock, sparse, readback, transactions and overload")
+	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput; of producers, for transactions and overload")
 	flags.Func("acks", "comma-separated acks settings, for throughput (default 0,1,all)", oneOrMore(&o.acks, acksValues))
 	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", positiveNumbers(&o.sizes))
 	flags.Func("members", "comma-separated group sizes, for rebalance; converge uses the last (default 10,100,1000)", positiveNumbers(&o.members))
@@ -151,7 +157,7 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.flood, "flood", o.flood, "number of flooding connections, for flood")
 	flags.DurationVar(&o.stall, "stall", o.stall, "maximum time that a flooding connection stalls")
 	flags.StringVar(&o.metrics, "metrics", "", "metrics URL from which flood reads goroutine and heap figures")
-	flags.StringVar(&o.disk, "disk", "", "directory on the servers' device, whose operations synced counts")
+	flags.StringVar(&o.disk, "disk", "", "directory on the servers' device, whose operations single and synced count")
 	beside := flags.String("beside", "", "address of a control server on this machine, flooded first to measure the effect on the machine alone")
 	startBeside := flags.String("start-beside", "", "command that starts the -beside server")
 	attacks := flags.String("attack", "", "internal: run as the flooding process against server A, B, C or beside until standard input closes")

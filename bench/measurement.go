@@ -34,6 +34,8 @@ func measurements() []measurement {
 		{name: "cleaning", run: cleaning},
 		{name: "rewriting", run: rewriting, optIn: true},
 		{name: "transactions", run: transactions, optIn: true},
+		{name: "single", run: single, optIn: true},
+		{name: "stock", run: stock, optIn: true},
 		{name: "synced", run: synced, optIn: true},
 		{name: "overload", run: overload, optIn: true},
 		{name: "queue", run: queue, optIn: true},

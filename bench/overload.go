@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 )
 
 // overloadValue is the size of a record, and nearly that of its batch.
@@ -28,32 +30,41 @@ type offeredLoad struct {
 // overload measures how much a server stores at each of the -offered loads. A batch has one record, so
 // that the client cannot make its load cheaper when the server falls behind.
 func overload(ctx context.Context, t *target, o options, put sink) error {
-	topic, err := freshTopic(ctx, t, o.partition)
+	topic, err := topicWithFiles(ctx, t, o.partition)
 	if err != nil {
 		return err
 	}
 	defer topic.drop(ctx)
-	if err := createFiles(ctx, t, topic); err != nil {
-		return err
+	var light bystanders
+	defer light.close(ctx)
+	if o.bystanders {
+		if err := light.connect(ctx, t); err != nil {
+			return err
+		}
 	}
 	if _, err := o.awaitIdleDevice(ctx); err != nil {
 		return err
 	}
 	for _, megabytes := range o.offered {
-		load := offeredLoad{topic: topic, rate: megabytes * 1e6 / overloadValue, settle: o.duration / 2, duration: o.duration}
-		var ms []float64
-		if o.producer == "" {
-			ms, err = load.fromFranz(ctx, t)
-		} else {
-			ms, err = load.fromCommand(ctx, t, o.producer)
+		label := fmt.Sprintf("offer %d MB/s to %d partitions", megabytes, o.partition)
+		load := offeredLoad{topic: topic, rate: max(megabytes*1e6/overloadValue/o.clients, 1), settle: o.duration / 2, duration: o.duration}
+		took := make([][]float64, o.clients)
+		clients, ctx := errgroup.WithContext(ctx)
+		for i := range took {
+			clients.Go(func() (err error) {
+				took[i], err = load.from(ctx, t, o.producer)
+				return err
+			})
 		}
-		if err != nil {
+		if o.bystanders && wait(ctx, load.settle) {
+			clients.Go(func() error { return light.measure(ctx, o.duration, label, put) })
+		}
+		if err := clients.Wait(); err != nil {
 			return err
 		}
-		label := fmt.Sprintf("offer %d MB/s to %d partitions", megabytes, o.partition)
+		ms := slices.Concat(took...)
 		put(label+" stored", "MB/s", float64(len(ms))*overloadValue/1e6/o.duration.Seconds())
-		put(label+" p50", "ms", percentile(ms, 0.5))
-		put(label+" p99", "ms", percentile(ms, 0.99))
+		putPercentiles(label, ms, put)
 		if tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", t.pid)); err == nil {
 			put(label+" threads", "", float64(len(tasks)))
 		}
@@ -66,6 +77,19 @@ func manualProducer(t *target, topic *topic, opts ...kgo.Opt) (*kgo.Client, erro
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
+// topicWithFiles returns a new topic with a record in each partition.
+func topicWithFiles(ctx context.Context, t *target, partitions int) (*topic, error) {
+	topic, err := freshTopic(ctx, t, partitions)
+	if err != nil {
+		return nil, err
+	}
+	if err := createFiles(ctx, t, topic); err != nil {
+		topic.drop(ctx)
+		return nil, err
+	}
+	return topic, nil
+}
+
 func createFiles(ctx context.Context, t *target, topic *topic) error {
 	producer, err := manualProducer(t, topic)
 	if err != nil {
@@ -73,6 +97,14 @@ func createFiles(ctx context.Context, t *target, topic *topic) error {
 	}
 	defer producer.Close()
 	return produceSmallRecords(ctx, producer, topic.partitions)
+}
+
+// from sends the load with a program, or else with franz-go.
+func (l offeredLoad) from(ctx context.Context, t *target, program string) (ms []float64, _ error) {
+	if program == "" {
+		return l.fromFranz(ctx, t)
+	}
+	return l.fromCommand(ctx, t, program)
 }
 
 // fromFranz returns the latency of each record that counts, from when the client has taken it.

@@ -102,8 +102,7 @@ func (o options) onPartitions(ctx context.Context, t *target, partitions int, la
 	}
 	n := float64(len(ms))
 	put(label+" rate", unit+"s/s", n/time.Since(begin).Seconds())
-	put(label+" p50", "ms", percentile(ms, 0.5))
-	put(label+" p99", "ms", percentile(ms, 0.99))
+	putPercentiles(label, ms, put)
 	after, err := o.deviceUse()
 	if err == nil && o.disk != "" {
 		put(label+" device operations", "per "+unit, float64(after.operations-before.operations)/n)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"time"
 )
 
@@ -31,3 +32,5 @@ func (sleeper) until(due time.Time) error {
 }
 
 func (sleeper) close() {}
+
+func syncData(f *os.File) error { return f.Sync() }
