@@ -52,7 +52,7 @@ func (l *loaded) applyDevDefaults(modules []fx.Option) error {
 // devDefaults returns the defaults that suit the rest of the configuration.
 func (l loaded) devDefaults() []devmode.Default {
 	defaults := []devmode.Default{
-		{Key: "groups.initial_rebalance_delay", Value: "0"},
+		{Key: "groups.initial_rebalance_delay", Value: "200ms"}, // consumers that start together share the first generation
 		{Key: "groups.streams_initial_rebalance_delay", Value: "0"},
 		{Key: "groups.consumer_heartbeat_interval", Value: "500ms"}, // members get their partitions with a heartbeat
 		{Key: "groups.coordinator", Value: "durable"},

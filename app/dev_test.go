@@ -31,7 +31,7 @@ func TestDevChangesOnlyDefaults(t *testing.T) {
 	}))
 	for _, c := range []struct{ flags, want map[string]string }{
 		{nil, map[string]string{
-			"storage.backend": "memory", "groups.coordinator": "durable", "groups.initial_rebalance_delay": "0s", "admin.actions": "true",
+			"storage.backend": "memory", "groups.coordinator": "durable", "groups.initial_rebalance_delay": "200ms", "admin.actions": "true",
 			"topics.accept_any_replication_factor": "true", "listen": "127.0.0.1:9092", "admin.listen": "127.0.0.1:9644", "plugins.extra.listen": "127.0.0.1:7000",
 		}},
 		{map[string]string{"dev": "false"}, map[string]string{"storage.backend": "embedded", "plugins.extra.listen": ""}},
