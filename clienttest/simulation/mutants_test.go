@@ -30,6 +30,7 @@ var mutants = slices.Concat(
 	healthMutants,
 	journalMutants,
 	partitionMutants,
+	poolMutants,
 	replicaMutants,
 	rewriteMutants,
 	storageMutants,

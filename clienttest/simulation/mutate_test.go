@@ -35,6 +35,9 @@ func (m mutant) test() string {
 	if strings.HasPrefix(m.name, "health: ") {
 		return "TestHealth"
 	}
+	if strings.HasPrefix(m.name, "pool: ") {
+		return "TestPool"
+	}
 	return "TestSeeds"
 }
 
