@@ -115,7 +115,7 @@ test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts
 test-clients-short: ## one or two scenarios for each client in another language, and the console in a browser
 	CI=true $(TEST) -tags $(TAGS),clients -run '^(TestConfluent|TestKafkaPython|TestAioKafka|TestKafkaJS|TestPlatformatic)$$/^embedded$$/^(records|groups)$$|^TestFirstApplication$$' \
 		./clienttest/python ./clienttest/javascript
-	CI=true $(TEST) -tags $(TAGS),clients -run '^(TestRecords|TestGroup|TestPagesInABrowser|TestFirstApplication)$$|^TestJavaTransactions$$/^4\.4$$/^embedded$$' \
+	CI=true $(TEST) -tags $(TAGS),clients -run '^(TestRecords|TestGroup|TestPagesInABrowser|TestFirstApplication)$$|^TestJavaTransactions$$/^4\.4$$/^embedded$$|^TestSpring$$/^memory$$/^embedded$$' \
 		./clienttest/kcat ./clienttest/cli ./internal/test/console
 
 # program returns the absolute path of a program, or nothing.

@@ -17,8 +17,9 @@ has kcat    || need kcat
 has haproxy || need haproxy               # deploy/haproxy
 ls /usr/lib/*/libnss_wrapper.so >/dev/null 2>&1 || need libnss-wrapper  # host names for that test
 has openssl || need openssl               # the commands in docs/tasks/certificates.md
-has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client and Streams
+has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client and Streams; Spring and Spark
 has mvn     || need maven
+has initdb  || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql  # Debezium
 has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-core
 python3 -c 'import ensurepip' 2>/dev/null || need python3-venv  # the Python clients
 has chromium-headless-shell || has chromium || has chromium-browser || has google-chrome ||

@@ -11,3 +11,7 @@ import (
 func TestFirstApplication(t *testing.T) {
 	firstapp.Run(t, "Hello.java", "java", "-cp", install(t, "4.4"))
 }
+
+func TestFirstSpringApplication(t *testing.T) {
+	firstapp.Run(t, "HelloSpring.java", "java", "-XX:TieredStopAtLevel=1", "-cp", installSpring(t))
+}

@@ -37,9 +37,14 @@ func startGateway(t *testing.T, program processtest.Program, storage clienttest.
 }
 
 // restart kills all processes, and starts them again on the same storage and addresses.
-func (g *gateway) restart() {
+func (g *gateway) restart() { g.restartAfter((*processtest.Process).Kill) }
+
+// restartCleanly is restart with a graceful shutdown.
+func (g *gateway) restartCleanly() { g.restartAfter((*processtest.Process).Terminate) }
+
+func (g *gateway) restartAfter(stop func(*processtest.Process)) {
 	for _, p := range g.processes {
-		p.Kill()
+		stop(p)
 	}
 	for _, p := range g.processes {
 		p.Start()

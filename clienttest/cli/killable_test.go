@@ -23,6 +23,8 @@ type killable struct {
 	addr string
 	// restart kills the gateway, and starts a new one on the same storage and address.
 	restart func()
+	// restartCleanly shuts it down gracefully instead.
+	restartCleanly func()
 }
 
 // eachKillable runs a test on each storage that supports transactions.
@@ -31,8 +33,9 @@ func eachKillable(t *testing.T, coordinator string, test func(*testing.T, killab
 	clienttest.EachStorage(t, func(t *testing.T, storage clienttest.Storage) {
 		storage = storage.Lasting(t)
 		g := killable{addr: porttest.Address(t)}
-		g.restart = startGateway(t, program, storage, g.addr,
-			append(flags, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")...).restart
+		started := startGateway(t, program, storage, g.addr,
+			append(flags, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")...)
+		g.restart, g.restartCleanly = started.restart, started.restartCleanly
 		g.Observer = clienttest.NewObserver(t, g.addr)
 		g.NeedTransactions(t)
 		test(t, g)

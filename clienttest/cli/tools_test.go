@@ -30,18 +30,25 @@ func install(t *testing.T, version string) string {
 func installJava(t *testing.T, name, pom, source string) string {
 	clienttest.NeedCommand(t, "java", "javac", "mvn")
 	dir := clienttest.Install(t, name, []string{pom, source}, func(dir string) {
-		// Other slf4j bindings than the pom's are left out, so that its slf4j-simple is the one.
-		clienttest.Command(t, dir, "mvn", "-q", "-B", "-f", pom, "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
-			"-DoutputDirectory=libs", "-DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12")
+		fetchJars(t, dir, pom)
 		clienttest.Command(t, dir, "javac", "-cp", filepath.Join("libs", "*"), source)
 	})
 	return strings.Join([]string{dir, filepath.Join(dir, "libs", "*")}, string(filepath.ListSeparator))
 }
 
+// fetchJars puts what a pom names into the folder libs.
+func fetchJars(t *testing.T, dir, pom string) {
+	// Other slf4j bindings than the pom's are left out, so that its slf4j-simple is the one.
+	clienttest.Command(t, dir, "mvn", "-q", "-B", "-f", pom, "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
+		"-DoutputDirectory=libs", "-DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12")
+}
+
+const smallHeap = "-Xmx256m"
+
 // java returns a command that runs a program in a small, quickly started Java.
 func java(classPath, program string, args ...string) *exec.Cmd {
 	return exec.Command("java", append([]string{
-		"-Xmx256m", "-Xshare:auto", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		smallHeap, "-Xshare:auto", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classPath, program,
 	}, args...)...)
 }
@@ -163,7 +170,7 @@ func runProcess(t *testing.T, classPath string, command ...string) string {
 // process is a tool that runs until it is stopped, in a process of its own.
 type process struct {
 	stop func()
-	wait func() // until it ends by itself; after two minutes it is killed
+	wait func() // until it ends by itself, or is killed at the end of its lifetime
 
 	outputtest.Buffer // its standard output
 }
@@ -174,13 +181,16 @@ func startProcess(t *testing.T, classPath string, command ...string) *process {
 }
 
 // startJava starts a command of java's. It is stopped at the end of the test at the latest.
-func startJava(t *testing.T, cmd *exec.Cmd) *process {
+func startJava(t *testing.T, cmd *exec.Cmd) *process { return startJavaFor(t, 2*time.Minute, cmd) }
+
+// startJavaFor is startJava with the time after which the process is killed.
+func startJavaFor(t *testing.T, lifetime time.Duration, cmd *exec.Cmd) *process {
 	p := &process{}
 	cmd.Stdout = p
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	require.NoError(t, cmd.Start())
-	kill := time.AfterFunc(2*time.Minute, func() { _ = cmd.Process.Kill() })
+	kill := time.AfterFunc(lifetime, func() { _ = cmd.Process.Kill() })
 	p.wait = sync.OnceFunc(func() {
 		_ = cmd.Wait()
 		kill.Stop()
