@@ -74,6 +74,8 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	if usesIggy {
 		// Warn about topics that set flush.messages or flush.ms, which Iggy may not honor.
 		findings = append(findings, flushOnIggy(ctx, admin, slices.DeleteFunc(names(meta), s.isStateTopic))...)
+	} else {
+		findings = append(findings, s.sizeLimit(ctx, admin)...)
 	}
 	return slices.Concat(findings, futureTimestamps(ctx, admin, names(meta)), unparsedSchemas(ctx, client, names(meta)))
 }

@@ -43,6 +43,8 @@ type Setup struct {
 	// Storage is the backend: embedded, memory or iggy. Sync is storage.sync.
 	Storage string
 	Sync    bool
+	// SizeLimit is a value of storage.size_limit, whose effect on the topics is shown even without Local.
+	SizeLimit string
 	// Forgets is set if the group coordinator deletes a group when its last member leaves.
 	Forgets bool
 	// Standby is set if another gateway can take over from this one (iggy.standby or

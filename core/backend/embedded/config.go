@@ -11,10 +11,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/embedded/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/sizelimit"
 )
 
 const (
@@ -43,8 +43,8 @@ type Config struct {
 	Sync bool `koanf:"sync"`
 	// SizeLimit is the size of all topics together above which the oldest records are
 	// deleted early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
-	// limit). It spares mirrors, internal topics, and those with unlimited retention or
-	// without "delete" in their cleanup.policy.
+	// limit). It spares small and internal topics, mirrors, and topics whose records never
+	// expire. "doctor --storage.size_limit" shows which topics a limit would shorten.
 	SizeLimit string `koanf:"size_limit"`
 	// OpenFiles is the maximum number of segment files kept open (default 1000;
 	// minimum 16). It is lowered if the limit on open files (ulimit -n) is too low.
@@ -66,7 +66,7 @@ func (c Config) Validate() error {
 	if c.Dir == "" {
 		errs = append(errs, errors.New("storage.dir: must name a directory"))
 	}
-	if _, err := cleaner.ParseSizeLimit(c.SizeLimit); err != nil {
+	if _, err := sizelimit.Parse(c.SizeLimit); err != nil {
 		errs = append(errs, fmt.Errorf("storage.size_limit: %w", err))
 	}
 	if c.OpenFiles < MinOpenFiles {

@@ -50,7 +50,7 @@
 //
 //	repair      finds and removes damage, for Verify and Repair
 //	recovery    reconciles the metadata with the segment files at a start
-//	cleaner     retention and compaction
+//	cleaner     retention, compaction and the size limit
 //	topics      the table of topics, their changes and leader epochs
 //	state       committed offsets, groups and entries
 //	partition   Log, the owner of a partition's state and locks; checkpoints

@@ -26,7 +26,8 @@ import (
 // TestFaults runs a random workload on a disk with ENOSPC, EIO, short writes,
 // crashes and power failures at any file operation, during recovery too. The store
 // must always start again. What it acknowledged must be readable, in order and
-// once, as far as storage.sync and flush.messages promise.
+// once, as far as storage.sync and flush.messages promise. The size limit may take only
+// the oldest records of the topics that it does not spare.
 //
 // The seed fixes the workload and the faults. Background work also counts as file
 // operations, so a failing seed may need several runs to fail again.
@@ -244,6 +245,8 @@ func (w *faultWorld) operate() {
 		w.store.Retain()
 	case n < 42 && w.store.Healthy(ctx) != nil:
 		w.Log("reopen:", w.store.Reopen())
+	case n >= 94:
+		w.store.ApplyLimit(20_000 + w.rng.Int64N(40_000))
 	default:
 		w.append(t)
 	}
@@ -251,11 +254,12 @@ func (w *faultWorld) operate() {
 
 func (w *faultWorld) createTopic() {
 	t := &faultTopic{name: fmt.Sprint("t", w.serial), records: map[int64]faultRecord{}}
-	t.policy = []string{"keep", "flush", "compact", "expire"}[w.rng.IntN(4)]
+	t.policy = []string{"keep", "flush", "compact", "expire", "limited", "limited"}[w.rng.IntN(6)]
 	topic, err := w.store.CreateTopic(w.Context(), backend.NewTopic{Name: t.name, Partitions: 1, Overrides: map[string]map[string]string{
 		"keep":    {"retention.ms": "-1"},
 		"flush":   {"retention.ms": "-1", "flush.messages": "1"},
 		"compact": {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"},
+		"limited": {},
 		"expire":  {"retention.ms": "-1", "retention.bytes": "20000"},
 	}[t.policy]})
 	t.id.Topic = topic.ID
@@ -267,7 +271,7 @@ func (w *faultWorld) createTopic() {
 func (w *faultWorld) append(t *faultTopic) {
 	batch := recordtest.New(recordtest.Record{
 		Key: fmt.Append(nil, w.rng.IntN(5)), Value: fmt.Appendf(nil, "%d %s", w.serial, strings.Repeat("x", w.rng.IntN(5000))),
-	})
+	}).At(time.Now().UnixMilli())
 	if t.retry == nil && w.rng.IntN(2) == 0 {
 		batch = batch.From(t.producer, 0, t.sequence)
 		t.retry = &batch
@@ -340,12 +344,18 @@ func (w *faultWorld) verifyLog(t *faultTopic) {
 			require.Equal(w, want.serial, got.serial, "%s: offset %d", t.name, offset)
 		case offset < t.deletedTo && offset < bounds.Start:
 		case t.policy == "expire" && offset < bounds.Start:
+		case t.policy == "limited" && offset < bounds.Start && w.keepsNewest(t, bounds):
 		case t.policy == "compact" && latest[want.key] > offset:
 		default:
 			w.Fatalf("%s (%s, %+v): record %d at offset %d is lost; files: %v", t.name, t.policy, bounds, want.serial, offset, w.store.SegmentFiles(t.id))
 		}
 	}
 	t.records = found // what a consumer has seen must stay, too
+}
+
+// keepsNewest reports whether a log has a record, or can have lost its last one to something other than the size limit.
+func (w *faultWorld) keepsNewest(t *faultTopic, bounds backend.Bounds) bool {
+	return bounds.Start < bounds.End || t.deletedTo >= bounds.End || !w.sync && w.boots > 0
 }
 
 // Whichever operation of Close fails, it must not report success unless all records are on the disk.

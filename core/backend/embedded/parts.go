@@ -65,10 +65,11 @@ func (s *Store) load(ctx context.Context, m *kv.DB) error {
 
 	c.retention = &cleaner.Retention{Meta: m, Topics: c.topics, Log: s.log, Now: s.opts.Now}
 	c.replacer = &cleaner.Replacer{Dir: s.dir, Meta: m, Remover: remover, Checkpoints: c.checkpoints, Topics: c.topics}
+	compactor := s.newCompactor(c)
 	c.maintainer = &maintainer{
 		meta: m, disk: c.disk, mode: c.mode, shared: c.shared, checkpoints: c.checkpoints, topics: c.topics,
-		retention: c.retention, retentionInterval: s.cfg.RetentionInterval, compactor: s.newCompactor(c),
-		limiter:   &cleaner.Limiter{Limit: s.sizeLimit, Dir: s.dir, Retention: c.retention, Report: s.limitReport},
+		retention: c.retention, retentionInterval: s.cfg.RetentionInterval, compactor: compactor,
+		limiter:   cleaner.NewLimiter(s.sizeLimit, compactor, s.limitReport),
 		producers: producerDeps.Budget, tasks: background, wake: wake, log: s.log,
 	}
 	s.components = *c
@@ -104,8 +105,8 @@ func (s *Store) chooseDurability(c *components, background *tasks.Group, wake wa
 func (s *Store) newCompactor(c *components) *cleaner.Compactor {
 	limits := s.cfg.Compaction
 	return &cleaner.Compactor{
-		Dir: s.dir, Meta: c.meta, Files: c.files, Guard: c.disk, Syncer: c.syncer, Shared: c.shared,
-		Topics: c.topics, Replacer: c.replacer, Now: s.opts.Now,
+		Dir: s.dir, Meta: c.meta, Files: c.files, Syncer: c.syncer, Shared: c.shared,
+		Topics: c.topics, Replacer: c.replacer, Early: cleaner.NewEarlyQueue(), Now: s.opts.Now,
 		Interval: limits.Interval, Memory: limits.Memory, Rate: limits.Rate, KeyLimit: s.keyLimit,
 	}
 }

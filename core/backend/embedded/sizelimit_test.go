@@ -3,7 +3,6 @@ package embedded_test
 import (
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -145,18 +144,18 @@ func TestSizeLimitDeletesTheOldestSegments(t *testing.T) {
 		require.Empty(t, b.logged("size_limit"))
 
 		b.fill(2, busy)
-		require.Equal(t, 2*limitBatch, b.limitMetric("deleted_bytes_total"))
-		require.Equal(t, []int{0, 48, 52}, []int{b.kept(idle), b.kept(older), b.kept(busy)}, "an active segment can be the oldest")
+		require.Equal(t, 3*limitBatch, b.limitMetric("deleted_bytes_total"))
+		require.Equal(t, []int{2, 45, 52}, []int{b.kept(idle), b.kept(older), b.kept(busy)}, "a small topic keeps its records")
 		b.fill(20, busy)
-		require.InDelta(t, 22, b.kept(older), 8)
+		require.InDelta(t, 25, b.kept(older), 2)
 		require.Equal(t, 72, b.kept(busy))
 
 		for range 200 { // faster than the periodic check
 			b.fill(1, busy)
-			require.InDelta(t, 94, b.kept(older, busy), 8)
+			require.InDelta(t, 99, b.kept(idle, older, busy), 3)
 		}
-		require.Equal(t, 322*limitBatch, b.limitMetric("deleted_bytes_total")+b.kept(busy)*limitBatch)
-		require.Equal(t, b.kept(busy)*limitBatch, b.limitMetric("used_bytes"))
+		require.Equal(t, 322*limitBatch, b.limitMetric("deleted_bytes_total")+b.kept(idle, older, busy)*limitBatch)
+		require.Equal(t, b.kept(idle, older, busy)*limitBatch, b.limitMetric("used_bytes"))
 		require.Zero(t, b.limitMetric("unmet"))
 		usage, _ := b.fs.GetDiskUsage("")
 		require.Less(t, usage.UsedBytes, uint64(limitBytes*11/10), "the files are gone")
@@ -194,7 +193,7 @@ func TestSizeLimitKeepsTheNewestOfEveryPartition(t *testing.T) {
 			b.fill(1, ps...)
 			for _, p := range ps {
 				require.InDelta(t, 20, b.kept(p), 6)
-				require.Less(t, len(b.store.SegmentFiles(p)), 9, "only the largest segments are sealed")
+				require.Less(t, len(b.store.SegmentFiles(p)), 12, "only the largest segments are sealed")
 			}
 		}
 		require.Empty(t, b.store.SegmentFiles(quiet))
@@ -203,30 +202,28 @@ func TestSizeLimitKeepsTheNewestOfEveryPartition(t *testing.T) {
 
 func TestSizeLimitSparesTopics(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		configs []string
-		kept    int
-	}{
-		"compacted":           {[]string{"cleanup.policy", "compact"}, 5},
-		"unlimited":           {[]string{"retention.ms", "-1"}, 5},
-		"_schemas":            {nil, 5},
-		"__internal":          {nil, 5},
-		"state":               {nil, 5},
-		"mirror":              {[]string{"mirror.source", "s"}, 5},
-		"compacted-with-time": {[]string{"cleanup.policy", "compact,delete"}, 0},
-		"limited-by-size":     {[]string{"retention.ms", "-1", "retention.bytes", "1000000000"}, 0},
+	for name, configs := range map[string][]string{
+		"compacted":       {"cleanup.policy", "compact"},
+		"unlimited":       {"retention.ms", "-1"},
+		"largest":         {"retention.ms", "9223372036854775807"},
+		"century":         {"retention.ms", "3153600000000"},
+		"limited-by-size": {"retention.ms", "-1", "retention.bytes", "1000000000"},
+		"_schemas":        nil,
+		"__internal":      nil,
+		"state":           nil,
+		"mirror":          {"mirror.source", "s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			limitTest(t, func(t *testing.T, b limitBox) {
 				b.store.KeepSpaceFor("state")
-				p, busy := newTopic(b.box, name, c.configs...), newTopic(b.box, "busy")
+				p, busy := newTopic(b.box, name, configs...), newTopic(b.box, "busy")
 				if name == "mirror" {
-					repeat(5, func() { require.NoError(t, b.importAt(p, b.end(p), batchAt(0))) })
+					repeat(30, func() { require.NoError(t, b.importAt(p, b.end(p), batchAt(0))) })
 				} else {
-					b.fill(5, p)
+					b.fillKeys(30, 30, p)
 				}
 				b.fill(150, busy)
-				require.Equal(t, c.kept, b.kept(p))
+				require.Equal(t, 30, b.kept(p))
 				require.LessOrEqual(t, b.kept(p, busy), 101, "they count towards the limit")
 			})
 		})
@@ -237,7 +234,6 @@ func TestSizeLimitThatCannotBeMet(t *testing.T) {
 	limitTest(t, func(t *testing.T, b limitBox) {
 		forever, busy := newTopic(b.box, "forever", "retention.ms", "-1"), newTopic(b.box, "busy")
 		b.fill(110, forever)
-		require.Len(t, b.store.SegmentFiles(forever), 1)
 		require.Len(t, b.logged("cannot be met: too much is in"), 1)
 		b.fill(10, busy)
 		for range 50 {
@@ -315,8 +311,8 @@ func TestSizeLimitAndTheVolume(t *testing.T) {
 		"a share":                {memdisk.New(50 * limitBytes), "2%", "", limitBytes, 100},
 		"a share of the unknown": {vfs.NewMem(), "2%", "does not report its size", 0, 110},
 		"bytes of the unknown":   {vfs.NewMem(), fmt.Sprint(limitBytes), "", limitBytes, 100},
-		"more than fits":         {memdisk.New(50 * limitBytes), "50%", "will be full first", 25 * limitBytes, 110},
-		"what just fits":         {memdisk.New(33<<20 + limitBytes), fmt.Sprint(limitBytes), "", limitBytes, 100},
+		"more than fits":         {memdisk.New(50 * limitBytes), "98%", "will be full first", 49 * limitBytes, 110},
+		"what just fits":         {memdisk.New(34<<20 + limitBytes), fmt.Sprint(limitBytes), "", limitBytes, 100},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLimit(t, c.files, c.limit, func(t *testing.T, b limitBox) {
@@ -335,38 +331,6 @@ func TestSizeLimitAndTheVolume(t *testing.T) {
 	}
 }
 
-// What changes between the choice of a segment and its deletion counts.
-func TestSizeLimitChecksAgainBeforeItDeletes(t *testing.T) {
-	t.Parallel()
-	var meanwhile atomic.Pointer[func()]
-	files := errorfs.Wrap(memdisk.New(1<<30), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind == errorfs.OpRemove && strings.Contains(op.Path, "/topics/") {
-			if change := meanwhile.Swap(nil); change != nil {
-				(*change)()
-			}
-		}
-		return nil
-	}))
-	withLimit(t, files, fmt.Sprint(limitBytes), func(t *testing.T, b limitBox) {
-		first, grown := b.newTopics(16), newTopic(b.box, "grown") // so many partitions are shortened at once
-		spared, busy := newTopic(b.box, "spared"), newTopic(b.box, "busy")
-		for _, p := range first[1:] {
-			require.NoError(t, appendOne(b.store, p, recordtest.Values("old").At(time.Now().UnixMilli())).Err)
-		}
-		for _, p := range []backend.Partition{first[0], grown, spared} {
-			b.fill(1, p)
-		}
-		b.fill(96, busy)
-		meanwhile.Store(new(func() {
-			b.store.KeepSpaceFor("spared")
-			appendOne(b.store, grown, recordtest.Values("new").At(time.Now().UnixMilli()))
-		}))
-		require.NoError(t, appendOne(b.store, busy, recordtest.Values(strings.Repeat("x", 3*limitBatch)).At(time.Now().UnixMilli())).Err)
-		time.Sleep(6 * time.Second)
-		require.Equal(t, []int{0, 2, 1}, []int{b.kept(first...), b.kept(grown), b.kept(spared)})
-	})
-}
-
 // Each partition's deletion waits for the volume. The limit holds only if those waits overlap.
 func TestSizeLimitOnASlowVolume(t *testing.T) {
 	t.Parallel()
@@ -377,17 +341,20 @@ func TestSizeLimitOnASlowVolume(t *testing.T) {
 			}
 			return nil
 		}))
-		withLimit(t, files, fmt.Sprint(limitBytes), func(t *testing.T, b limitBox) {
-			ps, busy := b.newTopics(96), newTopic(b.box, "busy")
-			b.fill(1, ps...)
-			for range 96 { // 20 batches a second, each of which displaces a partition's only one
+		withLimit(t, files, fmt.Sprint(2*limitBytes), func(t *testing.T, b limitBox) {
+			ps, busy := b.newTopics(48), newTopic(b.box, "busy")
+			for range 4 {
+				b.fill(1, ps...)
+				time.Sleep(2 * time.Millisecond)
+			}
+			for range 80 { // 20 batches a second, each of which displaces one of another partition
 				b.fill(1, busy)
 				time.Sleep(50 * time.Millisecond)
 			}
 			if keepsUp {
-				require.LessOrEqual(t, b.kept(ps...)+b.kept(busy), 110)
+				require.LessOrEqual(t, b.kept(ps...)+b.kept(busy), 215)
 			} else {
-				require.Greater(t, b.limitMetric("used_bytes"), limitBytes, "during a long check")
+				require.Greater(t, b.limitMetric("used_bytes"), 2*limitBytes, "during a long check")
 			}
 			time.Sleep(2 * time.Minute)
 			require.Equal(t, keepsUp, len(b.logged("records arrive faster")) == 0)

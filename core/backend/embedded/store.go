@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/internal/common/producerid"
+	"github.com/iggykafka/gateway/internal/common/sizelimit"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -45,7 +46,7 @@ type Store struct {
 	offsetBudget *state.Budget   // limits the total size of committed offsets
 	recompressor recompressor    // limits how many batches are recompressed at a time
 	keyLimit     int             // maximum number of record keys that a compaction pass indexes
-	sizeLimit    cleaner.SizeLimit
+	sizeLimit    sizelimit.Limit
 	limitReport  *cleaner.LimitReport
 	// producerLimit is the number of producers' keys that all partitions together keep in memory.
 	producerLimit int
@@ -92,7 +93,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		producerLimit:   producers.MaxLoaded,
 		sharedLogLimits: durability.DefaultLimits,
 	}
-	s.sizeLimit, _ = cleaner.ParseSizeLimit(cfg.SizeLimit) // Start reports the error
+	s.sizeLimit, _ = sizelimit.Parse(cfg.SizeLimit) // Start reports the error
 	s.limitReport = cleaner.NewLimitReport(opts.Log)
 	s.dir.MustExist = cfg.MustExist
 	s.conditionalAppender = s.appendAt

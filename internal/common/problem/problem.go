@@ -31,6 +31,7 @@ const (
 	FailingRequests    Kind = "failing_requests" // of groups, of transactions or of other APIs
 	RefusedConnections Kind = "refused_connections"
 	VolumeSaturated    Kind = "volume_saturated" // producers are slowed down, but nothing fails
+	SizeLimitUnmet     Kind = "size_limit_unmet" // nothing fails until the disk is full
 	// Unknown is a gateway whose problems could not be listed. Only ClusterProblems returns it.
 	Unknown Kind = "unknown"
 )
@@ -38,7 +39,7 @@ const (
 // Kinds are those that a gateway can have itself.
 var Kinds = []Kind{
 	DiskFull, StorageFailed, LostRecords, UnreadableRecords, NoLeader, GatewayDown, FailingWrites, FailingReads,
-	FailingRequests, RefusedConnections, VolumeSaturated,
+	FailingRequests, RefusedConnections, VolumeSaturated, SizeLimitUnmet,
 }
 
 // CannotJoin is the message of a GatewayDown whose process is known to run.
@@ -135,6 +136,12 @@ var AllPartitions backend.Partition
 type Meter interface {
 	// Saturation returns a level from 0 to 1, and for how long the volume has been at its limit. It does no I/O.
 	Saturation() (level float64, saturatedFor time.Duration)
+}
+
+// Limited is the capability of a backend to limit its size.
+type Limited interface {
+	// UnmetLimit returns why the backend cannot keep its limit, if it cannot. It does no I/O.
+	UnmetLimit() (_ Cause, unmet bool)
 }
 
 // Prober is the capability of a backend to test its storage.

@@ -122,6 +122,11 @@ func (c *conditions) findImmediate() (found []finding) {
 			found = append(found, finding{Cause: saturated})
 		}
 	}
+	if limited, ok := backend.As[problem.Limited](c.store); ok {
+		if cause, unmet := limited.UnmetLimit(); unmet {
+			found = append(found, finding{Cause: cause})
+		}
+	}
 	for listener, certificates := range c.certificates {
 		if err := certificates.CheckValidity(time.Now()); err != nil {
 			found = append(found, finding{subject: subject{listener: listener}, Cause: problem.Cause{

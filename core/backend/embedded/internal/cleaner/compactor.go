@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded/internal/disk"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/durability"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
@@ -27,12 +26,12 @@ type Compactor struct {
 	Dir      *volume.Dir
 	Meta     *kv.DB
 	Files    *segment.Cache
-	Guard    *disk.Guard
 	Syncer   durability.Syncer
 	Shared   *durability.SharedLog
 	Now      func() time.Time
 	Topics   *topics.Table
 	Replacer *Replacer
+	Early    *EarlyQueue
 
 	Interval time.Duration // between rounds
 	Memory   int64         // maximum size of a decompressed batch
@@ -52,6 +51,8 @@ func (c *Compactor) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 			c.Round(ctx)
+		case <-c.Early.wake:
+			c.earlyRound(ctx)
 		}
 	}
 }
@@ -74,8 +75,7 @@ func (c *Compactor) Round(ctx context.Context) {
 	}
 	slices.SortStableFunc(plans, func(a, b compactionPlan) int { return cmp.Compare(b.ratio, a.ratio) })
 	for _, plan := range plans {
-		// Compaction copies segments, so stop if the disk is full.
-		if ctx.Err() != nil || c.Guard.Room() != nil {
+		if ctx.Err() != nil || c.Meta.Failure() != nil {
 			return
 		}
 		c.handleError(plan.p, c.compact(ctx, plan))
@@ -126,6 +126,7 @@ func planCompaction(p *partition.Log, cfg topicconfig.Config, now int64) (compac
 	}
 	if p.Compaction.Below > log.Next {
 		p.Compaction.Below = 0 // the log now ends below that offset, so treat it all as dirty
+		p.Compaction.Examined.Store(0)
 	}
 	plan := compactionPlan{p: p, cfg: cfg, start: log.Start, firstDirty: max(p.Compaction.Below, log.Start), stable: log.Stable}
 	// Pass the segments to compaction.Plan, oldest first. Stop at the first one that still gets

@@ -47,11 +47,11 @@ func TestDirtiestLogIsCompactedFirst(t *testing.T) {
 	})
 }
 
-func TestRoundStopsForAShutdownOrAFullDisk(t *testing.T) {
+func TestRoundStopsForAShutdownOrFailedMetadata(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		p := f.compacted("t", "a=1 a=2 |")
 		f.compactor.Round(canceled())
-		f.Dir.Space.SetFull(true)
+		f.Meta.Fail(syscall.EIO)
 		f.compactor.Round(t.Context())
 		require.Equal(t, "a=1 a=2 |", f.text(p))
 		status, _ := p.Status()

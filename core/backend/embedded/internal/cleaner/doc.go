@@ -8,13 +8,12 @@
 //
 // # The size limit
 //
-// Limiter deletes the oldest segments of the whole store before their retention ends. It measures on its
-// own goroutine, so an append never waits for it to make space, and the store can briefly exceed the limit.
+// Limiter describes the store (survey.go), lets package sizelimit decide, and carries the plan out. It has its own
+// goroutine, so an append never waits for it to make space, and the store can briefly exceed the limit.
 //
-//   - What has expired goes first, and does not count as deleted early.
-//   - It never deletes from a mirror, an internal topic or one with unlimited retention, nor beyond the last
-//     stable offset.
-//   - It seals segments before segment.bytes does, so that there are old ones to delete.
+//   - It deletes only what it has surveyed: a segment or a topic's configs that have changed since need a new plan.
+//   - It deletes a part of a segment by copying the rest (split.go).
+//   - It has the compactor work ahead of its schedule (early.go).
 //
 // # Compaction
 //
@@ -28,5 +27,6 @@
 //     of its transaction, and then for delete.retention.ms.
 //   - A record is removed only once what supersedes it is durable.
 //   - A pass writes a segment at most once, and only if it changes or is merged.
+//   - It needs free space only for what it keeps of one segment, and also runs on a full disk (space.go).
 //   - A crash keeps either the old segments or their replacement (replacer.go).
 package cleaner

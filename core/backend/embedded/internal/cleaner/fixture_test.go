@@ -47,7 +47,7 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 			Store: s, sequences: map[int64]int32{},
 			retention: &Retention{Meta: s.Meta, Log: s.Dir.Log, Now: s.Now, Topics: s.Topics},
 			compactor: &Compactor{
-				Dir: s.Dir, Meta: s.Meta, Files: s.Files, Guard: s.Guard, Syncer: s.Syncer, Shared: shared, Now: s.Now, Topics: s.Topics,
+				Dir: s.Dir, Meta: s.Meta, Files: s.Files, Early: NewEarlyQueue(), Syncer: s.Syncer, Shared: shared, Now: s.Now, Topics: s.Topics,
 				Replacer: &Replacer{Dir: s.Dir, Meta: s.Meta, Remover: s.Remover, Checkpoints: s.Checkpoints, Topics: s.Topics},
 				Memory:   1 << 40, KeyLimit: 100,
 			},

@@ -1,6 +1,9 @@
 package cleaner
 
 import (
+	"context"
+	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,23 +13,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
+	"github.com/iggykafka/gateway/internal/common/sizelimit"
 	"github.com/iggykafka/gateway/internal/util/metric"
-)
-
-// These are the reasons why a limit is not met, with their remedies.
-const (
-	unknownVolume    = "the volume does not report its size; set the limit in bytes"
-	smallVolume      = "the volume will be full first; lower the limit, or free space"
-	tooFast          = "records arrive faster than segments can be deleted; raise the limit, or use fewer partitions or a faster volume"
-	tooMuchProtected = "too much is in open transactions, mirrors, or topics that are internal, only compacted or without retention; " +
-		"raise the limit, or shrink those"
 )
 
 // reportInterval is the least time between two reports in the log. A store at its limit deletes all the time.
 const reportInterval = time.Minute
 
 // LimitReport logs and counts what a Limiter does. It outlives a reopening of the store. Only one goroutine
-// at a time may use it, apart from the metrics and the method failed.
+// at a time may use it, apart from the metrics and the methods Unmet and failed.
 type LimitReport struct {
 	Metrics metric.Set
 
@@ -37,9 +32,13 @@ type LimitReport struct {
 	failures rate.Sometimes
 	loggedAt time.Time
 
-	limit, size        int64
-	unmet, loggedUnmet string
-	unlogged           map[string]deletion // by topic
+	failing atomic.Bool // a change has failed during this check
+	unmet   atomic.Pointer[sizelimit.Reason]
+
+	limit, size int64
+	trusted     bool // sizelimit.Plan.Trusted
+	loggedUnmet sizelimit.Reason
+	unlogged    map[string]deletion // by topic
 }
 
 // deletion sums up the deleted segments of a topic.
@@ -56,21 +55,29 @@ func NewLimitReport(log *zap.Logger) *LimitReport {
 	r.usedBytes = r.Metrics.Gauge("size_limit_used_bytes", "Size of the segments that count towards storage.size_limit.")
 	r.unmetNow = r.Metrics.Gauge("size_limit_unmet", "1 if the store cannot keep storage.size_limit, 0 otherwise. The log says why.")
 	r.deletedBytes = r.Metrics.Counter("size_limit_deleted_bytes_total", "Bytes that storage.size_limit has deleted before their retention ended.")
+	r.unmet.Store(new(sizelimit.Reason))
 	return r
 }
 
-// deleted takes the segments that a topic has lost early.
-func (r *LimitReport) deleted(topic string, segments []segment.Segment) {
-	for _, g := range segments {
+// Unmet returns why the last check has not met the limit, if it has not.
+func (r *LimitReport) Unmet() (_ sizelimit.Reason, unmet bool) {
+	reason := *r.unmet.Load()
+	return reason, reason != sizelimit.Reason{}
+}
+
+// deleted takes the bytes, if any, that a topic has lost early with one segment, and their largest timestamp.
+func (r *LimitReport) deleted(topic string, bytes, newest int64) {
+	if bytes > 0 {
 		d := r.unlogged[topic]
-		r.unlogged[topic] = deletion{segments: d.segments + 1, bytes: d.bytes + g.Size, newest: max(d.newest, g.LastTimestamp())}
-		r.deletedBytes.Add(float64(g.Size))
+		r.unlogged[topic] = deletion{segments: d.segments + 1, bytes: d.bytes + bytes, newest: max(d.newest, newest)}
+		r.deletedBytes.Add(float64(bytes))
 	}
 }
 
-// failed logs the error, if any, of a change to a partition.
+// failed logs the error, if any, of a change to a partition. One that is offline has logged its own.
 func (r *LimitReport) failed(p *partition.Log, err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, segment.ErrDeleted) && !errors.Is(err, context.Canceled) && p.Err() == nil {
+		r.failing.Store(true)
 		r.failures.Do(func() { p.ID().Logger(r.log).Warn("cannot apply storage.size_limit; will retry", storeerr.Field(err)) })
 	}
 }
@@ -82,11 +89,15 @@ func (r *LimitReport) measured(limit, size int64) {
 	r.usedBytes.Set(float64(size))
 }
 
-// checked takes the result of a check. unmet is "" if the limit holds.
-func (r *LimitReport) checked(limit, size int64, unmet string) {
+// checked takes the result of a check. unmet is the zero value if the limit holds.
+func (r *LimitReport) checked(limit, size int64, unmet sizelimit.Reason) {
 	r.measured(limit, size)
-	r.unmet = unmet
-	if unmet == "" {
+	failing := r.failing.Swap(false)
+	if failing {
+		unmet = sizelimit.Failing
+	}
+	r.unmet.Store(&unmet)
+	if unmet == (sizelimit.Reason{}) {
 		r.unmetNow.Set(0)
 	} else {
 		r.unmetNow.Set(1)
@@ -104,14 +115,15 @@ func (r *LimitReport) flush() {
 			zap.Int("segments", d.segments), zap.Int64("bytes", d.bytes), zap.Time("newest", time.UnixMilli(d.newest)))
 	}
 	clear(r.unlogged)
-	if r.unmet == r.loggedUnmet {
+	reason, unmet := r.Unmet()
+	if reason == r.loggedUnmet {
 		return
 	}
 	r.loggedAt = time.Now()
-	r.loggedUnmet = r.unmet
-	if r.unmet == "" {
+	r.loggedUnmet = reason
+	if !unmet {
 		r.log.Info("storage.size_limit is met again")
 	} else {
-		r.log.Error("storage.size_limit cannot be met: "+r.unmet, zap.Int64("limit", r.limit), zap.Int64("size", r.size))
+		r.log.Error("storage.size_limit cannot be met: "+reason.Cause+"; "+reason.Remedy, zap.Int64("limit", r.limit), zap.Int64("size", r.size))
 	}
 }

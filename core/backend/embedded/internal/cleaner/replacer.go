@@ -13,9 +13,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// This file replaces a run of adjacent segments, called a "group", with one rewritten segment.
+// This file replaces a run of adjacent segments, called a "group", with one rewritten segment, or with several.
 // The new segment has a higher generation (its count of rewrites), and so a new file name.
 //
 // The replacement is crash-safe because of deletion markers: keys in the metadata store (schema.KeyDropped)
@@ -28,7 +29,7 @@ import (
 //
 // After a crash, recovery therefore keeps either the old segments or the new one.
 
-// Replacer installs rewritten segments in a log, for compaction and for Repair.
+// Replacer installs rewritten segments in a log, for compaction, the size limit and Repair.
 type Replacer struct {
 	Dir         *volume.Dir
 	Meta        *kv.DB
@@ -42,25 +43,40 @@ type Replacer struct {
 func (r *Replacer) NewReplacement(p *partition.Log, group []segment.Segment) *segment.Segment {
 	first, last := group[0], group[len(group)-1]
 	id := schema.SegmentID{Base: first.Base, Generation: first.Generation + 1}
-	return new(segment.New(segment.Path(r.Dir, p.ID().Partition, id), id, last.Created))
+	newSeg := segment.New(segment.Path(r.Dir, p.ID().Partition, id), id, last.Created)
+	newSeg.Written = last.Written
+	return &newSeg
 }
 
 // Rewrite calls fill to write the file of newSeg, and then replaces the
 // group with newSeg. After any error, including one from fill, it deletes the new file.
 func (r *Replacer) Rewrite(p *partition.Log, group []segment.Segment, newSeg *segment.Segment, fill func(io.Writer) error) error {
+	return r.rewriteAll(p, group, func(write writeSegment) error { return write(newSeg, fill) })
+}
+
+// writeSegment creates the file of a new segment, and calls fill to write it.
+type writeSegment func(newSeg *segment.Segment, fill func(io.Writer) error) error
+
+// rewriteAll is Rewrite for all the segments that produce writes, in their order.
+func (r *Replacer) rewriteAll(p *partition.Log, group []segment.Segment, produce func(writeSegment) error) error {
 	// Raise the store's format version, so that releases without compaction refuse to open it.
 	if err := r.Meta.RaiseLayout(schema.LayoutCompacted); err != nil {
 		return err
 	}
-	if err := r.commitChange(p, kv.Durable, func(b *kv.Batch) { b.Set(p.ID().DroppedKey(newSeg.SegmentID), nil) }); err != nil {
-		return err
-	}
-	err := r.write(p, newSeg, fill)
+	var marked []*segment.Segment
+	err := produce(func(newSeg *segment.Segment, fill func(io.Writer) error) error {
+		if err := r.commitChange(p, kv.Durable, func(b *kv.Batch) { b.Set(p.ID().DroppedKey(newSeg.SegmentID), nil) }); err != nil {
+			return err
+		}
+		marked = append(marked, newSeg)
+		return r.write(p, newSeg, fill)
+	})
+	written := lists.Map(marked, func(g *segment.Segment) segment.Segment { return *g })
 	if err == nil {
-		err = r.replace(p, group, newSeg)
+		err = r.replace(p, group, written)
 	}
 	if err != nil {
-		r.remove(p, *newSeg)
+		r.remove(p, written...)
 	}
 	return err
 }
@@ -109,36 +125,38 @@ func (r *Replacer) remove(p *partition.Log, old ...segment.Segment) {
 	}
 }
 
-// replace swaps a group for newSeg, whose file has been synced. Reads in progress
+// replace swaps a group for new segments, whose files have been synced. Reads in progress
 // finish on the old files. It returns segment.ErrDeleted if the group is no longer part of
 // the log.
-func (r *Replacer) replace(p *partition.Log, group []segment.Segment, newSeg *segment.Segment) error {
+func (r *Replacer) replace(p *partition.Log, group, written []segment.Segment) error {
 	r.Checkpoints.Pause() // keeps retention and topic deletion from removing segments
 	defer r.Checkpoints.Resume()
-	if log, err := p.Snapshot(newSeg.Base); err != nil || !log.CanReplace(group) {
+	if log, err := p.Snapshot(group[0].Base); err != nil || !log.CanReplace(group) {
 		return segment.ErrDeleted
 	}
-	if err := r.commitChange(p, kv.Durable, func(b *kv.Batch) { r.swapMetadata(p, b, group, newSeg) }); err != nil {
+	if err := r.commitChange(p, kv.Durable, func(b *kv.Batch) { r.swapMetadata(p, b, group, written) }); err != nil {
 		return err
 	}
-	p.Replace(group, *newSeg)
+	p.Replace(group, written...)
 	r.remove(p, group...)
 	return nil
 }
 
-// swapMetadata adds the metadata of the new segment to a batch, deletes that of the
+// swapMetadata adds the metadata of the new segments to a batch, deletes that of the
 // old segments, and marks their files for deletion.
-func (r *Replacer) swapMetadata(p *partition.Log, b *kv.Batch, group []segment.Segment, newSeg *segment.Segment) {
+func (r *Replacer) swapMetadata(p *partition.Log, b *kv.Batch, group, written []segment.Segment) {
 	last := group[len(group)-1]
 	// Delete the offset index entries of the whole group. A segment's own metadata is under
 	// schema.KeySegment, or under schema.KeyCompacted if it has been rewritten.
-	b.Clear(p.ID().NumberKey(schema.KeyIndex, newSeg.Base), p.ID().NumberKey(schema.KeyIndex, last.Next))
+	b.Clear(p.ID().NumberKey(schema.KeyIndex, group[0].Base), p.ID().NumberKey(schema.KeyIndex, last.Next))
 	for _, old := range group {
 		b.Delete(p.ID().NumberKey(schema.KeySegment, old.Base))
 		b.Delete(p.ID().NumberKey(schema.KeyCompacted, old.Base))
 		b.Set(p.ID().DroppedKey(old.SegmentID), nil)
 	}
-	partition.SaveIndex(b, p.ID(), *newSeg)
-	b.Delete(p.ID().DroppedKey(newSeg.SegmentID))
-	b.Set(p.ID().NumberKey(schema.KeyCompacted, newSeg.Base), schema.Compacted{Extent: newSeg.Extent, Generation: newSeg.Generation}.Encode())
+	for _, newSeg := range written {
+		partition.SaveIndex(b, p.ID(), newSeg)
+		b.Delete(p.ID().DroppedKey(newSeg.SegmentID))
+		b.Set(p.ID().NumberKey(schema.KeyCompacted, newSeg.Base), schema.Compacted{Extent: newSeg.Extent, Generation: newSeg.Generation}.Encode())
+	}
 }

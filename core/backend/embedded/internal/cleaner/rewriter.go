@@ -100,6 +100,7 @@ func (c *Compactor) compact(ctx context.Context, plan compactionPlan) error {
 		return err
 	}
 	p.Compaction.Below = rw.pass.End()
+	p.Compaction.Examined.Store(rw.pass.End())
 	p.ID().Logger(c.Dir.Log).Debug("compacted", zap.Int64("to", rw.pass.End()), zap.Int("keys", rw.pass.Keys()), zap.Int64("bytes_before", bytesBefore),
 		zap.Int64("bytes_after", bytesAfter), zap.Duration("took", time.Since(began)))
 	return nil
@@ -129,12 +130,13 @@ func (rw *rewriter) prepare() error {
 }
 
 // nextGroup returns the leading segments of rest that are merged into one: as many
-// as fit in segment.bytes, and at least one.
+// as fit in a segment and in the free space, and at least one.
 func (rw *rewriter) nextGroup(rest []segment.Segment) []segment.Segment {
+	most := min(rw.dir.Space.SegmentBytes(rw.p.Topic.Name, rw.cfg.SegmentBytes), freeSpace(rw.dir)-volume.MetadataReserve)
 	size := rest[0].Size
 	for i, seg := range rest[1:] {
 		size += seg.Size
-		if size > rw.cfg.SegmentBytes || seg.Base >= rw.pass.End() {
+		if size > most || seg.Base >= rw.pass.End() {
 			return rest[:i+1]
 		}
 	}
@@ -173,13 +175,14 @@ func (rw *rewriter) eachBatch(ctx context.Context, seg segment.Segment, fn func(
 func (rw *rewriter) rewrite(ctx context.Context, group []segment.Segment) (*segment.Segment, error) {
 	// Merging several segments counts as a change, even if no record is removed.
 	first := &change{offset: -1}
+	number := rw.judged
 	if len(group) == 1 {
 		var err error
 		if first, err = rw.firstChange(ctx, group[0]); first == nil {
 			return &group[0], err
 		}
 	}
-	if err := rw.checkSpace(group); err != nil {
+	if err := rw.checkSpace(ctx, group, number); err != nil {
 		return nil, err
 	}
 	rw.out = rw.replacer.NewReplacement(rw.p, group)
@@ -210,19 +213,9 @@ func (rw *rewriter) firstChange(ctx context.Context, seg segment.Segment) (first
 	return nil, err
 }
 
-// checkSpace returns an error if the disk has no space for a copy of the group.
-func (rw *rewriter) checkSpace(group []segment.Segment) error {
-	size := uint64(segment.SizeOf(group))
-	usage, err := rw.dir.FS.GetDiskUsage(rw.dir.Path)
-	if err == nil && usage.AvailBytes < size+volume.MetadataReserve { // the reserve must stay free for metadata
-		return fmt.Errorf("not enough disk space to copy %d bytes of segments", size)
-	}
-	return nil
-}
-
 // write copies the retained records of a group. retain has already seen the batches up to the first change.
 func (rw *rewriter) write(ctx context.Context, group []segment.Segment, first *change, to io.Writer) error {
-	rw.to = to
+	rw.to = withinReserve(rw.dir, to)
 	for i, seg := range group {
 		err := rw.eachBatch(ctx, seg, func(b record.Batch, last bool) error {
 			switch {
@@ -263,12 +256,8 @@ func (rw *rewriter) retain(ctx context.Context, b record.Batch, endsSegment bool
 	hasHorizon = hasHorizon && b.BaseOffset < rw.firstDirty
 	keepsTombstones := false
 	kept, err := rw.retainer.Select(ctx, b, int(min(rw.memory, math.MaxInt32)), func(r *record.Record) bool {
-		superseded := rw.superseded.has(rw.judged)
+		verdict := rw.judge(rw.judged, toCompactionRecord(b, r, outcome))
 		rw.judged++
-		if superseded || b.BaseOffset+int64(r.OffsetDelta) < rw.start {
-			return false
-		}
-		verdict := rw.pass.Judge(toCompactionRecord(b, r, outcome))
 		if verdict == compaction.Tombstone && (!hasHorizon || rw.now < horizon) {
 			keepsTombstones = true
 			return true
@@ -291,6 +280,14 @@ func (rw *rewriter) retain(ctx context.Context, b record.Batch, endsSegment bool
 	}
 	rw.buf, err = rw.retainer.Append(ctx, rw.buf[:0], b, horizon)
 	return rw.buf, err
+}
+
+// judge returns the verdict on the record with a number.
+func (rw *rewriter) judge(number int64, r compaction.Record) compaction.Verdict {
+	if rw.superseded.has(number) || r.Offset < rw.start {
+		return compaction.Remove
+	}
+	return rw.pass.Judge(r)
 }
 
 // put appends a batch to the new segment, unless it is nil.

@@ -344,13 +344,31 @@ func TestPassReportsItsResult(t *testing.T) {
 	})
 }
 
-func TestCopyMustLeaveTheReserveFree(t *testing.T) {
+func TestCopyNeedsSpaceOnlyForWhatItKeeps(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		p := f.compacted("t", "a=1 a=2 a=3 a=4 |")
+		f.Dir.Space.SetFull(true)
+		f.Disk.Usage = &vfs.DiskUsage{AvailBytes: uint64(segment.SizeOf(segmentsOf(p)))/4 + copyReserve - 1}
+		require.ErrorContains(t, f.pass(t.Context(), p), "not enough disk space to copy")
+		f.Disk.Usage.AvailBytes++
+		f.compactor.Round(t.Context())
+		require.Equal(t, "a=4 |", f.text(p))
+	})
+}
+
+func TestCopyStopsWhenAppendsTakeItsSpace(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		p := f.compacted("t", "a=1 a=2 |")
-		f.Disk.Usage = &vfs.DiskUsage{AvailBytes: uint64(segment.SizeOf(segmentsOf(p))) + volume.MetadataReserve - 1}
-		require.ErrorContains(t, f.pass(t.Context(), p), "not enough disk space")
-		f.Disk.Usage.AvailBytes++
-		f.requireRound(p, "a=2 |")
+		f.Disk.Usage = &vfs.DiskUsage{AvailBytes: 2 * volume.MetadataReserve}
+		f.Disk.Inject(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpCreate && strings.HasPrefix(op.Path, p.Topic.Dir) {
+				f.Disk.Usage.AvailBytes = copyReserve
+			}
+			return nil
+		})
+		require.ErrorIs(t, f.pass(t.Context(), p), errNoSpace)
+		require.Equal(t, "a=1 a=2 |", f.text(p))
+		f.requireOnlyLiveFiles(p)
 	})
 }
 

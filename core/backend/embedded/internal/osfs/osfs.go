@@ -44,6 +44,8 @@ type Dir interface {
 	SyncTrees(paths ...string) error
 	// Inaccessible returns the files at or below the paths that the owner cannot use, and that owner.
 	Inaccessible(paths ...string) ([]string, Owner)
+	// Reserved returns the space that a file takes beyond its end, or 0 if that is little or unknown.
+	Reserved(path string) int64
 	// Truncate is os.Truncate.
 	Truncate(path string, size int64) error
 }

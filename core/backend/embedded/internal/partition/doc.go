@@ -5,7 +5,7 @@
 //
 //   - A batch is in its file before it is in the list of segments. Package durability decides when
 //     readers see it.
-//   - A file that holds records is never truncated. After a failed write, appends go to a new segment,
+//   - A file that holds records is never shortened. After a failed write, appends go to a new segment,
 //     so that leftover bytes cannot turn into records.
 //   - A checkpoint claims no more than readers see. It only saves work: losing one makes recovery read
 //     more, and loses no record.

@@ -72,6 +72,8 @@ type Log struct {
 type CompactionState struct {
 	Below    int64 // the log is compacted below this offset
 	Disabled bool  // the log has a batch that compaction cannot read
+	// Examined is the offset below which the size limit expects nothing more of compaction. Any goroutine may read it.
+	Examined atomic.Int64
 }
 
 func newLog(t *Topic, index int32) *Log {

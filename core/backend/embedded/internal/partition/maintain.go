@@ -231,15 +231,33 @@ func (p *Log) CheckpointProducers(use func(*producers.State) error) error {
 	return use(p.producers)
 }
 
-// Replace puts a rewritten segment in the place of a group, as the metadata already says. Reads in
+// Replace puts rewritten segments in the place of a group, as the metadata already says. Reads in
 // progress finish on the old files. Checkpoints have been paused since Snapshot.CanReplace was true.
-func (p *Log) Replace(group []segment.Segment, with segment.Segment) {
+func (p *Log) Replace(group []segment.Segment, with ...segment.Segment) {
+	if with[0].Base > group[0].Base { // the log start offset advances
+		p.w.Lock()
+		defer p.w.Unlock()
+		defer p.Watchers.Wake()
+		p.markDirty(0)
+	}
 	p.mu.Lock()
-	p.list.Replace(group, with)
+	p.list.Replace(group, with...)
 	p.mu.Unlock()
 	for _, old := range group {
 		p.deps.Files.Drop(old.File)
 	}
+}
+
+// ReleaseReserved gives back the space that some of the log's files take beyond their ends.
+func (p *Log) ReleaseReserved(files []*segment.File) error {
+	p.w.Lock() // an append would be cut off
+	defer p.w.Unlock()
+	for _, f := range files {
+		if err := p.deps.Dir.FS.ReleaseReserved(f.Name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ForgetAborted drops the aborted transactions of which compaction has left no records.

@@ -37,6 +37,14 @@ func (r Reader) seek(offset int64) (segment.Position, backend.Bounds, error) {
 	return at, bounds, err
 }
 
+// PositionIn returns where the batch with an offset begins in a file, or 0 if it cannot be found there.
+func (r Reader) PositionIn(f *segment.File, offset int64) int64 {
+	if at, _, err := r.seek(offset); err == nil && at.File == f {
+		return at.Pos
+	}
+	return 0
+}
+
 // walk reads batch headers, starting at an index entry, and returns the position of the batch that
 // contains the offset, or else of the first one after it.
 func (r Reader) walk(at segment.Position, from schema.IndexEntry, offset int64) (int64, error) {

@@ -128,20 +128,24 @@ func (r *recovery) last() *segment.Segment {
 // missing files.
 func (r *recovery) buildSegments() error {
 	lengths := make([]int64, len(r.chosenBases))
+	modified := make([]int64, len(r.chosenBases))
 	for i, base := range r.chosenBases {
 		info, err := r.Dir.FS.Stat(r.path(base))
 		if err != nil {
 			return err
 		}
 		lengths[i] = info.Size()
+		modified[i] = info.ModTime().UnixMilli()
 	}
 	for i, base := range r.chosenBases {
 		g := segment.New(r.path(base), schema.SegmentID{Base: base, Generation: r.generations[base]}, r.Now().UnixMilli())
+		g.Written = modified[i]
 		prev := r.last()
 		// Compaction can merge several segments into one. A file that begins inside the previous,
-		// compacted segment is left over from such a merge.
+		// compacted segment is left over from such a merge. A rewritten file inside any segment is
+		// a piece of it, which the size limit was writing while a backup was taken.
 		overlaps := prev != nil && base < prev.Next
-		if overlaps && prev.Generation > 0 {
+		if overlaps && (prev.Generation > 0 || g.Generation > 0) {
 			r.Dir.ReportStray(g.Name, "ignoring a segment file that compaction has replaced")
 			continue
 		}
@@ -322,6 +326,7 @@ func (r *recovery) correctSegmentMetadata(b *kv.Batch) (err error) {
 		// entries.
 		if r.substitute[g.Base] {
 			r.p.Compaction.Below = 0
+			r.p.Compaction.Examined.Store(0)
 			b.Set(r.p.ID().Key(schema.KeyCompactedBelow), schema.EncodeCompactedBelow(0))
 			b.Delete(r.p.ID().DroppedKey(g.SegmentID))
 			b.Clear(key(schema.KeyIndex, g.Base), key(schema.KeyIndex, g.Next))

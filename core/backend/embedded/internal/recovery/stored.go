@@ -63,6 +63,7 @@ func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 		f.sealed[schema.LastNumber(key)], f.generations[schema.LastNumber(key)] = v.Extent, v.Generation
 	case schema.KeyCompactedBelow:
 		f.p.Compaction.Below, err = schema.DecodeCompactedBelow(value)
+		f.p.Compaction.Examined.Store(f.p.Compaction.Below)
 	case schema.KeyTransactions:
 		f.txns, err = schema.DecodeTxnCheckpoint(value)
 		f.txns.Producers = txnindex.WithoutFinished(f.txns.Producers) // those are read when they are needed

@@ -138,6 +138,7 @@ func (l *List) Append(b *record.Batch, now int64) schema.Extent {
 	if g.Size == 0 {
 		g.Created = now
 	}
+	g.Written = now
 	g.add(l.offsets.Next, int64(len(b.Bytes)), l.offsets.Next+int64(b.LastOffsetDelta)+1, b.MaxTimestamp)
 	l.offsets.Next = g.Next
 	return g.Extent
@@ -196,14 +197,18 @@ func (l *List) DropOldest(n int) []Segment {
 	return old
 }
 
-// Replace puts a rewritten segment, which the metadata already describes, in the place of a group for
-// which Snapshot.CanReplace is true.
-func (l *List) Replace(group []Segment, with Segment) {
+// Replace puts rewritten segments, which the metadata already describes, in the place of a group for
+// which Snapshot.CanReplace is true. If they leave out the log's first records, the log start offset advances.
+func (l *List) Replace(group []Segment, with ...Segment) {
 	at := IndexFor(l.segments, group[0].Base)
-	with.UnsavedIndex = nil
-	with.Sealed, with.InMetadata = true, true
-	with.makeVisible(with.Extent)
-	l.segments = slices.Replace(l.segments, at, at+len(group), with)
+	l.segments = slices.Replace(l.segments, at, at+len(group), with...)
+	for i := range with {
+		g := &l.segments[at+i]
+		g.UnsavedIndex = nil
+		g.Sealed, g.InMetadata = true, true
+		g.makeVisible(g.Extent)
+	}
+	l.MoveStart(l.segments[0].Base)
 	l.renumber()
 	l.cursors = nil // they may point to the old segments
 }

@@ -30,6 +30,8 @@ type Segment struct {
 	schema.Extent
 	VisibleSize    int64 // bytes that readers may see
 	VisibleMaxTime int64 // the largest timestamp in them
+	// Written is when the store wrote the last batch, in Unix ms. It is not stored: recovery takes the file's time.
+	Written int64
 	// SizeAtOpen is the number of bytes that were already in the file when the store opened. Reads
 	// check the CRCs of those batches, which may have been damaged since they were written.
 	SizeAtOpen int64

@@ -50,6 +50,8 @@ type Space struct {
 	// hadMirror says that the store has had a mirror topic since it was opened.
 	hadMirror atomic.Bool
 	alarm     atomic.Pointer[growthAlarm] // nil until WakeAfter
+	// segmentLimit is the size at which storage.size_limit ends every segment, or 0.
+	segmentLimit atomic.Int64
 
 	mu      sync.Mutex
 	ballast int64 // bytes that this process has allocated to ballastFile; 0 once it is deleted
@@ -67,6 +69,9 @@ func (s *Space) WakeAfter(bytes int64, w watch.Watcher) {
 	alarm.remaining.Store(bytes)
 	s.alarm.Store(alarm)
 }
+
+// LimitSegments bounds the result of SegmentBytes, unless size is 0.
+func (s *Space) LimitSegments(size int64) { s.segmentLimit.Store(size) }
 
 // InMemory reports whether the disk is the memory backend's share of the process's memory.
 func (s *Space) InMemory() bool {

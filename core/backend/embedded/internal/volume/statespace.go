@@ -42,6 +42,9 @@ func (s *Space) TakeFor(topic string, size int64) error {
 
 // SegmentBytes returns the size at which a topic's segment ends, given its segment.bytes.
 func (s *Space) SegmentBytes(topic string, configured int64) int64 {
+	if limit := s.segmentLimit.Load(); limit > 0 {
+		configured = min(configured, limit)
+	}
 	if s.full.Load() && s.HoldsState(topic) {
 		return min(configured, fullStateSegment)
 	}

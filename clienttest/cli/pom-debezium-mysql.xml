@@ -1,0 +1,14 @@
+<!-- Debezium's connector for MySQL, which keeps a schema history, for the worker of pom-connect.xml. -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>clienttest</groupId>
+  <artifactId>debezium-mysql</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>io.debezium</groupId>
+      <artifactId>debezium-connector-mysql</artifactId>
+      <version>3.7.1.Final</version>
+    </dependency>
+  </dependencies>
+</project>

@@ -1,0 +1,197 @@
+package sizelimit
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/util/lists"
+)
+
+const (
+	// A segment has up to 1/segmentDivisor of the limit.
+	segmentDivisor = 32
+	// The size may miss the limit by 1/slackDivisor of it, where that saves copying.
+	slackDivisor = 16
+	// A topic with up to 1/smallDivisor of the limit is small. The topics that are not spared also keep that
+	// much together, or their records would be deleted as they arrive, for a limit that still is not met.
+	smallDivisor = 10
+	// Active segments may have 1/activeDivisor of the space of the topics that are shortened.
+	activeDivisor = 8
+	// A partition is compacted early once 1/dirtyDivisor of it is dirty. Each pass reads all of it.
+	dirtyDivisor = 8
+	// LagDivisor allows a store 1/LagDivisor of the limit too much, for deletions that follow the appends.
+	LagDivisor = 4
+	// The store is checked so often while its appends could use up the headroom.
+	checksPerHeadroom = 4
+	// A limit looks mistyped if the store is mistypedFactor times as large. A missing digit makes that ten.
+	mistypedFactor = 8
+)
+
+// log is a partition, with what has been decided about it so far.
+type log struct {
+	*Partition
+	ref  Ref
+	size int64
+	// spared is set if it may lose only obsolete records, and keepsAll if that holds for a mirror's source too.
+	spared, keepsAll bool
+
+	compacting int64 // the bytes that compaction may be about to free
+	cut        int64 // the position before which it is deleted
+}
+
+// live returns the size without the obsolete records.
+func (l *log) live() int64 { return l.size - l.Obsolete }
+
+// lasting returns the least size that is left after all that costs nothing.
+func (l *log) lasting() int64 { return l.live() - l.compacting }
+
+// dirty returns the dirty bytes that are not obsolete.
+func (l *log) dirty() int64 { return min(l.Dirty, l.live()) }
+
+// logsOf returns the partitions of all topics.
+func logsOf(topics []Topic) (logs []*log) {
+	for i, t := range topics {
+		for k := range t.Partitions {
+			p := &t.Partitions[k]
+			logs = append(logs, &log{
+				Partition: p, ref: Ref{i, k}, size: p.Size(),
+				spared: p.Offline || t.Spared(), keepsAll: p.Offline || t.keepsAll(),
+			})
+		}
+	}
+	return logs
+}
+
+func where(logs []*log, keep func(*log) bool) []*log {
+	return slices.DeleteFunc(slices.Clone(logs), func(l *log) bool { return !keep(l) })
+}
+
+func refs(logs []*log) []Ref { return lists.Map(logs, func(l *log) Ref { return l.ref }) }
+
+// largest returns the logs with the most of something, until the others together have no more than rest.
+func largest(logs []*log, amount func(*log) int64, rest int64) []*log {
+	excess := lists.Sum(logs, amount) - rest
+	if excess <= 0 {
+		return nil
+	}
+	logs = slices.Clone(logs)
+	slices.SortStableFunc(logs, func(a, b *log) int { return cmp.Compare(amount(b), amount(a)) })
+	n := 0
+	for ; excess > 0 && n < len(logs); n++ {
+		excess -= amount(logs[n])
+	}
+	return logs[:n]
+}
+
+// Decide returns what a store with a limit has to do. It does not change its argument.
+func Decide(s Store) Plan {
+	limit := s.limit()
+	if limit == 0 {
+		return Plan{Unmet: UnknownVolume, CheckAfter: maxHeadroom}
+	}
+	logs := logsOf(s.Topics)
+	online := where(logs, func(l *log) bool { return !l.Offline })
+	spared := where(logs, func(l *log) bool { return l.spared })
+	others := where(logs, func(l *log) bool { return !l.spared })
+	size, live := s.Size(), lists.Sum(logs, (*log).live)
+	reserved := lists.Sum(online, func(l *log) int64 { return l.Reserved })
+	target := s.target(reserved)
+
+	// A limit that the store has once been near stays trusted through any burst. It loses the trust if
+	// spared topics outgrow it, because a promotion or a new config can expose those all at once.
+	plan := Plan{Trusted: live/mistypedFactor <= limit || s.Trusted && lists.Sum(spared, (*log).live)/mistypedFactor <= limit}
+	scale := limit
+	if !plan.Trusted {
+		scale = live // a mistyped limit must not break the logs into tiny files either
+	}
+	plan.SegmentBytes = scale / segmentDivisor
+	plan.CheckAfter = min(scale/slackDivisor, maxHeadroom) / checksPerHeadroom
+
+	// Rule 1.
+	plan.Release = refs(where(online, func(l *log) bool { return l.Reserved > 0 }))
+	if size > target {
+		cutObsolete(online, max(target-live, s.toleratedObsolete(scale)))
+	}
+	if live > target {
+		plan.Compact = refs(compactEarly(online, plan.SegmentBytes))
+	}
+	if s.SlowCompaction {
+		target = s.target(reserved - lists.Sum(logs, func(l *log) int64 { return l.compacting }))
+	}
+
+	// Rules 2 to 5: the topics that are not spared get share from the limit, and room from the volume.
+	sparedSize := lists.Sum(spared, (*log).lasting)
+	share := max(limit-sparedSize, limit/smallDivisor)
+	room := share
+	if target < limit {
+		room = max(target-sparedSize, share/2)
+	}
+	if !plan.Trusted {
+		room = live
+	}
+	cutter := newCutter(others, scale, room)
+	plan.Small = cutter.small
+	left := lists.Sum(logs, (*log).lasting) - cutter.cutOldest()
+	if plan.Trusted {
+		plan.Roll = refs(rollEarly(logs, limit, target))
+	}
+	fits := s.Volume.Total <= 0 || cutter.fitCopies(online, s.Volume.Scratch+reserved)
+	plan.Cuts = cutsOf(online, scale)
+
+	if slices.ContainsFunc(s.Topics, Topic.isMirror) { // a source deletes after its mirror has grown
+		left -= min(limit/LagDivisor, sparedSize)
+	}
+	switch {
+	case !plan.Trusted && left > limit:
+		plan.Unmet = Mistyped
+	case left > limit:
+		plan.Unmet = TooMuchKept
+	case left > target, target < min(limit, sparedSize+share/2):
+		plan.Unmet = SmallVolume
+	case !fits:
+		plan.Unmet = NoRoomToCut
+	}
+	return plan
+}
+
+// toleratedObsolete returns how many obsolete bytes may wait for the rest of their segments. A mirror always
+// has some, because its segments end elsewhere than its source's, and would otherwise copy each of them.
+func (s Store) toleratedObsolete(limit int64) int64 {
+	if s.Volume.Total > 0 {
+		return min(limit/slackDivisor, max(s.Volume.Free/2, 0))
+	}
+	return limit / slackDivisor
+}
+
+// cutObsolete deletes the obsolete segments, and obsolete parts of others until only so many bytes of those are left.
+func cutObsolete(logs []*log, tolerated int64) {
+	var divisible []*log
+	for _, l := range logs {
+		begin, g := l.segmentAt(l.Obsolete)
+		l.cut = begin
+		if l.Obsolete-begin >= g.Head {
+			divisible = append(divisible, l)
+		}
+	}
+	for _, l := range largest(divisible, func(l *log) int64 { return l.Obsolete - l.cut }, tolerated) {
+		l.cut = l.Obsolete
+	}
+}
+
+// compactEarly returns the logs in which compaction is worth its cost, leaving out up to so many dirty bytes.
+func compactEarly(logs []*log, tolerated int64) []*log {
+	worthwhile := where(logs, func(l *log) bool { return l.dirty() >= l.live()/dirtyDivisor })
+	chosen := largest(worthwhile, (*log).dirty, tolerated)
+	for _, l := range chosen {
+		l.compacting = l.dirty()
+	}
+	return chosen
+}
+
+// rollEarly returns the logs whose active segments take too much. With many partitions, all records could
+// otherwise be in those, and every deletion would need a copy.
+func rollEarly(logs []*log, limit, target int64) []*log {
+	kept := lists.Sum(where(logs, func(l *log) bool { return l.keepsAll }), (*log).lasting)
+	room := max(target-kept, limit/smallDivisor)
+	return largest(where(logs, func(l *log) bool { return !l.keepsAll }), func(l *log) int64 { return l.Active }, room/activeDivisor)
+}
