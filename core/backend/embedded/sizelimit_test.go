@@ -342,11 +342,9 @@ func TestSizeLimitOnASlowVolume(t *testing.T) {
 			return nil
 		}))
 		withLimit(t, files, fmt.Sprint(2*limitBytes), func(t *testing.T, b limitBox) {
-			ps, busy := b.newTopics(48), newTopic(b.box, "busy")
-			for range 4 {
-				b.fill(1, ps...)
-				time.Sleep(2 * time.Millisecond)
-			}
+			// The busy topic is spared, because an append that waited for a deletion's lock would stop the virtual time.
+			ps, busy := b.newTopics(48), newTopic(b.box, "busy", "retention.ms", "-1")
+			b.fill(4, ps...)
 			for range 80 { // 20 batches a second, each of which displaces one of another partition
 				b.fill(1, busy)
 				time.Sleep(50 * time.Millisecond)

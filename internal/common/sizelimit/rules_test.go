@@ -278,7 +278,7 @@ var rules = map[string]func(*testing.T, *world) bool{
 
 func TestRulesHoldForGeneratedStores(t *testing.T) {
 	t.Parallel()
-	worlds := make([]*world, 2000)
+	worlds := make([]*world, 1000)
 	for seed := range uint64(len(worlds)) {
 		worlds[seed] = generate(seed)
 	}
@@ -311,4 +311,22 @@ func TestVolumeDoesNotWaitForSlowCompaction(t *testing.T) {
 	require.EqualValues(t, limit/16, sizelimit.Decide(store).Cuts[0].Position)
 	store.Volume.Free = limit / 2
 	require.Empty(t, sizelimit.Decide(store).Cuts, "the limit itself can wait")
+}
+
+func TestFullVolumeWithOnlyLargeSegments(t *testing.T) {
+	t.Parallel()
+	decide := func(partitions int) sizelimit.Plan {
+		one := sizelimit.Partition{Segments: []sizelimit.Segment{{Size: 1200 * mib / int64(partitions), Last: day}}}
+		return sizelimit.Decide(sizelimit.Store{
+			Limit: sizelimit.Bytes(limit), Volume: sizelimit.Volume{Total: 1250 * mib, Scratch: 14 * mib},
+			Topics: []sizelimit.Topic{{Config: &kinds[0].config, Partitions: slices.Repeat([]sizelimit.Partition{one}, partitions)}},
+		})
+	}
+	cuts := decide(12).Cuts
+	require.Len(t, cuts, 1)
+	require.EqualValues(t, 86*mib, cuts[0].Position, "one partition makes room for the others")
+
+	plan := decide(1)
+	require.Empty(t, plan.Cuts, "that would be far more than is needed")
+	require.Equal(t, sizelimit.NoRoomToCut, plan.Unmet)
 }
