@@ -101,7 +101,7 @@ func (v *surveyor) survey(ctx context.Context) survey {
 func (v *surveyor) describe(segments []segment.Segment, offline bool, now int64) sizelimit.Partition {
 	p := sizelimit.Partition{Offline: offline, Segments: make([]sizelimit.Segment, len(segments))}
 	for i, g := range segments {
-		last := min(g.Written, now)
+		last := min(max(g.Written, g.Created), now)
 		if i+1 < len(segments) { // a file that was copied or rewritten is younger than its records
 			last = min(last, segments[i+1].Created)
 		}
