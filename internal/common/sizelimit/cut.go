@@ -15,6 +15,10 @@ const (
 	maxNewest = 4 << 20
 	// A piece of a large segment has up to 1/pieceDivisor of its partition.
 	pieceDivisor = 8
+	// A segment is tiny up to 1/tinyDivisor of the limit, and up to maxTiny. A copy takes several syncs, however
+	// little it frees, so a tiny segment waits until its last record is due, and then goes as far as it may.
+	tinyDivisor = 128
+	maxTiny     = 1 << 20
 )
 
 // cutter chooses the records that are deleted before their retention ends.
@@ -66,6 +70,7 @@ type step struct {
 	log        *log
 	begin, end int64
 	written    int64 // when its last record was; never before the previous step's
+	joined     bool  // it goes with the previous step, even if that was enough
 }
 
 // appendSteps adds the steps by which a log can be shortened.
@@ -78,12 +83,18 @@ func (c *cutter) appendSteps(steps []step, l *log) []step {
 		if g.Size > min(c.limit/slackDivisor, l.live()/2) {
 			stride = l.piece(c.limit)
 		}
-		for size := max(l.Obsolete-begin, 0); size < g.Size; {
+		isTiny := g.Size <= tiny(c.limit)
+		if isTiny {
+			g.First = g.Last
+		}
+		obsolete := max(l.Obsolete-begin, 0)
+		for size := obsolete; size < g.Size; {
+			joined := isTiny && size > obsolete
 			size = min(max(size+stride, g.Head), g.Size)
 			if begin+size > furthest {
 				return steps
 			}
-			last = step{log: l, begin: last.end, end: begin + size, written: max(last.written, g.WrittenAt(size))}
+			last = step{log: l, begin: last.end, end: begin + size, written: max(last.written, g.WrittenAt(size)), joined: joined}
 			steps = append(steps, last)
 		}
 		begin += g.Size
@@ -105,7 +116,7 @@ func (c *cutter) cutOldest() (freed int64) {
 	for _, s := range steps {
 		l, size := s.log, s.end-s.begin
 		isNext := s.begin == max(l.cut, l.Obsolete)
-		if freed < c.needed && isNext && size <= surplus[l.ref.Topic] {
+		if (freed < c.needed || s.joined) && isNext && size <= surplus[l.ref.Topic] {
 			l.cut = s.end
 			surplus[l.ref.Topic] -= size
 			freed += size
@@ -153,7 +164,7 @@ func inOrderOfCopying(logs []*log) []*log {
 }
 
 func cutsOf(logs []*log, limit int64) []Cut {
-	return lists.Map(inOrderOfCopying(logs), func(l *log) Cut { return Cut{Ref: l.ref, Position: l.cut, Piece: l.piece(limit)} })
+	return lists.Map(inOrderOfCopying(logs), func(l *log) Cut { return Cut{Ref: l.ref, Position: l.cut, Piece: max(l.piece(limit), tiny(limit))} })
 }
 
 // segmentAt returns the segment with the byte at a position, and where it begins. At the log's end, that is an empty one.
@@ -185,3 +196,5 @@ func (l *log) copied() int64 {
 func (l *log) piece(limit int64) int64 {
 	return max(min(limit/segmentDivisor, l.live()/pieceDivisor), minNewest)
 }
+
+func tiny(limit int64) int64 { return min(limit/tinyDivisor, maxTiny) }

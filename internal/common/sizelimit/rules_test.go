@@ -330,3 +330,16 @@ func TestFullVolumeWithOnlyLargeSegments(t *testing.T) {
 	require.Empty(t, plan.Cuts, "that would be far more than is needed")
 	require.Equal(t, sizelimit.NoRoomToCut, plan.Unmet)
 }
+
+func TestTinySegmentsAreNotCopied(t *testing.T) {
+	t.Parallel()
+	one := sizelimit.Partition{Segments: []sizelimit.Segment{{Size: mib - 1, Last: day}, {Size: mib / 4, First: day, Last: 2 * day}}}
+	plan := sizelimit.Decide(sizelimit.Store{
+		Limit:  sizelimit.Bytes(limit),
+		Topics: []sizelimit.Topic{{Config: &kinds[0].config, Partitions: slices.Repeat([]sizelimit.Partition{one}, 1000)}},
+	})
+	require.NotEmpty(t, plan.Cuts)
+	for _, cut := range plan.Cuts {
+		require.EqualValues(t, mib-1, cut.Position)
+	}
+}

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/watch"
@@ -25,6 +27,8 @@ const (
 	// concurrentChanges is how many partitions are rolled or shortened at once. Each change waits for two
 	// syncs, so one at a time would fall behind the appends to many partitions.
 	concurrentChanges = 16
+	// concurrentSplits is lower, because each split takes one of the slots that fetches read with.
+	concurrentSplits = 8
 )
 
 // Limiter keeps all segments together within storage.size_limit. It carries out what package sizelimit decides.
@@ -114,13 +118,8 @@ func (l *Limiter) carryOut(ctx context.Context, s survey, plan sizelimit.Plan) (
 			l.dropWhole(s, cuts)
 		}
 	}
-	again = plan.Unmet != sizelimit.Reason{}
-	for _, cut := range plan.Cuts {
-		if ctx.Err() == nil && l.cutInside(ctx, s, cut) {
-			again = true
-		}
-	}
-	return again && !l.report.failing.Load()
+	tried := l.cutInside(ctx, s, plan.Cuts)
+	return (tried || plan.Unmet != sizelimit.Reason{}) && !l.report.failing.Load()
 }
 
 func (l *Limiter) changeEach(ctx context.Context, logs []*surveyedLog, change func(*surveyedLog) error) {
@@ -165,29 +164,50 @@ func (l *Limiter) dropWhole(s survey, cuts []sizelimit.Cut) {
 	}
 }
 
-// cutInside deletes the beginning of the segment in which a cut lies, if there is one, and reports whether it has tried.
-func (l *Limiter) cutInside(ctx context.Context, s survey, cut sizelimit.Cut) (tried bool) {
-	log, described := s.log(cut.Ref), s.partition(cut.Ref)
-	index, inside := log.locate(cut.Position)
-	if inside == 0 || log.reconfigured() {
-		return false
+// cutInside splits the segments inside which cuts lie, and reports whether there are any.
+func (l *Limiter) cutInside(ctx context.Context, s survey, cuts []sizelimit.Cut) (tried bool) {
+	var splits []split
+	for _, cut := range cuts {
+		log, described := s.log(cut.Ref), s.partition(cut.Ref)
+		if index, inside := log.locate(cut.Position); inside > 0 && !log.reconfigured() {
+			splits = append(splits, split{
+				log: log, g: log.Segments[index], times: described.Segments[index], position: inside, piece: cut.Piece,
+				obsolete: max(described.Obsolete-(cut.Position-inside), 0),
+			})
+		}
 	}
-	g := log.Segments[index]
-	gone, err := l.compactor.split(ctx, split{log: log, g: g, times: described.Segments[index], position: inside, piece: cut.Piece})
-	first, tooLarge := errors.AsType[largeFirstBatch](err)
-	switch {
-	case tooLarge:
-		l.surveyor.noteHead(g, first.size)
-	case segment.IsInvalidBatch(err): // the segment can still be deleted whole
-		l.surveyor.noteHead(g, g.Size)
-		l.report.failed(log.p, err)
-	case err != nil:
-		l.report.failed(log.p, err)
-	default:
-		end := cut.Position - inside + gone.Size
-		l.report.deleted(log.p.Topic.Name, min(gone.Size, end-described.Obsolete), gone.MaxTime)
+	for rest := splits; len(rest) > 0 && ctx.Err() == nil; {
+		group := rest[:min(len(rest), concurrentSplits)]
+		if lists.Sum(group, func(s split) int64 { return s.g.Size }) > (freeSpace(l.dir)-volume.MetadataReserve)/2 {
+			group = rest[:1] // it makes room for the next
+		}
+		rest = rest[len(group):]
+		l.splitTogether(ctx, group)
 	}
-	return true
+	return len(splits) > 0
+}
+
+func (l *Limiter) splitTogether(ctx context.Context, splits []split) {
+	gone, errs := make([]schema.Extent, len(splits)), make([]error, len(splits))
+	var work sync.WaitGroup
+	for i, s := range splits {
+		work.Go(func() { gone[i], errs[i] = l.compactor.split(ctx, s) })
+	}
+	work.Wait()
+	for i, s := range splits {
+		first, tooLarge := errors.AsType[largeFirstBatch](errs[i])
+		switch {
+		case tooLarge:
+			l.surveyor.noteHead(s.g, first.size)
+		case segment.IsInvalidBatch(errs[i]): // the segment can still be deleted whole
+			l.surveyor.noteHead(s.g, s.g.Size)
+			l.report.failed(s.log.p, errs[i])
+		case errs[i] != nil:
+			l.report.failed(s.log.p, errs[i])
+		default:
+			l.report.deleted(s.log.p.Topic.Name, gone[i].Size-s.obsolete, gone[i].MaxTime)
+		}
+	}
 }
 
 // seal begins a new segment if g still takes the appends.

@@ -21,6 +21,7 @@ type split struct {
 	g        segment.Segment
 	times    sizelimit.Segment
 	position int64 // the batches that end at or before it are deleted
+	obsolete int64 // those before this position are no loss
 	piece    int64 // the size at which a new segment ends
 }
 

@@ -121,7 +121,9 @@ func (v *surveyor) measureVolume(s *survey) {
 	s.Volume = sizelimit.Volume{Total: disk.Total, Free: disk.Usable - volume.MetadataReserve, Scratch: disk.Usable - copyReserve - scratchMargin}
 	s.capacity = s.Size() + s.Volume.Free
 	if time.Since(v.deletedAt) < freeingTime {
-		s.Volume.Free += max(v.capacity-s.capacity, 0)
+		freeing := max(v.capacity-s.capacity, 0)
+		s.Volume.Free += freeing
+		s.Volume.Scratch += freeing
 	}
 }
 
