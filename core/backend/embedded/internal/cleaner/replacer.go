@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"io"
+	"sync"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/disk"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
@@ -130,7 +131,8 @@ func (r *Replacer) remove(p *partition.Log, old ...segment.Segment) {
 // the log.
 func (r *Replacer) replace(p *partition.Log, group, written []segment.Segment) error {
 	r.Checkpoints.Pause() // keeps retention and topic deletion from removing segments
-	defer r.Checkpoints.Resume()
+	resume := sync.OnceFunc(r.Checkpoints.Resume)
+	defer resume()
 	if log, err := p.Snapshot(group[0].Base); err != nil || !log.CanReplace(group) {
 		return segment.ErrDeleted
 	}
@@ -138,6 +140,11 @@ func (r *Replacer) replace(p *partition.Log, group, written []segment.Segment) e
 		return err
 	}
 	p.Replace(group, written...)
+	// A split of a merged segment could reuse the name of a file that was merged into it. It begins with a
+	// checkpoint, so the pause keeps it waiting until those files are gone. Other removals may overlap.
+	if len(group) == 1 {
+		resume()
+	}
 	r.remove(p, group...)
 	return nil
 }
