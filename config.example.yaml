@@ -191,8 +191,9 @@ storage:
 
   # The size of all topics together above which the oldest records are deleted
   # early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
-  # limit). It spares mirrors, internal topics, and those with unlimited
-  # retention or without "delete" in their cleanup.policy.
+  # limit). It spares small and internal topics, mirrors, and topics whose
+  # records never expire. "doctor --storage.size_limit" shows which topics a
+  # limit would shorten.
   size_limit: ""
 
   # The maximum number of segment files kept open (default 1000; minimum 16). It

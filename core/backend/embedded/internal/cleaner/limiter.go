@@ -72,33 +72,25 @@ func (l *Limiter) Check(ctx context.Context) {
 	if l.compactor.Meta.Failure() != nil { // no deletion could be stored until the store has reopened
 		return
 	}
-	var (
-		limit int64
-		plan  sizelimit.Plan
-	)
-	for range maxPlans {
+	for again, plans := true, 1; again && ctx.Err() == nil; plans++ {
 		s := l.surveyor.survey(ctx)
-		if ctx.Err() != nil {
-			return
-		}
 		s.Trusted = l.report.trusted
 		s.SlowCompaction = l.compactor.Early.slow()
-		plan = sizelimit.Decide(s.Store)
-		limit = s.Limit.On(s.Volume.Total)
+		plan := sizelimit.Decide(s.Store)
+		limit := s.Limit.On(s.Volume.Total)
 		l.report.trusted = plan.Trusted
 		l.report.measured(limit, s.Size()) // the work may take a while
 		l.dir.Space.WakeAfter(plan.CheckAfter, l.due)
-		again := l.carryOut(ctx, s, plan)
-		if !again {
-			break
+		again = l.carryOut(ctx, s, plan) && plans < maxPlans
+
+		size := l.surveyor.size() // with what has been appended meanwhile
+		switch {
+		case ctx.Err() != nil: // the work was cut short
+		case size-limit > limit/sizelimit.LagDivisor:
+			l.report.checked(limit, size, cmp.Or(plan.Unmet, sizelimit.Behind))
+		case !again:
+			l.report.checked(limit, size, plan.Unmet)
 		}
-	}
-	size := l.surveyor.size() // with what has been appended meanwhile
-	if size-limit > limit/sizelimit.LagDivisor {
-		plan.Unmet = cmp.Or(plan.Unmet, sizelimit.Behind)
-	}
-	if ctx.Err() == nil { // or else the work was cut short
-		l.report.checked(limit, size, plan.Unmet)
 	}
 }
 
