@@ -72,7 +72,8 @@ func TestSizeLimitCutsSegmentsFromBeforeIt(t *testing.T) {
 
 func TestSizeLimitFreesObsoletePartsOfSegmentsFirst(t *testing.T) {
 	beforeLimit(t, func(t *testing.T, b limitBox) {
-		old, trimmed, expiring := newTopic(b.box, "old"), newTopic(b.box, "trimmed"), newTopic(b.box, "expiring", "retention.ms", "60000")
+		old, trimmed := newTopic(b.box, "old"), newTopic(b.box, "trimmed")
+		expiring := newTopic(b.box, "expiring", "retention.ms", "60000")
 		b.fill(50, old, trimmed, expiring)
 		time.Sleep(2 * time.Minute)
 		b.fill(20, trimmed, expiring)
