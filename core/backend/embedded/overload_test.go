@@ -191,7 +191,7 @@ func TestLightWritersPassThoseWhoOverloadTheVolume(t *testing.T) {
 	t.Parallel()
 	for name, size := range map[string]int{"shared log": 60_000, "own syncs": 500_000} {
 		onVolume(t, name, true, func(t *testing.T, v *volumeBox) {
-			const producers = 20
+			const producers = 10
 			light := newTopic(v.box, "light")
 			put(v.box, light, smallBatch("creates its file"))
 			request := v.wideTopic(int32(1e6 / size))
@@ -216,7 +216,7 @@ func TestLightWritersPassThoseWhoOverloadTheVolume(t *testing.T) {
 				send(own)
 			}
 			v.wait(time.Second)
-			assert.EqualValues(t, 9, written.Swap(0), "megabytes that a marker would wait for")
+			assert.EqualValues(t, 4, written.Swap(0), "megabytes that a marker would wait for")
 			send([]backend.Append{{Partition: light, Batch: smallBatch("passes").Batch(t)}})
 			synctest.Wait()
 			assert.EqualValues(t, 1, written.Load())

@@ -325,7 +325,7 @@ func TestSharedLogIsBounded(t *testing.T) {
 		for range 30 { // its size makes it due, long before the time does
 			put(v.box, p, smallBatch("x"))
 			synctest.Wait()
-			require.Less(t, len(v.logged()), limit*3/8)
+			require.Less(t, len(v.logged()), limit/2)
 		}
 	})
 }

@@ -29,7 +29,7 @@ type Saturation struct {
 	mu      sync.Mutex
 	waits   list.List     // of the time.Time at which each has begun, oldest first
 	prompt  time.Duration // after which a wait is overdue; 0 until calibrate
-	fastest time.Duration // of the syncs of a page; 0 until calibrate
+	page    PageSyncs
 	level   float64
 	updated time.Time
 	since   time.Time // when level reached saturatedLevel; zero while it is lower
@@ -54,14 +54,17 @@ func (s *Saturation) calibrate(pageSync time.Duration) {
 	defer s.mu.Unlock()
 	s.update()
 	s.prompt = min(max(promptSyncs*pageSync, promptWait), cmp.Or(s.prompt, maxPromptWait))
-	s.fastest = min(pageSync, cmp.Or(s.fastest, pageSync))
+	s.page = PageSyncs{Fastest: min(pageSync, cmp.Or(s.page.Fastest, pageSync)), Latest: pageSync}
 }
 
-// PageSync returns how long the idle volume needs to sync one page, or 0 if that is not known yet.
-func (s *Saturation) PageSync() time.Duration {
+// PageSyncs are times that the volume has needed to sync one page. They are 0 until the first heartbeat.
+type PageSyncs struct{ Fastest, Latest time.Duration }
+
+// PageSyncs returns the times so far.
+func (s *Saturation) PageSyncs() PageSyncs {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.fastest
+	return s.page
 }
 
 // Level returns the share, from 0 to 1, and for how long the volume has been at its limit.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
@@ -16,9 +17,12 @@ const (
 	// windowTime is how long the volume should need for a window, unless windowSyncs take longer when it is idle.
 	windowTime  = 50 * time.Millisecond
 	windowSyncs = 3
-	// minWindow lets one commit fill while another is written. With less, a volume whose syncs have become
-	// slow would store less, which would shrink the window further.
-	minWindow = 2 * maxGroup
+	// minWindow keeps a typical network volume busy.
+	minWindow = 3 << 20
+	// slowWindow lets one commit fill while another is written.
+	slowWindow = 2 * maxGroup
+	// headroom is what light producers may add to a full window.
+	headroom = 2 << 20
 	// maxPart is the size from which the rest of a request needs another admission.
 	maxPart = 1 << 20
 )
@@ -27,16 +31,22 @@ const (
 type window struct {
 	completed float64 // bytes, which decay exponentially
 	updated   time.Time
+	stretched int64 // the size that the latest sync of a page calls for
 }
 
-func (w *window) add(bytes int64, pageSync time.Duration) {
+// add counts completed bytes.
+//
+// A volume whose syncs have become slow needs a longer window, or it would store less, which would shrink the
+// window further. But a sync may also be slow because of the window's own bytes, so that has a limit.
+func (w *window) add(bytes int64, page volume.PageSyncs) {
 	now := time.Now()
-	span := max(windowTime, windowSyncs*pageSync)
-	w.completed = w.completed*math.Exp(-now.Sub(w.updated).Seconds()/span.Seconds()) + float64(bytes)
+	span := max(windowTime, windowSyncs*page.Fastest).Seconds()
+	w.completed = w.completed*math.Exp(-now.Sub(w.updated).Seconds()/span) + float64(bytes)
 	w.updated = now
+	w.stretched = int64(min(w.completed*2*page.Latest.Seconds()/span, slowWindow))
 }
 
-func (w *window) size() int64 { return max(int64(w.completed), minWindow) }
+func (w *window) size() int64 { return max(int64(w.completed), w.stretched, minWindow) }
 
 // Permit is the room of admitted appends. The zero value has none.
 type Permit struct {
@@ -51,7 +61,7 @@ func (p Permit) Written() { p.ticket.Use() }
 // Release follows the syncs, which have made so many bytes durable.
 func (p Permit) Release(stored int64) {
 	if p.log != nil {
-		p.log.throttle.stored(stored, p.log.fs.Saturation.PageSync())
+		p.log.throttle.stored(stored, p.log.fs.Saturation.PageSyncs())
 		p.ticket.Leave()
 	}
 }

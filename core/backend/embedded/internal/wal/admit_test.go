@@ -58,16 +58,17 @@ func TestLargeRequestIsAdmittedInParts(t *testing.T) {
 func TestWindowIsWhatTheVolumeCompletesInAShortTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w window
-		after := func(bytesPerMs int64, pageSync time.Duration) int64 {
+		after := func(bytesPerMs int64, fastest, latest time.Duration) int64 {
 			for range 2000 {
 				time.Sleep(time.Millisecond)
-				w.add(bytesPerMs, pageSync)
+				w.add(bytesPerMs, volume.PageSyncs{Fastest: fastest, Latest: latest})
 			}
 			return w.size()
 		}
-		require.InEpsilon(t, 50e6, after(1e6, time.Millisecond), 0.02)
-		require.InEpsilon(t, 30e6, after(1e5, 100*time.Millisecond), 0.02, "a distant volume needs more in flight")
-		require.EqualValues(t, minWindow, after(1e4, time.Millisecond))
+		require.InEpsilon(t, 50e6, after(1e6, time.Millisecond, 0), 0.02)
+		require.InEpsilon(t, 30e6, after(1e5, 100*time.Millisecond, 0), 0.02, "a distant volume needs more in flight")
+		require.EqualValues(t, minWindow, after(1e4, time.Millisecond, 0))
+		require.EqualValues(t, slowWindow, after(1e4, time.Millisecond, time.Second))
 	})
 }
 
@@ -78,9 +79,9 @@ func TestTrimKeepsTheVolumesQueueShort(t *testing.T) {
 	require.Equal(t, volume.ConcurrentSyncs, pacedHelpers(240e6, 1000, 20*time.Millisecond))
 }
 
-func TestTrimIsDueAtThreeQuartersOfARound(t *testing.T) {
+func TestTrimIsDueShortlyBeforeARoundIsFull(t *testing.T) {
 	th := newThrottle(256_000)
-	th.add(89_999)
+	th.add(112_499)
 	require.Empty(t, th.due)
 	th.add(1)
 	require.Len(t, th.due, 1)

@@ -18,7 +18,7 @@ const (
 	// maxGather is enough for a client in the same region to react to its responses.
 	maxGather = 3 * time.Millisecond
 	// maxSkipped is the most commits between two attempts.
-	maxSkipped = 64
+	maxSkipped = 32
 )
 
 // gathering is what a commit knows of those before it.
@@ -29,10 +29,10 @@ type gathering struct {
 	backoff, skip int
 }
 
-// expect follows a commit. To wait longer than that has taken would cost more than another one.
+// expect follows a commit. To wait much longer than that has taken would cost more than another one.
 func (g *gathering) expect(requests int64, took time.Duration) {
 	g.expected = requests
-	g.until = time.Now().Add(min(took, maxGather))
+	g.until = time.Now().Add(min(took*3/2, maxGather))
 	if took < minGather || g.skip > 0 {
 		g.expected = 0
 	}
@@ -55,7 +55,7 @@ func (g *gathering) await(c *Commit) {
 			return
 		}
 	}
-	g.backoff = g.backoff * 3 / 4
+	g.backoff = g.backoff * 2 / 3
 }
 
 // Wait starts the commit for a request, and waits until it has succeeded or failed. The error is the context's.

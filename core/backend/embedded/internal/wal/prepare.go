@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"cmp"
 	"time"
 )
 
@@ -25,22 +24,23 @@ var zeros [maxPrepared]byte
 // preparer decides how many zeros are worth writing.
 type preparer struct {
 	usual  int64         // the moving average of the groups' sizes
-	perMiB time.Duration // the best time of a large write; 0 until there is one
+	perMiB time.Duration // of large writes; it follows a slow one only in part
 }
 
 // observe takes a commit of a group, which has also written so many zeros.
 func (p *preparer) observe(group, prepared int64, took time.Duration) {
 	p.usual += (group - p.usual) / 8
+	p.perMiB -= p.perMiB / 1024 // so that one slow write does not end the attempts
 	if written := group + prepared; written >= maxPrepared/2 {
 		perMiB := took << 20 / time.Duration(written)
-		p.perMiB = min(perMiB, cmp.Or(p.perMiB, perMiB))
+		p.perMiB = min(perMiB, max(p.perMiB*5/4, perMiB/2))
 	}
 }
 
-// ahead returns the number of zeros to add. They double what each commit writes, and save it about the sync
-// of a page. Commits grow when the volume gets busy, so one near its limit writes none.
+// ahead returns the number of zeros to add. They double what each commit writes, and save it a little more than
+// the sync of a page. Commits grow when the volume gets busy, so one near its limit writes none.
 func (p *preparer) ahead(pageSync time.Duration) int64 {
-	if p.usual >= largeGroup || p.perMiB*time.Duration(p.usual)>>20 > pageSync {
+	if p.usual >= largeGroup || p.perMiB*time.Duration(p.usual)>>20 > pageSync*3/2 {
 		return 0
 	}
 	return min(preparedGroups*p.usual, maxPrepared)
@@ -54,7 +54,7 @@ func (l *Log) writeGroup(f *file, group []byte) error {
 	}
 	var ahead int64
 	if f.size > f.prepared && f.synced > 0 { // a store that is nearly idle has one group in each file
-		ahead = min(l.preparer.ahead(l.fs.Saturation.PageSync()), l.opts.MaxBytes/64)
+		ahead = min(l.preparer.ahead(l.fs.Saturation.PageSyncs().Fastest), l.opts.MaxBytes/64)
 	}
 	if ahead > 0 {
 		if _, err := l.out.WriteAt(zeros[:ahead], f.size); err != nil {

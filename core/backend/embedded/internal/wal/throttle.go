@@ -2,8 +2,8 @@ package wal
 
 import (
 	"sync"
-	"time"
 
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
@@ -46,13 +46,14 @@ func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost
 // newThrottle leaves a sixteenth of the log to the entries that do not wait.
 func newThrottle(maxBytes int64) *throttle {
 	t := &throttle{round: maxBytes * 15 / 32, due: make(chan struct{}, 1)}
-	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{Headroom: min(maxGroup, t.round/32), Lapse: windowTime})
+	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{Headroom: min(headroom, t.round/32), Lapse: windowTime})
 	t.lagging.L = &t.mu
 	return t
 }
 
-// dueAt is the size of a round by which the last trim should have ended, and the next is due.
-func (t *throttle) dueAt() int64 { return t.round * 3 / 4 }
+// dueAt is the size of a round by which the last trim should have ended, and the next is due. The
+// rest lasts from one trim to the next.
+func (t *throttle) dueAt() int64 { return t.round * 15 / 16 }
 
 // room returns how much more the round may take now; mu is held. If nothing, a trim is running or due.
 func (t *throttle) room() int64 {
@@ -82,10 +83,10 @@ func (t *throttle) update() {
 }
 
 // stored counts bytes that have become durable.
-func (t *throttle) stored(bytes int64, pageSync time.Duration) {
+func (t *throttle) stored(bytes int64, page volume.PageSyncs) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.window.add(bytes, pageSync)
+	t.window.add(bytes, page)
 	t.update()
 }
 

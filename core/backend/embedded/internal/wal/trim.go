@@ -104,7 +104,7 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 	l.throttle.beginTrim(round, len(backlogs), pace == nil)
 	helpers := volume.ConcurrentSyncs
 	if pace != nil {
-		helpers = pacedHelpers(round, len(backlogs), l.fs.Saturation.PageSync())
+		helpers = pacedHelpers(round, len(backlogs), l.fs.Saturation.PageSyncs().Fastest)
 	}
 	var stored sync.Map
 	l.inStep(ctx, len(backlogs), helpers, pace, func(i int64) {
