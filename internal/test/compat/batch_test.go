@@ -122,9 +122,11 @@ func TestOwnConfigsAreTheDeclaredOnes(t *testing.T) {
 			return own(responses[0].Name)
 		}
 		const policy = "cleanup.policy"
-		c.createTopic("declared", 1, map[string]string{policy: "compact", topicconfig.Format: "batch"})
+		_, err := c.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{policy: new("compact"), topicconfig.Format: new("batch")}, "declared")
+		require.NoError(t, err)
 		require.Equal(t, []string{policy, topicconfig.Format}, own("declared"))
-		c.createTopic("t", 1, map[string]string{policy: "compact"})
+		_, err = c.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{policy: new("compact")}, "t")
+		require.NoError(t, err)
 		require.Equal(t, []string{policy}, own("t"))
 
 		all := []kadm.AlterConfig{{Name: policy, Value: new("compact")}, {Name: topicconfig.Format, Value: new("batch")}, {Name: topicconfig.Rewrite, Value: new("true")}}
