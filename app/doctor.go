@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/util/config"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -48,7 +49,8 @@ problems and how to fix them. The exit code is 1 if a check fails.
 Without --bootstrap, doctor connects to bootstrap.servers of --command-config, or else to
 the listener that matches the TLS and authentication flags. If an authorizer is enabled,
 authenticate as a user who may DESCRIBE the cluster, so that doctor can check disk usage.
-With a configuration, doctor uses a profile only if --profile names it.
+Without a configuration, doctor checks the cluster of KAFKA_GATEWAY_BOOTSTRAP or of the
+current profile. With one, it uses a profile only if --profile names it.
 
 With --production, doctor also goes through the checklist of docs/production.md, and every
 warning fails it. Items that it cannot check are marked "not checked".
@@ -80,6 +82,13 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		}
 		if len(bootstrap) > 0 {
 			addresses = bootstrap
+		}
+		switch fromVariable := config.Getenv(p.environ, cli.BootstrapVar); {
+		case fromVariable == "" || len(addresses) > 0:
+		case configured || flags.file != "":
+			fmt.Fprintf(p.err, "kafka-gateway: note: checking the configured gateway; use --bootstrap to check the one of %s\n", cli.BootstrapVar)
+		default:
+			addresses = strings.Split(fromVariable, ",")
 		}
 		if bootstrap = nil; remote || !configured {
 			bootstrap = addresses

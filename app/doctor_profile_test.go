@@ -28,3 +28,15 @@ func TestDoctorUsesProfiles(t *testing.T) {
 		require.Equal(t, used, strings.Contains(got.err, "using profile prod"), line)
 	}
 }
+
+func TestDoctorUsesTheBootstrapVariable(t *testing.T) {
+	t.Parallel()
+	named, other := porttest.Address(t), porttest.Address(t)
+	environ := []string{"HOME=" + t.TempDir(), "KAFKA_GATEWAY_BOOTSTRAP=" + named}
+	require.Contains(t, executeWith(environ, "doctor").out, named)
+	require.NotContains(t, executeWith(environ, "doctor", "-b", other).out, named)
+
+	configured := executeWith(environ, "doctor", "--admin.listen=", "--listen", other)
+	require.NotContains(t, configured.out, named)
+	require.Contains(t, configured.err, "checking the configured gateway")
+}
