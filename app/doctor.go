@@ -55,6 +55,9 @@ current profile. With one, it uses a profile only if --profile names it.
 With --production, doctor also goes through the checklist of docs/production.md, and every
 warning fails it. Items that it cannot check are marked "not checked".
 
+With --storage.size_limit, doctor shows which topics that limit would shorten. It changes
+nothing, and the running gateway need not have a limit.
+
 With --self-test, doctor instead checks that the configured Iggy server behaves as the
 gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.`,
 		Example: "  kafka-gateway doctor --config gateway.yaml\n  kafka-gateway doctor --bootstrap kafka.example.com:9092\n  kafka-gateway doctor --config gateway.yaml --self-test",
@@ -183,7 +186,7 @@ func (p program) printReport(report doctor.Report, json bool) error {
 // of file descriptors needed besides those of client connections.
 func (l loaded) setup(bootstrap []string) doctor.Setup {
 	if len(bootstrap) > 0 {
-		return doctor.Setup{Bootstrap: bootstrap}
+		return doctor.Setup{Bootstrap: bootstrap, SizeLimit: l.Storage.SizeLimit}
 	}
 	files := l.wantedDescriptors() // the numbers of file descriptors, by purpose
 	s := doctor.Setup{
@@ -194,6 +197,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Strangers:      l.Authorization.AllowIfNoACL || slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()),
 		Storage:        l.Storage.Backend,
 		Sync:           l.Storage.Sync && l.Storage.Backend == string(chosen.Embedded),
+		SizeLimit:      l.Storage.SizeLimit,
 		MaxConnections: l.Server.MaxConnections,
 		OtherFiles:     files.segments + files.reserved,
 		Memory:         l.Server.MemoryBudget + l.Groups.MemoryBudget,
