@@ -17,12 +17,14 @@ import (
 // So large Produce requests have a share of the budget. The rest wait unread, in their sockets.
 
 // producerLapse is how long a request counts towards that share while it is still arriving. Announcing a
-// size must not be enough to keep other producers waiting.
+// size must not be enough to keep other producers waiting. But once half of the budget is in use, those that
+// arrive slowly may be what fills it, so they go on counting.
 const producerLapse = 250 * time.Millisecond
 
-func newProducerShare(cfg Config) *fair.Gate {
+func newProducerShare(cfg Config, budget *guard.Budget) *fair.Gate {
 	share := cfg.MemoryBudget / 4
-	return fair.NewGate(share, fair.Options{Headroom: share / 16, Lapse: producerLapse})
+	scarce := func() bool { return budget.Stats().Used > cfg.MemoryBudget/2 }
+	return fair.NewGate(share, fair.Options{Headroom: share / 16, Lapse: producerLapse, Extend: scarce})
 }
 
 // awaitProducerShare waits until a request may be read, if it is a large Produce request.

@@ -117,7 +117,7 @@ func New(
 		rate:   newRate(cfg.ConnectionRate, 1),
 
 		extraSlots: semaphore.NewWeighted(extraSlots(cfg)),
-		producers:  newProducerShare(cfg),
+		producers:  newProducerShare(cfg, budget),
 	}
 	for _, opt := range opts {
 		opt(&s.with)

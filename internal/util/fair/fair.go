@@ -21,6 +21,8 @@ type Options struct {
 	// Lapse is how long a ticket counts before Use. A holder that is slow for reasons of its own keeps the
 	// others waiting no longer than that.
 	Lapse time.Duration
+	// Extend, if set, reports whether a ticket must count for another Lapse. It must not block.
+	Extend func() bool
 }
 
 // Gate admits a request while less than its limit is in use, so one of any size can enter.
@@ -63,7 +65,7 @@ func (g *Gate) TryEnter(size int64) *Ticket {
 	if g.place(size) > 0 || !g.fits(size) {
 		return nil
 	}
-	t := &Ticket{gate: g, size: size}
+	t := &Ticket{gate: g, size: size, turn: g.served + size}
 	g.grant(t)
 	return t
 }
@@ -122,13 +124,18 @@ func (g *Gate) admit() {
 
 // grant counts a ticket that is not in the queue; mu is held.
 func (g *Gate) grant(t *Ticket) {
-	g.served += max(t.size/int64(len(g.queue)+1), 1)
+	// It advances by a share of the way, so that it passes no turn. A small request would wait for all of those.
+	g.served += max((t.turn-g.served)/int64(len(g.queue)+1), 1)
 	g.used += t.size
 	t.counted = t.size
 	t.lapse = time.AfterFunc(g.opts.Lapse, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if t.lapse != nil {
+		switch {
+		case t.lapse == nil:
+		case g.opts.Extend != nil && g.opts.Extend():
+			t.lapse.Reset(g.opts.Lapse)
+		default:
 			g.count(t, 0)
 		}
 	})

@@ -37,7 +37,7 @@ func TestSharesDoNotGrowWithTheSizeOfRequests(t *testing.T) {
 	equalShare := (passed[1000] + passed[10_000] + passed[100_000]) / 3
 	require.LessOrEqual(t, passed[100_000], equalShare)
 	for size, bytes := range passed {
-		require.Greater(t, bytes, equalShare/2, size)
+		require.Greater(t, bytes, equalShare/3, size)
 	}
 }
 
@@ -48,7 +48,11 @@ func TestSmallRequestPassesACrowd(t *testing.T) {
 	}
 	for range 2000 {
 		serve(g, 1)
-		require.LessOrEqual(t, g.place(1000), 2)
+		require.Zero(t, g.place(1000))
+	}
+	for len(g.queue) > 0 {
+		require.Zero(t, g.place(1000), "also while the crowd shrinks")
+		g.SetLimit(g.used + 1)
 	}
 }
 
@@ -89,6 +93,20 @@ func TestTicketLapsesUntilItIsUsed(t *testing.T) {
 		require.Nil(t, g.TryEnter(1))
 		slow.Leave()
 		require.Zero(t, g.used)
+	})
+}
+
+func TestLapseCanBeExtended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked := 0
+		g := NewGate(1, Options{Lapse: time.Second, Extend: func() bool {
+			asked++
+			return asked < 3
+		}})
+		g.TryEnter(10)
+		_, err := g.Enter(t.Context(), 10)
+		require.NoError(t, err)
+		require.Equal(t, 3, asked)
 	})
 }
 

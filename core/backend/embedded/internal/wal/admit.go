@@ -23,6 +23,8 @@ const (
 	slowWindow = 2 * maxGroup
 	// headroom is what light producers may add to a full window.
 	headroom = 2 << 20
+	// writeLapse is how long a permit may keep its room without using it, if the volume could take more.
+	writeLapse = 200 * time.Millisecond
 	// maxPart is the size from which the rest of a request needs another admission.
 	maxPart = 1 << 20
 )
@@ -54,7 +56,7 @@ type Permit struct {
 	ticket *fair.Ticket
 }
 
-// Written follows the last of the writes. Until then, the room is only kept for windowTime, because a
+// Written follows the last of the writes. Until then, the room may lapse, because a
 // write may wait for its partition or for a new file.
 func (p Permit) Written() { p.ticket.Use() }
 

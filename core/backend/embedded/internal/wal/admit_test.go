@@ -127,3 +127,16 @@ func TestEveryWaitingWorkerWakesWhileTheTrimLags(t *testing.T) {
 		require.Len(t, got, 5, "the others end once all segments have been begun")
 	})
 }
+
+func TestSlowWriterLosesItsRoomOnlyIfTheVolumeCanTakeMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th := newThrottle(1 << 30)
+		th.gate.TryEnter(minWindow)
+		th.add(maxGroup)
+		time.Sleep(time.Minute)
+		require.Nil(t, th.gate.TryEnter(maxPart))
+		th.committed(maxGroup)
+		time.Sleep(time.Minute)
+		require.NotNil(t, th.gate.TryEnter(maxPart))
+	})
+}

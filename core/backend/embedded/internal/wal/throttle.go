@@ -2,6 +2,7 @@ package wal
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/internal/util/fair"
@@ -18,6 +19,8 @@ type throttle struct {
 	round int64 // the size of a full one
 	due   chan struct{}
 	gate  *fair.Gate // has the appends from their admission until they are durable (admit.go)
+	// backlogged is set while the volume has a full commit to write. No permit lapses then.
+	backlogged atomic.Bool
 
 	mu       sync.Mutex
 	arrived  int64 // in this round
@@ -46,7 +49,7 @@ func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost
 // newThrottle leaves a sixteenth of the log to the entries that do not wait.
 func newThrottle(maxBytes int64) *throttle {
 	t := &throttle{round: maxBytes * 15 / 32, due: make(chan struct{}, 1)}
-	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{Headroom: min(headroom, t.round/32), Lapse: windowTime})
+	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{Headroom: min(headroom, t.round/32), Lapse: writeLapse, Extend: t.backlogged.Load})
 	t.lagging.L = &t.mu
 	return t
 }
@@ -76,6 +79,7 @@ func (t *throttle) lags() bool {
 
 // update wakes those that a change lets go on; mu is held.
 func (t *throttle) update() {
+	t.backlogged.Store(t.buffered >= maxGroup)
 	t.gate.SetLimit(min(t.window.size(), t.room(), maxBuffered-t.buffered))
 	if t.lags() {
 		t.lagging.Signal()
