@@ -7,7 +7,10 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestLowestLimitCounts(t *testing.T) {
 	none := func() (uint64, error) { return 0, memlimit.ErrNoLimit }
