@@ -48,7 +48,7 @@ func TestDurability(t *testing.T) {
 	testDurability(t, *firstSeed, tier.Seeds(*seedCount))
 }
 
-func testDurability(t *testing.T, first, seeds uint64) {
+func testDurability(t *testing.T, first, seeds uint64, options ...func(*machine)) {
 	var faults, withSharedLog, overloaded int
 	defer func() {
 		t.Logf("%d faults, %d of them with the shared log, and %d under overload", faults, withSharedLog, overloaded)
@@ -57,6 +57,9 @@ func testDurability(t *testing.T, first, seeds uint64) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMachine(t, seed)
+				for _, option := range options {
+					option(m)
+				}
 				defer m.finish()
 				m.start()
 				m.createLogs(seed)
@@ -100,6 +103,7 @@ type machine struct {
 	// crowd has partitions if the machine is overloaded.
 	crowd      crowd
 	overloaded bool
+	limited    bool // a size limit is applied in each round
 	// commit is the last acknowledged offset commit, and safeCommit the last that survives a power failure.
 	commit, safeCommit int64
 	created            []string // acknowledged topics besides those of logs
@@ -342,6 +346,10 @@ func (m *machine) work() {
 		}
 	}
 	m.crowd.start(&writers, fork)
+	if m.limited {
+		rng := fork()
+		writers.Go(func() { m.applyLimits(rng) })
+	}
 	for range 2 {
 		rng := fork()
 		others.Go(func() {
@@ -461,6 +469,9 @@ func (m *machine) shorten(l *durableLog) {
 		return
 	}
 	name := path.Join(dir, slices.Max(names))
+	if strings.Count(name, ".") > 1 { // a piece of a split segment, which never grows
+		return
+	}
 	edit(m, files, name, func(data []byte) []byte { return data[:m.rng.IntN(len(data)+1)] })
 	m.note("%s is shortened", name)
 	m.disk, m.shortened = m.disk.Copy(), true

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -44,6 +45,7 @@ type durableLog struct {
 	m       *machine
 	id      backend.Partition
 	writers []*logWriter
+	limited bool // the size limit may shorten it
 
 	mu sync.Mutex
 	// known has the records that were acknowledged or read, by offset.
@@ -76,6 +78,9 @@ func (m *machine) createLogs(seed uint64) {
 		l := &durableLog{logKind: logKinds[i], m: m, known: map[int64]logRecord{}}
 		configs := map[string]string{"retention.ms": "-1"}
 		maps.Copy(configs, l.configs)
+		if m.limited {
+			l.exposeToLimit(configs)
+		}
 		topic, err := m.store.CreateTopic(m.Context(), backend.NewTopic{Name: l.name, Partitions: 1, Overrides: configs})
 		require.NoError(m, err)
 		l.id.Topic = topic.ID
@@ -91,7 +96,7 @@ func (m *machine) createLogs(seed uint64) {
 
 func (l *durableLog) batch(r logRecord) recordtest.Batch {
 	size := (r.writer + r.serial) * 7919 % int(max(l.m.segmentBytes/20, 3000))
-	return recordtest.New(recordtest.Record{Key: []byte(r.key()), Value: fmt.Appendf(nil, "%d %d %s", r.writer, r.serial, strings.Repeat("x", size))})
+	return recordtest.New(recordtest.Record{Key: []byte(r.key()), Value: fmt.Appendf(nil, "%d %d %s", r.writer, r.serial, strings.Repeat("x", size))}).At(time.Now().UnixMilli())
 }
 
 func (l *durableLog) parse(r backendtest.Record) (id logRecord) {
@@ -164,7 +169,7 @@ func (l *durableLog) copyFromSource(w *logWriter, n int) {
 // trustStore takes the store at its word about what is synced. That includes the records that
 // retention is deleting, which a power failure can bring back incompletely.
 func (l *durableLog) trustStore() {
-	if !l.expires {
+	if !l.expires && !l.limited {
 		l.raiseSafe(l.m.store.Durable(l.id))
 	}
 }
@@ -193,7 +198,7 @@ func (l *durableLog) deleteRecords(rng *rand.Rand) {
 	before := min(rng.Int64N(bounds.End+3), bounds.End)
 	l.doomed = max(l.doomed, before)
 	_, err = l.m.store.DeleteRecords(l.m.Context(), l.id, before)
-	if l.m.note("%s: delete before %d: %v", l.name, before, err); err == nil && l.m.sync && !l.expires && !l.shortened {
+	if l.m.note("%s: delete before %d: %v", l.name, before, err); err == nil && l.m.sync && !l.expires && !l.limited && !l.shortened {
 		l.deleted = max(l.deleted, before)
 	}
 }
@@ -282,7 +287,7 @@ func (l *durableLog) verify() {
 		switch got, ok := found[offset]; {
 		case ok:
 			require.Equal(m, want, got, "%s: offset %d", state, offset)
-		case offset < l.doomed, offset < bounds.Start && l.expires:
+		case offset < l.doomed, offset < bounds.Start && l.expires, l.limitMayDelete(offset, bounds):
 		case l.compacted && lastOfKey[want.key()] > offset:
 		default:
 			m.Fatalf("%s: record %v at offset %d is lost", state, want, offset)
