@@ -1,7 +1,11 @@
 package embedded_test
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -249,5 +253,50 @@ func TestSizeLimitCutShort(t *testing.T) {
 			require.True(t, aborted, one.op)
 			noOrphans(b.box, p)
 		}
+	})
+}
+
+// A backup copies meta/ first. Its topics/ can then have a segment beside some of the pieces that were to replace it.
+func TestBackupWhileASegmentIsSplit(t *testing.T) {
+	t.Parallel()
+	live := newBox(t, nil, embedded.DefaultConfig())
+	p := newTopic(live, "t")
+	live.fill(20, p)
+	require.NoError(t, live.store.Tick())
+	require.NoError(t, commitAt(live, p, 1))
+	meta, before := contents(t, live.fs, "/data/meta"), contents(t, live.fs, "/data/topics")
+	live.store.ApplyLimit(10 * limitBatch)
+	live.fill(1, p)
+	after := contents(t, live.fs, "/data/topics")
+	files := live.store.SegmentFiles(p)
+	unwritten := files[2 : len(files)-1]
+	require.NotEmpty(t, unwritten)
+	maps.DeleteFunc(after, func(name string, _ []byte) bool { return slices.Contains(unwritten, path.Base(name)) })
+
+	live.opts.BootID = func() string { return "another machine" }
+	b := restore(t, live, meta, before, after)
+	for range 2 {
+		records, unreadable := consume(b, p)
+		require.Empty(t, unreadable)
+		require.Equal(t, 21, len(records))
+		b.reopen()
+	}
+}
+
+func TestSharedLogIsErasedAfterASplit(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t", "cleanup.policy", "compact,delete", "max.compaction.lag.ms", "100")
+		for _, text := range []string{"old", "old", "old", "secret", "public"} {
+			put(v.box, p, smallBatch(text).At(time.Now().UnixMilli()))
+		}
+		require.NoError(t, errorOf(v.store.DeleteRecords(t.Context(), p, 3)))
+		v.store.ApplyLimit(10_000)
+		v.wait(time.Second)
+		v.store.Compact()
+		v.powerOff()
+		for name, data := range contents(t, v.fs, "/data") {
+			require.False(t, bytes.Contains(data, []byte("secret")), name)
+		}
+		v.start()
 	})
 }

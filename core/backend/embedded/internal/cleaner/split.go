@@ -59,6 +59,7 @@ func (c *Compactor) split(ctx context.Context, s split) (gone schema.Extent, err
 				return err
 			}
 			from += out.Size
+			out.SplitAt = s.g.SplitAt + out.Base - s.g.Base
 			out.Written = s.times.WrittenAt(min(from, s.times.Size))
 			id.Base, created = out.Next, out.Written
 		}

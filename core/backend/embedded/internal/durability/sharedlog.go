@@ -146,7 +146,11 @@ func (s *SharedLog) Trim(ctx context.Context) {
 
 // Release trims the log if it has copies of records that compaction is about to erase.
 func (s *SharedLog) Release(ctx context.Context, p Log, segments []segment.Segment) {
-	ids := lists.Map(segments, func(g segment.Segment) wal.Segment { return inSharedLog(p, g.File) })
+	ids := lists.Map(segments, func(g segment.Segment) wal.Segment {
+		id := inSharedLog(p, g.File)
+		id.Base -= g.SplitAt
+		return id
+	})
 	if s.log.Holds(ids...) {
 		s.Trim(ctx)
 	}

@@ -149,13 +149,7 @@ func (r *recovery) buildSegments() error {
 			r.Dir.ReportStray(g.Name, "ignoring a segment file that compaction has replaced")
 			continue
 		}
-		// The base offset of the next non-empty file bounds this segment's offsets. Empty files are
-		// skipped, because a failed roll can leave one behind.
-		nextBase := int64(math.MaxInt64)
-		if k := slices.IndexFunc(lengths[i+1:], func(n int64) bool { return n > 0 }); k >= 0 {
-			nextBase = r.chosenBases[i+1+k]
-		}
-		if err := r.loadSegment(&g, lengths[i], nextBase); err != nil {
+		if err := r.loadSegment(&g, lengths[i], r.nextBase(i, lengths)); err != nil {
 			return err
 		}
 		if g.Size == 0 && (g.Sealed || overlaps || i+1 < len(r.chosenBases)) {
@@ -187,6 +181,27 @@ func (r *recovery) buildSegments() error {
 		}
 	}
 	return nil
+}
+
+// nextBase returns the base offset of the file that bounds the offsets of the chosen file i, or math.MaxInt64.
+// Empty files are skipped, because a failed roll can leave one behind. So are the segment's own pieces: the
+// later ones may not have been written yet, and their records would be lost if it ended at the first.
+func (r *recovery) nextBase(i int, lengths []int64) int64 {
+	for k := i + 1; k < len(lengths); k++ {
+		if lengths[k] > 0 && !r.mayBePiece(r.chosenBases[k], r.chosenBases[i]) {
+			return r.chosenBases[k]
+		}
+	}
+	return math.MaxInt64
+}
+
+// mayBePiece reports whether the size limit may have copied a file out of an earlier one. A piece has the next
+// generation, and a base offset that the metadata does not know. Without metadata, it could as well be a
+// repaired segment.
+func (r *recovery) mayBePiece(base, of int64) bool {
+	_, sealed := r.sealed[base]
+	unknown := r.state.Active >= 0 && base != r.state.Active && !sealed
+	return unknown && r.generations[base] == r.generations[of]+1
 }
 
 // wasSetAside reports whether an earlier recovery has found no record in the active segment and renamed its
