@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch/dispatchtest"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // Counts sums over versions and error codes, for the APIs that were used.
@@ -34,4 +35,11 @@ func TestCounts(t *testing.T) {
 	require.Positive(t, counts[0].Processing)
 	counts[0].Processing = 0
 	require.Equal(t, Count{Key: 15, Name: "DescribeGroups", Requests: 3, Errors: 6}, counts[0])
+}
+
+// Metrics and counts go by the name.
+func TestEachAPIOfAPluginHasItsOwnName(t *testing.T) {
+	require.Equal(t, "ImportRecords", apikey.Name(20000))
+	require.Equal(t, "Key20001", apikey.Name(20001))
+	require.Equal(t, "Key21000", apikey.Name(21000))
 }

@@ -35,7 +35,7 @@ var heading = regexp.MustCompile(`(?m)^## (.*)$`)
 // Readme checks that a handler's README has the standard sections and agrees
 // with the handler's Spec:
 //
-//   - The title has the API's name and key: "# Produce (0)".
+//   - The title has the API's name and key: "# Produce (0)". A plugin's own API can have any name.
 //   - The sections are Versions, Behaviour, Errors, Authorization, Malformed
 //     requests (or Bad requests), Differences from Kafka, Limits and Example, in
 //     this order. None is empty.
@@ -54,7 +54,11 @@ func Readme(t *testing.T, h handler.Handler, path string) {
 // checkReadme returns the first way in which text breaks the rules of [Readme].
 func checkReadme(spec handler.Spec, text string) error {
 	title, _, _ := strings.Cut(text, "\n")
-	if want := fmt.Sprintf("# %s (%d)", apikey.Name(spec.Key), spec.Key); title != want {
+	name := apikey.Name(spec.Key)
+	if apikey.ForPlugins(spec.Key) {
+		name, _, _ = strings.Cut(strings.TrimPrefix(title, "# "), " (")
+	}
+	if want := fmt.Sprintf("# %s (%d)", name, spec.Key); title != want {
 		return fmt.Errorf("title is %q, want %q", title, want)
 	}
 

@@ -63,3 +63,9 @@ func TestCheckReadme(t *testing.T) {
 		})
 	}
 }
+
+func TestReadmeNamesAPluginsOwnAPI(t *testing.T) {
+	spec := handler.Spec{Range: handler.Range{Key: 21000, Max: 4}, BadRequest: handler.CloseConnection}
+	require.NoError(t, checkReadme(spec, strings.Replace(heartbeatPage, "Heartbeat (12)", "Greet (21000)", 1)))
+	require.ErrorContains(t, checkReadme(spec, heartbeatPage), "(21000)")
+}
