@@ -15,9 +15,9 @@ var mutantFlags = map[string][]string{
 // replicaMutants are for TestReplica, whose seeds are all suitable.
 var replicaMutants = []mutant{
 	{
-		"replica: a new leader epoch is not checked if the log is long enough", "confirm",
-		"var found observe.Match",
-		"var found observe.Match; if j.epoch >= 0 && from.End >= j.state.Next { j.confirmed, j.epoch, j.stable = true, from.Epoch, from.Stable; return nil, nil }",
+		"replica: a new leader epoch is not checked if the log is long enough", "compareTails",
+		"found.Fault = observe.Truncated(source.End, c.Stored)",
+		"found.Fault = observe.Truncated(source.End, c.Stored); if c.Epoch() >= 0 && found.Fault == nil { return found, nil }",
 		always, "false signal: .* the record",
 	},
 	{

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/common/mirror"
@@ -36,7 +35,7 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 		}
 		if cluster.Fatal(ctx, failed) {
 			return nil, failed
-		} else if failed != nil && !cluster.Temporary(failed) && !errors.Is(failed, kerr.OffsetOutOfRange) {
+		} else if importRefused(failed) {
 			failures = append(failures, assess.Finding{Severity: assess.Error, Subject: name, Message: "its retention cannot be applied: " + failed.Error()})
 		}
 	}
@@ -65,9 +64,10 @@ func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, sourc
 		if start < 0 {
 			start = b.End
 		}
+		ageKnown := old || 0 <= oldest[i].Offset && oldest[i].Offset < start
 		if unknown := errors.Join(failed[p], oldest[i].Err, kept[i].Err); unknown != nil {
 			err = unknown
-		} else if start > b.Start && (old || 0 <= oldest[i].Offset && oldest[i].Offset < start) {
+		} else if start > b.Start && ageKnown {
 			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, Source: source, End: b.End, LogStart: start})
 		}
 	}

@@ -37,7 +37,8 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	}
 	// A service manager would restart a run that fails, and that run would stop finish.
 	if r.Follow && errors.Is(err, state.ErrSuperseded) && p.State().Claim.Finishing {
-		if r.reportEnd(); p.Same() {
+		r.reportEnd()
+		if p.Same() {
 			return r.summary(), nil
 		}
 		err = nil
@@ -91,7 +92,9 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 		source, unreachable = r.probeSource(ctx)
 		target, failed = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
-		ended = failed == nil && r.pair.AllPromoted(target) && unreachable != nil || s.Generation() > began && s.Claim.Same && s.Claim.Finishing
+		nothingLeft := failed == nil && unreachable != nil && r.pair.AllPromoted(target)
+		takenOver := s.Generation() > began && s.Claim.Same && s.Claim.Finishing
+		ended = nothingLeft || takenOver
 		if ended || failed != nil {
 			return nil
 		}

@@ -3,40 +3,41 @@ package act
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/feature/migrate/act/internal/copier"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
-	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
-	"github.com/iggykafka/gateway/internal/feature/migrate/provision"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // preparer makes the target's topics ready for a run, and keeps a job for each partition.
 type preparer struct {
-	pair     *pair.Pair
-	observer *observe.Observer
-	target   provision.Target
-	profile  *provision.Profile
-	findings *assess.Findings
-	follow   bool
+	*setup
 	producer int64 // for partitions that begin in this run
 
 	configured map[string]cluster.Configs // the source's configs from which this run has last set a topic's; settingsSync keeps those of mirrors
 	created    map[string]bool            // topics that this run has created, and not yet adopted
 	failed     map[string]bool            // topics with an error since prepare last began
-	jobs       map[*state.Partition]*job
+	jobs       jobSet
+	missing    cluster.Outage // of topics that the target does not show yet
+}
+
+func newPreparer(u *setup, producer int64) *preparer {
+	return &preparer{
+		setup: u, producer: producer, configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{},
+		jobs: jobSet{setup: u, byState: map[*state.Partition]*copier.Job{}},
+	}
 }
 
 // prepare observes both sides, creates what is missing, and returns the jobs of the partitions that are known and open.
-func (p *preparer) prepare(ctx context.Context, scope pair.Scope) (s *observe.Snapshot, jobs []*job, err error) {
+func (p *preparer) prepare(ctx context.Context) (s *observe.Snapshot, jobs []*copier.Job, err error) {
 	clear(p.failed)
-	if s, err = p.observer.Snapshot(ctx, scope); err != nil {
+	if s, err = p.observer.Snapshot(ctx, p.scope); err != nil {
 		return nil, nil, err
 	}
 	grown := map[string]int{} // the partition counts that the target does not show yet
@@ -47,7 +48,7 @@ func (p *preparer) prepare(ctx context.Context, scope pair.Scope) (s *observe.Sn
 		if _, err := p.target.AwaitTopics(ctx, grown); err != nil {
 			return nil, nil, err
 		}
-		if s, err = p.observer.Snapshot(ctx, scope); err != nil {
+		if s, err = p.observer.Snapshot(ctx, p.scope); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -65,18 +66,20 @@ func (p *preparer) prepare(ctx context.Context, scope pair.Scope) (s *observe.Sn
 func (p *preparer) workable(t *observe.Topic) bool { return assess.Copyable(t) && !p.failed[t.Name] }
 
 // waiting reports whether a partition that can be copied has not begun, because a broker does not show it yet.
-func (p *preparer) waiting(s *observe.Snapshot) bool {
+// It fails once that has lasted for the timeout.
+func (p *preparer) waiting(s *observe.Snapshot) (bool, error) {
 	for _, t := range s.Topics {
 		if !p.workable(t) || t.Promoted() || !t.Configs.Known() {
 			continue
 		}
 		for _, partition := range t.Partitions {
 			if partition.Copy() == nil && partition.Source.Known() && partition.Target.Known() {
-				return true
+				return true, p.pair.Target.Tolerate(&p.missing, cluster.ErrNoTopic)
 			}
 		}
 	}
-	return false
+	p.missing = cluster.Outage{}
+	return false, nil
 }
 
 // each calls do for the topics that can be copied. An error that concerns only a topic leaves it out from then on.
@@ -95,11 +98,6 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 		}
 	}
 	return nil
-}
-
-// Ends reports whether an error ends the operation, rather than the work on one topic.
-func Ends(ctx context.Context, err error) bool {
-	return cluster.Fatal(ctx, err) || errors.Is(err, state.ErrSuperseded)
 }
 
 // shape gives a target topic its partitions and the configs for the copy.
@@ -248,7 +246,7 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 }
 
 // resume reconciles a topic's partitions with the target, and returns their jobs.
-func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.Topic) (jobs []*job, err error) {
+func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.Topic) (jobs []*copier.Job, err error) {
 	if needsNoCopying(t) {
 		for _, partition := range t.Partitions {
 			partition.Fault = observe.FaultOf(nil, s.Began)
@@ -259,13 +257,8 @@ func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.T
 		if partition.Copy() == nil || !onBothSides(partition) {
 			continue
 		}
-		j := p.jobFor(s, t, partition)
-		err := p.reconcile(ctx, partition.Target.Value, j)
-		if cluster.Temporary(err) {
-			j.tolerate(p.pair.Target, err)
-			j.confirmed = false
-			j.checked = -1
-		} else if err != nil {
+		j := p.jobs.jobFor(s, partition)
+		if err := j.Reconcile(ctx, p.pair.Target.Within(objectRetries), p.pair.Log, partition.Target.Value); err != nil {
 			return nil, err
 		}
 		jobs = append(jobs, j)
@@ -285,59 +278,14 @@ func needsNoCopying(t *observe.Topic) bool {
 	return t.Finished() && !slices.ContainsFunc(t.Partitions, behind)
 }
 
-// jobFor returns a partition's job, updated from a snapshot.
-func (p *preparer) jobFor(s *observe.Snapshot, t *observe.Topic, partition *observe.Partition) *job {
-	copied := partition.Copy()
-	j := p.jobs[copied]
-	if j == nil {
-		j = newJob(partition, s.Began)
-		j.positions.configure(t, p.follow, p.pair.Options.PositionTopics)
-		p.jobs[copied] = j
-	}
-	j.keys.configure(t)
-	j.aim(partition.Source.Value, s.Began)
-	return j
-}
-
 // undoFinish resumes the copy of a finished topic whose source has received more records. It returns the jobs that may run.
-func (p *preparer) undoFinish(ctx context.Context, t *observe.Topic, jobs []*job) ([]*job, error) {
-	if i := slices.IndexFunc(jobs, func(j *job) bool { return j.stopped != nil }); i >= 0 {
-		return nil, fmt.Errorf("the source has received %d offsets after finish, which cannot be copied: %w", t.Lag(), jobs[i].stopped)
+func (p *preparer) undoFinish(ctx context.Context, t *observe.Topic, jobs []*copier.Job) ([]*copier.Job, error) {
+	if i := slices.IndexFunc(jobs, func(j *copier.Job) bool { return j.Err() != nil }); i >= 0 {
+		return nil, fmt.Errorf("the source has received %d offsets after finish, which cannot be copied: %w", t.Lag(), jobs[i].Err())
 	}
 	p.findings.Add(assess.Warning, t.Name, "the source has received records after finish, so the topic must be finished again")
 	if err := p.hold(ctx, t); err != nil {
 		return nil, err
 	}
 	return jobs, p.pair.Log.Append(ctx, &state.Finish{Topic: t.Name})
-}
-
-// reconcile finds a batch that an earlier run has stored without noting it, foreign records, and losses on the target.
-func (p *preparer) reconcile(ctx context.Context, to cluster.Bounds, j *job) error {
-	if j.state.Stopped != "" {
-		j.stop(errors.New(j.state.Stopped))
-	}
-	if j.stopped != nil || j.mirror != "" { // nothing else can write to a mirror, and what it loses is copied again
-		return nil
-	}
-	if err := observe.LostHead(j.state, to); err != nil {
-		j.stop(err)
-		return nil
-	}
-	endIsKnown := to.End == j.state.End || to.End == j.checked
-	if j.checked >= 0 && endIsKnown {
-		return nil
-	}
-	tail, err := observe.ReadTail(ctx, p.pair.Target.Within(objectRetries), j.target, j.state, to.End)
-	if err != nil {
-		return err
-	}
-	if j.resending && tail.Copied == nil && errors.Is(tail.Problem, observe.ErrForeign) {
-		return nil // it may be a part of the batch, which the worker finds out
-	}
-	j.checked = to.End
-	j.stopped = tail.Problem
-	if tail.Copied == nil {
-		return nil
-	}
-	return p.pair.Log.Append(ctx, tail.Copied)
 }

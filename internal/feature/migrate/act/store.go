@@ -14,13 +14,15 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
-// This file stores what status and promote cannot find out by themselves.
+// recorder stores what status and promote cannot find out by themselves.
+type recorder struct{ *setup }
 
-// store stores the parts of a verdict that have changed, or whose times are out of date.
-func (r *Run) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict) error {
+// store stores the parts of a verdict that have changed, or whose times are out of date. allCompared says
+// that this review has compared all settings.
+func (r recorder) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict, allCompared bool) error {
 	entries, leftAlone := r.problemEntries(s, v), leftAloneIn(s)
 	for i, t := range s.Topics {
-		if !s.Same || t.State == nil || t.Promoted() || !assess.Copyable(t) {
+		if !s.Same || !isLiveCopy(t) {
 			continue
 		}
 		if complete := v.Topics[i].Complete; complete.Sub(time.UnixMilli(t.State.Complete)) >= 2*r.Interval {
@@ -41,7 +43,8 @@ func (r *Run) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict)
 		entries = append(entries, s.State.Renote("", state.LeftOut, strings.Join(v.LeftOut, "\n"))...)
 	}
 	// Once the lost tail is dealt with and no change waits, the source has rolled nothing back.
-	if r.Follow && r.settingsAt.Equal(s.Began) && s.AllGroupsKnown() && !assess.HasErrors(v.Findings) && r.settings.known {
+	nothingWaits := allCompared && s.AllGroupsKnown() && !assess.HasErrors(v.Findings)
+	if r.Follow && nothingWaits {
 		entries = append(entries, s.State.Renote("", state.LostTail, "")...)
 	}
 	return r.pair.Log.Append(ctx, entries...)
@@ -52,7 +55,7 @@ func leftAloneIn(s *observe.Snapshot) map[string][]string {
 	groups := map[string][]string{}
 	for _, g := range slices.DeleteFunc(slices.Clone(s.Groups), func(g *observe.Group) bool { return g.Known() && !g.Active() }) {
 		for _, t := range s.Topics {
-			if g.Known() && g.Reads(t.Name) || !g.Known() && t.State != nil && slices.Contains(t.State.Groups.LeftAlone, g.Name) {
+			if isLeftAlone(g, t) {
 				groups[t.Name] = append(groups[t.Name], g.Name)
 			}
 		}
@@ -71,9 +74,17 @@ func leftAloneIn(s *observe.Snapshot) map[string][]string {
 	return groups
 }
 
+// isLeftAlone is for a group that is active on the target, or unknown.
+func isLeftAlone(g *observe.Group, t *observe.Topic) bool {
+	if g.Known() {
+		return g.Reads(t.Name)
+	}
+	return t.State != nil && slices.Contains(t.State.Groups.LeftAlone, g.Name)
+}
+
 // problemEntries returns the run's errors and unknown facts, and withdraws those in its scope that have gone.
 // It leaves out the problems that anyone can observe, so that they end with their cause.
-func (r *Run) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entries []state.Entry) {
+func (r recorder) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entries []state.Entry) {
 	stored, current := s.State.Problems, map[string]state.Problem{}
 	for subject := range stored {
 		if r.covers(subject) {
@@ -84,11 +95,12 @@ func (r *Run) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entries []
 		current[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: "finish has not set them; run it again", Temporary: true}
 	}
 	for _, p := range v.Problems {
-		if p.Kind == assess.Stopped || p.Kind == assess.Unknown && (p.Severity == assess.Error || p.Severity != "" && p.Temporary) {
+		reported := p.Severity == assess.Error || p.Severity != "" && p.Temporary
+		if p.Kind == assess.Stopped || p.Kind == assess.Unknown && reported {
 			current[p.Subject] = state.Problem{Subject: p.Subject, Message: p.Message, Temporary: p.Temporary}
 		}
 	}
-	for _, f := range r.Findings.Sorted() { // the order keeps the choice among several errors stable
+	for _, f := range r.findings.Sorted() { // the order keeps the choice among several errors stable
 		if f.Severity == assess.Error {
 			current[f.Subject] = state.Problem{Subject: f.Subject, Message: f.Message}
 		}
@@ -102,7 +114,7 @@ func (r *Run) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entries []
 }
 
 // covers reports whether the subject of a finding is within the run's scope.
-func (r *Run) covers(subject string) bool {
+func (r recorder) covers(subject string) bool {
 	if group, ok := strings.CutPrefix(subject, observe.GroupPrefix); ok {
 		return r.scope.Group(group)
 	}
@@ -112,7 +124,7 @@ func (r *Run) covers(subject string) bool {
 }
 
 // storeSource stores what promote must know of the source. It keeps what is unknown now.
-func (r *Run) storeSource(ctx context.Context, s *observe.Snapshot, acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference]) error {
+func (r recorder) storeSource(ctx context.Context, s *observe.Snapshot, acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference]) error {
 	now := s.State.Source
 	if r.pair.Options.Replica != nil { // it sets every quota that it may
 		now.Quotas = nil
@@ -125,7 +137,9 @@ func (r *Run) storeSource(ctx context.Context, s *observe.Snapshot, acls observe
 	now.DeletedTopics = nil
 	for _, name := range slices.Sorted(maps.Keys(s.State.Topics)) {
 		current, exists := s.Source.Topics[name]
-		if exists && current.ID != s.State.Topics[name].Source || slices.Contains(s.Vanished, name) || !exists && slices.Contains(s.State.Source.DeletedTopics, name) {
+		recreated := exists && current.ID != s.State.Topics[name].Source
+		stillGone := !exists && slices.Contains(s.State.Source.DeletedTopics, name)
+		if recreated || stillGone || slices.Contains(s.Vanished, name) {
 			now.DeletedTopics = append(now.DeletedTopics, name)
 		}
 	}
@@ -133,4 +147,18 @@ func (r *Run) storeSource(ctx context.Context, s *observe.Snapshot, acls observe
 		return nil
 	}
 	return r.pair.Log.Append(ctx, &now)
+}
+
+// storeQuotaProblem stores the run's error about quotas, or that it has none.
+func (r recorder) storeQuotaProblem(ctx context.Context) error {
+	p := state.Problem{Subject: assess.QuotaSubject}
+	for _, f := range r.findings.Sorted() {
+		if f.Severity == assess.Error && f.Subject == assess.QuotaSubject {
+			p.Message = f.Message
+		}
+	}
+	if p.Message == r.pair.State().Problems[assess.QuotaSubject].Message {
+		return nil
+	}
+	return r.pair.Log.Append(ctx, &p)
 }

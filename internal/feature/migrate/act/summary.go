@@ -47,7 +47,10 @@ func (r *Run) Result(err error) (*Summary, error) {
 func (r *Run) summary() *Summary {
 	s := &Summary{
 		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.began).Seconds(),
-		ACLs: r.acls, Quotas: r.quotas, Finished: []string{}, Offsets: r.pair.Offsets(),
+		Finished: []string{}, Offsets: r.pair.Offsets(),
+	}
+	if r.access != nil {
+		s.ACLs, s.Quotas = r.access.acls, r.access.quotas
 	}
 	var all assess.Findings
 	if r.Verdict != nil {
@@ -64,7 +67,9 @@ func (r *Run) summary() *Summary {
 func (r *Run) count(s *Summary) {
 	for i, t := range r.Snapshot.Topics {
 		if t.State != nil && assess.Obstacle(t) == "" {
-			s.Topics, s.Partitions, s.Deleted = s.Topics+1, s.Partitions+len(t.State.Partitions), s.Deleted+r.Verdict.Topics[i].Deleted
+			s.Topics++
+			s.Partitions += len(t.State.Partitions)
+			s.Deleted += r.Verdict.Topics[i].Deleted
 			if !t.State.Applied {
 				s.Unfinished++
 			}

@@ -18,11 +18,11 @@ func TestThrottlingTimesOutOnlyWithoutAnyRecords(t *testing.T) {
 			c.served.Store(time.Now().UnixNano()) // by a clone
 			time.Sleep(20 * time.Second)
 			require.NoError(t, c.Tolerate(&outage, ErrThrottled))
-			require.NoError(t, outage.Lasting())
+			require.NoError(t, outage.Lasting(time.Now()))
 		}
 		time.Sleep(time.Minute)
 		require.NoError(t, c.Tolerate(&outage, ErrThrottled))
-		require.ErrorIs(t, outage.Lasting(), ErrThrottled)
+		require.ErrorIs(t, outage.Lasting(time.Now()), ErrThrottled)
 		time.Sleep(time.Minute)
 		require.ErrorContains(t, c.Tolerate(&outage, ErrThrottled), "consumer_byte_rate")
 	})

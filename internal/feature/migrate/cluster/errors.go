@@ -81,11 +81,13 @@ func (e sideError) Error() string { return e.side + ": " + e.err.Error() }
 func (e sideError) Unwrap() error { return e.err }
 
 // named adds the cluster's name to an error that has none yet.
-func (c *Cluster) named(err error) error {
+func (c *Cluster) named(err error) error { return ofSide(c.Name, err) }
+
+func ofSide(side string, err error) error {
 	if errors.As(err, new(sideError)) {
 		return err
 	}
-	return sideError{c.Name, err}
+	return sideError{side, err}
 }
 
 // Explained joins an error of kadm and the broker's message.

@@ -21,8 +21,8 @@ type Outage struct {
 func (o Outage) Since() time.Time { return o.since }
 
 // Lasting returns the last error of an outage that has lasted for some seconds, or nil.
-func (o Outage) Lasting() error {
-	if time.Since(o.since) < reportEvery {
+func (o Outage) Lasting(now time.Time) error {
+	if now.Sub(o.since) < reportEvery {
 		return nil
 	}
 	return o.last
@@ -34,28 +34,51 @@ const (
 	quotaWindow = 30 * time.Second
 )
 
-// Tolerate returns nil if err is temporary and the outage is within the timeout.
-func (c *Cluster) Tolerate(o *Outage, err error) error {
-	if !Temporary(err) {
-		return c.named(err)
+// Failure is an error of one side.
+type Failure struct {
+	// Side is "source" or "target".
+	Side string
+	Err  error
+	// Served is when a fetch from that side last returned records. It matters only for ErrThrottled.
+	Served time.Time
+}
+
+// Failure returns an error of c as one.
+func (c *Cluster) Failure(err error) Failure {
+	return Failure{Side: c.Name, Err: err, Served: time.Unix(0, c.served.Load())}
+}
+
+// Add returns a failure as err, unless it is temporary and the outage is within the timeout. Zero is no timeout.
+// Every few seconds, it returns a tolerated failure as the report.
+func (o *Outage) Add(now time.Time, f Failure, timeout time.Duration) (report, err error) {
+	if !Temporary(f.Err) {
+		return nil, ofSide(f.Side, f.Err)
 	}
-	now := time.Now()
 	if o.since.IsZero() {
 		o.since, o.reported = now, now
 	}
-	o.last = c.named(err)
+	o.last = ofSide(f.Side, f.Err)
 	// Clones share a quota, so throttling is no outage while any of them gets records.
-	if used := time.Unix(0, c.served.Load()).Add(quotaWindow); errors.Is(err, ErrThrottled) && used.After(o.since) {
+	if used := f.Served.Add(quotaWindow); errors.Is(f.Err, ErrThrottled) && used.After(o.since) {
 		o.since = used
 	}
-	if c.Timeout > 0 && now.Sub(o.since) > c.Timeout {
-		return c.named(&TimeoutError{c.Timeout, err})
+	if timeout > 0 && now.Sub(o.since) > timeout {
+		return nil, ofSide(f.Side, &TimeoutError{timeout, f.Err})
 	}
-	if c.Waiting != nil && now.Sub(o.reported) > reportEvery {
-		o.reported = now
-		c.Waiting(o.last)
+	if now.Sub(o.reported) <= reportEvery {
+		return nil, nil
 	}
-	return nil
+	o.reported = now
+	return o.last, nil
+}
+
+// Tolerate returns nil if err is temporary and the outage is within the timeout.
+func (c *Cluster) Tolerate(o *Outage, err error) error {
+	report, err := o.Add(time.Now(), c.Failure(err), c.Timeout)
+	if report != nil && c.Waiting != nil {
+		c.Waiting(report)
+	}
+	return err
 }
 
 var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}

@@ -112,6 +112,16 @@ func (p *Pair) Clone(c *cluster.Cluster) (*cluster.Cluster, error) {
 	return clone, err
 }
 
+// CloneBoth is Clone for both sides.
+func (p *Pair) CloneBoth() (source, target *cluster.Cluster, err error) {
+	source, err = p.Clone(p.Source)
+	if err != nil {
+		return nil, nil, err
+	}
+	target, err = p.Clone(p.Target)
+	return source, target, err
+}
+
 // ReadState brings the state up to date, if the target has the state topic.
 func (p *Pair) ReadState(ctx context.Context, target cluster.Metadata) error {
 	if p.Log != nil {

@@ -1,4 +1,4 @@
-package act
+package copier
 
 import (
 	"context"
@@ -40,17 +40,11 @@ type batcher struct {
 	blocked bool // a record did not fit into this round
 }
 
-// newBatcher returns a batcher for a size of batches, a target's largest request, and a rate in bytes per second or zero.
-func newBatcher(batchBytes, requestLimit int, rate int64) batcher {
-	round := min(maxRoundBytes, requestLimit/2)
-	if rate > 0 {
-		round = int(min(int64(round), max(rate/(2*workers), 1<<10)))
-	}
-	return batcher{batchBytes: min(batchBytes, round), roundBytes: round, requestLimit: requestLimit}
-}
-
 // reset begins a request, and invalidates the batches of the last one.
-func (b *batcher) reset() { b.buffer, b.used, b.blocked = b.buffer[:0], 0, false }
+func (b *batcher) reset() {
+	b.buffer = b.buffer[:0]
+	b.used, b.blocked = 0, false
+}
 
 func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
 
@@ -67,13 +61,16 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 		count int32
 		free  = b.buffer[len(b.buffer):]
 	)
-	each, maxCount, maxBytes := chunk.Each, int64(math.MaxInt32), b.batchBytes
+	each := chunk.Each
+	maxCount, maxBytes := int64(math.MaxInt32), b.batchBytes
 	if n := len(p.Pending); n > 0 {
-		each, maxCount, maxBytes = chunk.EachToEnd, p.Pending[n-1].Count(), MaxBatchBytes
+		each = chunk.EachToEnd
+		maxCount, maxBytes = p.Pending[n-1].Count(), MaxBatchBytes
 	}
 	if err := each(ctx, func(r *cluster.Record) bool {
 		if count == 0 {
-			if b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes; b.blocked {
+			b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes
+			if b.blocked {
 				return false
 			}
 			base = r.Timestamp
@@ -95,14 +92,16 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 		return batch{}, nil
 	}
 	out.Next, out.size = chunk.Next, b.builder.Size()
-	if out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records); err != nil {
+	out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records)
+	if err != nil {
 		return batch{}, err
 	}
 	if len(out.bytes) > b.requestLimit-RequestOverhead {
 		return batch{}, fmt.Errorf("the record at offset %d takes %d bytes, but the target's requests are limited to %d "+
 			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)
 	}
-	if b.used += out.size; len(out.bytes) <= cap(free) {
+	b.used += out.size
+	if len(out.bytes) <= cap(free) {
 		b.buffer = b.buffer[:len(b.buffer)+len(out.bytes)]
 	}
 	return out, nil

@@ -1,4 +1,4 @@
-package act
+package audit
 
 import (
 	"context"
@@ -8,11 +8,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
+	"github.com/iggykafka/gateway/internal/feature/migrate/act/internal/copier"
+	"github.com/iggykafka/gateway/internal/feature/migrate/act/internal/partition"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // auditScene has two partitions of 15 offsets. Each step compares one offset, in a second.
 type auditScene struct {
@@ -20,8 +25,8 @@ type auditScene struct {
 	t       *testing.T
 	log     *state.Log
 	topic   *observe.Topic
-	jobs    []*job
-	auditor auditor
+	jobs    []*copier.Job
+	auditor *Auditor
 	steps   [2]int
 	// err and mismatch are what the steps of the first partition find, after a whole turn.
 	err      error
@@ -39,9 +44,9 @@ func withAudits(t *testing.T, test func(*testing.T, *auditScene)) {
 			p.Source.Value.Stable = 15
 			s.store(&state.Begin{Partition: p.Name, Next: 15, End: 15, Time: 1})
 		}
-		s.auditor.advance = s.advance
+		s.auditor = New(s.advance)
 		s.restart()
-		defer s.auditor.wait()
+		defer s.auditor.Wait()
 		test(t, s)
 	})
 }
@@ -62,11 +67,12 @@ func (s *auditScene) store(entries ...state.Entry) {
 }
 
 func (s *auditScene) restart() {
-	s.auditor.wait()
+	s.auditor.Wait()
 	s.jobs, s.steps = nil, [2]int{}
 	for _, p := range s.topic.Partitions {
-		j := newJob(p, time.Now())
-		j.confirmed = true
+		config := partition.Config{Source: p.SourceRef(), Target: p.TargetRef(), Mirror: "source", Stored: p.Copy()}
+		j := &copier.Job{Copy: partition.New(time.Now(), config, p.Source.Value, partition.Records)}
+		j.Handle(partition.Checked{Source: p.Source.Value})
 		s.jobs = append(s.jobs, j)
 	}
 }
@@ -76,7 +82,7 @@ func (s *auditScene) turns(n int) {
 	for range n {
 		s.Began = time.Now()
 		for range 2 { // the second finds the turn running
-			s.store(s.auditor.review(s.t.Context(), s.Snapshot, s.jobs)...)
+			s.store(s.auditor.Review(s.t.Context(), s.Snapshot, s.jobs)...)
 		}
 		time.Sleep(25 * time.Second)
 		synctest.Wait()
@@ -110,7 +116,7 @@ func TestComparisonPausesUntilTheTargetRestarts(t *testing.T) {
 		time.Sleep(auditPause)
 		began := stamp()
 		s.topic.Partitions[0].Source.Value.Start = 5
-		s.jobs[1].state.TargetStart = 3
+		s.jobs[1].Stored.TargetStart = 3
 		s.turns(10)
 		require.Equal(t, [2]int{25, 42}, s.steps)
 		require.Equal(t, began, s.compared())
@@ -119,10 +125,10 @@ func TestComparisonPausesUntilTheTargetRestarts(t *testing.T) {
 
 func TestComparisonWaitsForTheCopy(t *testing.T) {
 	withAudits(t, func(t *testing.T, s *auditScene) {
-		s.jobs[0].state.End = 0
+		s.jobs[0].Stored.End = 0
 		s.turns(10)
 		require.Empty(t, s.compared())
-		s.jobs[0].state.End, s.topic.Partitions[0].Source.Value.Stable = 12, 12 // the source has lost the rest
+		s.jobs[0].Stored.End, s.topic.Partitions[0].Source.Value.Stable = 12, 12 // the source has lost the rest
 		s.turns(10)
 		require.Equal(t, [2]int{12, 15}, s.steps)
 		require.NotEmpty(t, s.compared())
@@ -196,26 +202,27 @@ func TestPartitionWithoutATurnKeepsItsError(t *testing.T) {
 }
 
 func TestChangeDuringATurnVoidsItsFindings(t *testing.T) {
-	for name, change := range map[string]func(*job){
-		"copy replaced": func(j *job) { j.state = new(*j.state) },
-		"tail lost":     func(j *job) { j.state.End-- },
-		"unconfirmed":   func(j *job) { j.confirmed = false },
-		"stopped":       func(j *job) { j.stop(errors.New("stopped")) },
-		"stale":         func(j *job) { j.state.Stale = true },
-		"keys unknown":  func(j *job) { j.state.CaughtUp = 0 },
-		"new epoch":     func(j *job) { j.epoch++ },
-		"new policy":    func(j *job) { j.keys.compactedBelow++ },
+	for name, change := range map[string]func(*copier.Job){
+		"copy replaced": func(j *copier.Job) { j.Stored = new(*j.Stored) },
+		"tail lost":     func(j *copier.Job) { j.Stored.End-- },
+		"unconfirmed":   func(j *copier.Job) { j.Handle(partition.SourceListed{}) },
+		"stopped":       func(j *copier.Job) { j.Handle(partition.SourceFailed{Err: errors.New("stopped")}) },
+		"stale":         func(j *copier.Job) { j.Stored.Stale = true },
+		"keys unknown":  func(j *copier.Job) { j.Stored.CaughtUp = 0 },
+		"new epoch":     func(j *copier.Job) { j.Handle(partition.Checked{Source: cluster.Bounds{Epoch: 1}}) },
+		"new policy":    func(j *copier.Job) { j.Handle(partition.CompactionNoted{Below: 1}) },
 	} {
 		withAudits(t, func(t *testing.T, s *auditScene) {
-			whole := dueAudits(s.Snapshot, s.jobs)[0]
+			all := s.auditor.progressOf(s.Snapshot, s.jobs)
+			whole := dueAudits(s.Snapshot, all)[0]
 			failed, different := whole, whole
 			failed.err, different.Mismatch = errors.New("unreadable"), "differs"
-			change(whole.job)
-			require.Empty(t, failed.outcome(s.State), name)
-			require.Empty(t, different.outcome(s.State), name)
-			require.Equal(t, name == "copy replaced" || name == "tail lost", len(whole.outcome(s.State)) == 0, name)
-			if !whole.job.auditable() {
-				require.Len(t, dueAudits(s.Snapshot, s.jobs), 1, name)
+			change(whole.progress.job)
+			require.Empty(t, failed.outcome(time.Now(), s.State), name)
+			require.Empty(t, different.outcome(time.Now(), s.State), name)
+			require.Equal(t, name == "copy replaced" || name == "tail lost", len(whole.outcome(time.Now(), s.State)) == 0, name)
+			if !auditable(whole.progress.job) {
+				require.Len(t, dueAudits(s.Snapshot, all), 1, name)
 			}
 		})
 	}

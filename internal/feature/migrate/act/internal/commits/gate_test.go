@@ -1,0 +1,58 @@
+package commits
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"go.uber.org/goleak"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+var (
+	firstOfOrders = cluster.Partition{Topic: "orders"}
+	ofBilling     = observe.GroupPartition{Group: "billing", Partition: firstOfOrders}
+)
+
+// snapshotOfOrders has one partition, which is copied up to an offset.
+func snapshotOfOrders(began time.Time, copied, end int64) *observe.Snapshot {
+	t := &observe.Topic{
+		Name: "orders", Source: observe.Found(cluster.Topic{}, began),
+		State: &state.Topic{Partitions: map[int32]*state.Partition{0: {Next: copied, End: copied}}},
+	}
+	p := t.AddPartition()
+	p.Source, p.Target, p.Fault = observe.Found(cluster.Bounds{End: end}, began), observe.Found(cluster.Bounds{End: copied}, began), observe.FaultOf(nil, began)
+	return &observe.Snapshot{Began: began, Topics: []*observe.Topic{t}}
+}
+
+func TestCommitsDoNotWaitForTheEndOfARecreatedTopic(t *testing.T) {
+	now := time.Now()
+	g := gate{
+		held: reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: 900}}},
+		mark: &observe.Mark{At: now, Ends: map[cluster.Partition]int64{firstOfOrders: 1000}},
+	}
+	for _, s := range []*observe.Snapshot{snapshotOfOrders(now.Add(-time.Second), 950, 950), snapshotOfOrders(now.Add(time.Second), 950, 1000)} {
+		require.NoError(t, g.admit(t.Context(), nil, s, nil))
+		require.Equal(t, []string{"orders/0"}, assess.Holders(s, g.mark))
+	}
+	require.NoError(t, g.admit(t.Context(), nil, snapshotOfOrders(now.Add(time.Minute), 10, 10), nil))
+	require.Nil(t, g.mark)
+	require.Empty(t, g.passed.offsets, "the held commits belong to the old topic")
+}
+
+func TestNoCommitIsDueBeyondThatOfTheSource(t *testing.T) {
+	g := gate{passed: reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: 8}}}}
+	for onSource, want := range map[int64]int64{9: 8, 3: 3} {
+		offset := observe.Offset{Partition: firstOfOrders, Source: kadm.Offset{At: onSource}, Target: kadm.Offset{At: -1}}
+		due := g.due(snapshotOfOrders(time.Now(), 10, 10), &observe.Group{Name: "billing", Offsets: []observe.Offset{offset}})
+		require.Len(t, due, 1)
+		require.Equal(t, want, due[0].Translated)
+	}
+}
