@@ -22,7 +22,7 @@
 //
 // plan estimates sizes from 16 samples of each topic. It looks for oversized records only in topics whose limit
 // exceeds the target's, unless it has --scan. A topic gets the source's overrides, and its defaults where the
-// target's differ.
+// target's differ. assess/brokerconfigs.go lists the defaults and limits that plan, finish and a replica compare.
 //
 // An ACL that names exactly an unselected topic or group is left out. Denials go first, and if one is refused,
 // no ALLOW is added. To copy a group's offsets again, delete it on the target.

@@ -111,5 +111,5 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 }
 
 func sensitive(subject string) bool {
-	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject}, subject)
+	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject, assess.BrokerSubject}, subject)
 }

@@ -68,6 +68,12 @@ func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) 
 	if err := y.observer.CompareTopics(ctx, s, &settings); err != nil {
 		return settings, err
 	}
+	if all {
+		settings.Brokers, err = y.observer.Brokers(ctx, s.Source, s.Target, assess.BrokerConfigNames())
+		if err != nil {
+			return settings, err
+		}
+	}
 	// This finds what an operator has adopted or accepted, and fails if the listings may be newer than a promotion.
 	return settings, y.pair.Log.Refresh(ctx)
 }

@@ -19,6 +19,7 @@ const (
 	QuotaSubject  = "quotas"
 	UserSubject   = "SCRAM users"
 	ConfigSubject = "dynamic configs"
+	BrokerSubject = "broker configs"
 )
 
 // selection adds the topics that have vanished, and the patterns that match none.
@@ -126,9 +127,11 @@ func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.F
 // ReplicaDifferences returns the differences that only a replica inside the target can find. status may be nil.
 func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	for _, p := range cmp.Or(status, new(replicastatus.Status)).Problems {
+		onlyReplica := p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject == BrokerSubject
+		commandsFind := p.Subject == ACLSubject || p.Subject == GroupsSubject
 		if p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept) {
 			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
-		} else if p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject != ACLSubject && p.Subject != GroupsSubject && p.Difference {
+		} else if onlyReplica || p.Difference && !commandsFind {
 			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))
 		}
 	}

@@ -60,6 +60,8 @@ func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	r.Quotas = follow(r, accessKind[observe.Quota](r, QuotaSubject, observe.QuotaKeys), s.Quotas.Presence, s.Quotas.Value.Comparison)
 	r.users(s.Users)
 	r.topics(s.Topics)
+	s.Defaults.Value.Settings = r.withoutRemedies(s)
+	r.brokers(s)
 	r.configs(observe.DefaultKeys, s.Defaults, nil)
 	r.topicConfigs(s)
 	r.configs(observe.GroupKeys, s.GroupConfigs, nil)

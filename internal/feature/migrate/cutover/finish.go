@@ -48,7 +48,7 @@ type finisher struct {
 // Finish copies what is left, and gives each topic that is then safe the source's configs, or promotes it.
 // The summary is nil if it has changed nothing.
 func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) {
-	source, _, err := p.Open(ctx)
+	source, target, err := p.Open(ctx)
 	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
 		return nil, err
 	}
@@ -61,6 +61,9 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.Log.Refresh(ctx)); err != nil {
 			return nil, err
 		}
+	}
+	if err := f.warnOfDefaults(ctx, source, target); err != nil {
+		return nil, err
 	}
 	scope, generation := p.RunsScope(), p.State().Generation()
 	if o.Wait {
@@ -77,6 +80,20 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 		err = conclude(ctx, p, f.previous, &f.Findings)
 	}
 	return f.result(source, err)
+}
+
+// warnOfDefaults repeats those of the plan's differences between the clusters that can delete records.
+func (f *finisher) warnOfDefaults(ctx context.Context, source, target cluster.Metadata) error {
+	brokers, err := f.Observer.Brokers(ctx, source, target, assess.BrokerConfigNames())
+	if err != nil {
+		return err
+	}
+	for _, d := range assess.CompareBrokers(brokers) {
+		if d.Deletes {
+			f.Findings.Put(d.Finding())
+		}
+	}
+	return nil
 }
 
 func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {

@@ -25,6 +25,8 @@ type Settings struct {
 	Users                                Fact[UserComparison]
 	Topics                               Fact[Comparison[TopicShape]]
 	Defaults, GroupConfigs, TopicConfigs Fact[Comparison[Config]]
+	// Brokers is empty unless it was read.
+	Brokers Brokers
 }
 
 // Settings compares the ACLs and quotas and, if all is set, also the users and the configs.

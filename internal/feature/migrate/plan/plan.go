@@ -94,7 +94,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	p.findings.Put(p.verdict.Findings...)
 	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets(), LeftOut: p.verdict.LeftOut}
 	for _, step := range []func(context.Context, *Plan) error{
-		p.topicPermissions, p.pluginRefusals, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users,
+		p.topicPermissions, p.pluginRefusals, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users, p.brokers,
 	} {
 		if err := step(ctx, plan); err != nil {
 			return nil, err
@@ -322,6 +322,18 @@ func (p *planner) access(ctx context.Context, plan *Plan) error {
 	}
 	_, err = target.BatchLimit(ctx, act.MaxBatchBytes, &p.findings)
 	return err
+}
+
+// brokers reports the defaults and limits that differ.
+func (p *planner) brokers(ctx context.Context, _ *Plan) error {
+	brokers, err := p.observer.Brokers(ctx, p.snapshot.Source, p.snapshot.Target, assess.BrokerConfigNames())
+	if err != nil {
+		return err
+	}
+	for _, d := range assess.CompareBrokers(brokers) {
+		p.findings.Put(d.Finding())
+	}
+	return nil
 }
 
 // users reports the SCRAM users that the target lacks. No broker reveals their credentials.

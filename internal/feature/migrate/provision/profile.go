@@ -70,7 +70,7 @@ func (p *Profile) readBroker(ctx context.Context, broker int32) error {
 	}
 	if limit, err := strconv.Atoi(values["socket.request.max.bytes"]); err == nil && limit > 0 {
 		p.RequestLimit = limit
-		p.Gateway = values["num.network.threads"] == "" // every Kafka broker has both
+		p.Gateway = values.OfGateway()
 	}
 	return nil
 }

@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// BrokerConfigs are those of one broker. Its Overrides are the dynamic configs that are set for it alone.
+type BrokerConfigs struct {
+	ID int32
+	Description
+}
+
+// DescribeBrokers returns the named configs of some brokers, in the order of their IDs. Each broker knows only
+// its own, so it asks all at once. It retries, and its error is fatal.
+func (c *Cluster) DescribeBrokers(ctx context.Context, ids []int32, names []string) ([]BrokerConfigs, error) {
+	all := make([]BrokerConfigs, len(ids))
+	err := c.Retry(ctx, func() (err error) {
+		var asking sync.WaitGroup
+		for i, id := range slices.Sorted(slices.Values(ids)) {
+			if all[i].Configs == nil {
+				asking.Go(func() { all[i] = BrokerConfigs{id, c.describeBroker(ctx, id, names)} })
+			}
+		}
+		asking.Wait()
+		for _, b := range all {
+			err = cmp.Or(err, b.Err)
+		}
+		return err
+	})
+	if Fatal(ctx, err) {
+		return nil, err
+	}
+	return all, nil
+}
+
+func (c *Cluster) describeBroker(ctx context.Context, id int32, names []string) Description {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: names}}
+	resp, err := req.RequestWith(ctx, c.broker(id))
+	if err == nil && len(resp.Resources) == 0 {
+		err = errOmitted
+	}
+	if err != nil {
+		return Description{Err: c.named(fmt.Errorf("broker %d: %w", id, err))}
+	}
+	r := resp.Resources[0]
+	if err := Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
+		return Description{Err: c.named(Needing(err, "DESCRIBE_CONFIGS on the cluster"))}
+	}
+	d := c.description(r)
+	for _, config := range r.Configs {
+		if config.Source == kmsg.ConfigSourceDynamicBrokerConfig {
+			d.Overrides[config.Name] = d.Configs[config.Name]
+		}
+	}
+	return d
+}
+
+// GatewayTraits are the configs that OfGateway needs. Every Kafka broker has both, and a gateway only the first.
+var GatewayTraits = []string{"socket.request.max.bytes", "num.network.threads"}
+
+// OfGateway reports whether the configs of a broker are those of a gateway.
+func (c Configs) OfGateway() bool { return c[GatewayTraits[0]] != "" && c[GatewayTraits[1]] == "" }
