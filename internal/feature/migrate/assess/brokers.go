@@ -103,7 +103,7 @@ func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
 	}
 	message += "; "
 	if c.key == "" && c.canDelete(source.value, target.value) {
-		message += "if the target's other topics may lose records by it, "
+		message += "the source's value can delete records of the target's other topics, so check those and then "
 	}
 	return BrokerDifference{Name: c.name, Message: message + c.remedy(target.broker, source.value), Deletes: deletes}
 }

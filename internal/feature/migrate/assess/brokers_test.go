@@ -37,7 +37,7 @@ func TestBrokerDifferences(t *testing.T) {
 		{"", "", "", false},
 		{"log.retention.ms log.retention.hours=-1", "", "Terraform.*--set log.retention.ms=-1$", true},
 		{"log.retention.ms log.retention.minutes=2 log.retention.hours=1", "log.retention.ms=120000", "", false},
-		{"log.retention.hours=1", "log.retention.ms=-1", "other topics may lose records.*--set log.retention.ms=10$", false},
+		{"log.retention.hours=1", "log.retention.ms=-1", "other topics, so check.*--set log.retention.ms=10$", false},
 		{"log.retention.bytes=-2", "log.retention.bytes=-1", "", false},
 		{"log.retention.bytes=11", "", "--set log.retention.bytes=11$", true},
 		{"log.cleanup.policy=delete,compact", "log.cleanup.policy=compact,delete", "", false},
