@@ -28,7 +28,8 @@ func snapshotOfOrders(began time.Time, copied, end int64) *observe.Snapshot {
 		State: &state.Topic{Partitions: map[int32]*state.Partition{0: {Next: copied, End: copied}}},
 	}
 	p := t.AddPartition()
-	p.Source, p.Target, p.Fault = observe.Found(cluster.Bounds{End: end}, began), observe.Found(cluster.Bounds{End: copied}, began), observe.FaultOf(nil, began)
+	p.Source, p.Target = observe.Found(cluster.Bounds{End: end}, began), observe.Found(cluster.Bounds{End: copied}, began)
+	p.Fault = observe.FaultOf(nil, began)
 	return &observe.Snapshot{Began: began, Topics: []*observe.Topic{t}}
 }
 
