@@ -10,7 +10,7 @@ var poolMutants = []mutant{
 		always, "not copied once: ",
 	},
 	{
-		"pool: a marker counts as input", "HadRecords",
+		"pool: a marker counts as input", "hadRecords",
 		"|| !batch.Control() ||", "|| true ||",
 		always, "needless refusals: ",
 	},

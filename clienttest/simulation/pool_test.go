@@ -58,6 +58,12 @@ func simulatePool(t *testing.T, seed uint64) {
 		a.Settle()
 		time.Sleep(10 * time.Second)
 		a.feed(2)
+		if backlog == 0 && round%2 == 1 { // the first consumer fetches new records before it learns of the restart
+			a.feed(1)
+			held = a.uncommitted()
+			forgotten := &pooledConsumer{pooledApp: a, id: "first"}
+			require.NotZero(t, forgotten.sendHeartbeat(1).ErrorCode)
+		}
 
 		second := &pooledConsumer{pooledApp: a, id: "second"}
 		if random.IntN(3) > 0 {
@@ -67,7 +73,7 @@ func simulatePool(t *testing.T, seed uint64) {
 		}
 		first := &pooledConsumer{pooledApp: a, id: "first"}
 		first.join()
-		if backlog > 0 {
+		if len(held) > 0 {
 			if open == nil {
 				open = a.begin(held)
 			}
@@ -76,7 +82,7 @@ func simulatePool(t *testing.T, seed uint64) {
 		for len(a.uncommitted()) > 0 {
 			first.copyNext(1)
 		}
-		require.LessOrEqual(t, max(first.refusals, second.refusals), min(backlog, 1), "needless refusals: in round %d", round)
+		require.LessOrEqual(t, max(first.refusals, second.refusals), min(len(held), 1), "needless refusals: in round %d", round)
 	}
 	a.checkOutput()
 }
@@ -84,11 +90,11 @@ func simulatePool(t *testing.T, seed uint64) {
 // pooledApp copies one partition. Like Spring Kafka, it takes each transaction's producer from a queue.
 type pooledApp struct {
 	*sim.Deployment
-	t       *testing.T
-	ctx     context.Context
-	feeder  *kgo.Client
-	idle    []*kgo.Client
-	input   []*kgo.Record
+	t      *testing.T
+	ctx    context.Context
+	feeder *kgo.Client
+	idle   []*kgo.Client
+	input  []*kgo.Record
 }
 
 func newPooledApp(t *testing.T, d *sim.Deployment, producers int) *pooledApp {
@@ -172,15 +178,19 @@ type pooledConsumer struct {
 func (c *pooledConsumer) join() { c.heartbeat(0) }
 
 func (c *pooledConsumer) heartbeat(epoch int32) {
+	result := c.sendHeartbeat(epoch)
+	require.NoError(c.t, kerr.ErrorForCode(result.ErrorCode))
+	c.epoch = result.MemberEpoch
+}
+
+func (c *pooledConsumer) sendHeartbeat(epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
 	request := &kmsg.ConsumerGroupHeartbeatRequest{
 		Version: 1, Group: poolGroup, MemberID: c.id, MemberEpoch: epoch, RebalanceTimeoutMillis: 60_000,
 		SubscribedTopicNames: []string{poolInput}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 	response, err := c.Controller().Call(c.ctx, request)
 	require.NoError(c.t, err)
-	result := response.(*kmsg.ConsumerGroupHeartbeatResponse)
-	require.NoError(c.t, kerr.ErrorForCode(result.ErrorCode))
-	c.epoch = result.MemberEpoch
+	return response.(*kmsg.ConsumerGroupHeartbeatResponse)
 }
 
 // copyNext copies some records in one transaction, with as many attempts as that takes.

@@ -13,6 +13,8 @@ import (
 type Coordinator struct {
 	*host.Host
 	advice *advice // nil without a log
+	// onUnknownMember may be nil. It is a pointer so that a Coordinator is comparable.
+	onUnknownMember *func(group string)
 }
 
 var _ coordinator.Coordinator = (*Coordinator)(nil)

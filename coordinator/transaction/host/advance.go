@@ -32,7 +32,7 @@ func (h *Host) transition(ctx context.Context, e *entry, next *state.State) tran
 	// input tracks whether the producer may be processing records that it consumed before the
 	// gateway restarted. Committing their offsets could break exactly-once processing.
 	for _, rewound := range e.input.advance(next) {
-		h.evidence.trust(rewound, time.Now())
+		h.evidence.Load().trust(rewound, time.Now())
 	}
 	return h.finishOutstanding(ctx, e)
 }

@@ -43,7 +43,8 @@
 //   - Has a producer from before the restart, and sends an offset for a partition in which the group had
 //     uncommitted records then: Refused until its consumer has aborted once, with any producer. Later than
 //     transactions.max_timeout after the restart, refused only if another client has committed or sent an
-//     offset for the partition since.
+//     offset for the partition since. Records also count if they arrived, or the transaction began, before
+//     a consumer of the group was told that it has lost its membership.
 //   - Sends an offset for a partition without such records: Refused only if another consumer has evidently
 //     processed the same new records, and one of the two may not have noticed the restart.
 //   - Sends an offset for a partition whose offset has been pending since before the restart: Refused.

@@ -10,56 +10,46 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// Inputs tells a host which records applications may have read before it started.
-type Inputs interface {
-	// Snapshot notes where all partitions end now. The host calls it at most once, and it must
-	// return within a few seconds.
-	Snapshot(ctx context.Context)
-	// HadRecords reports whether a partition had a record at or after an offset at the time of the
-	// snapshot. It is called only after Snapshot has returned.
-	HadRecords(ctx context.Context, p transaction.Partition, from int64) (bool, error)
-}
-
-// UseInputs must be called before the host starts. Without it, the host assumes that every partition
-// had uncommitted records at the restart; see "Stale offsets" in the package's documentation.
-func (h *Host) UseInputs(inputs Inputs) { h.inputs = inputs }
-
-const (
-	// maxEvidence bounds the consumers, and the partitions of groups, that are remembered. Forgetting
-	// one can cost another refusal.
-	maxEvidence = 1 << 16
-	// snapshotWait is how long a start waits for the snapshot. Records that arrive before it is
-	// complete may count as old.
-	snapshotWait = time.Second
-)
+// maxEvidence bounds the consumers, the groups and their partitions that are remembered. Forgetting
+// one can cost another refusal.
+const maxEvidence = 1 << 16
 
 // The keys are hashes, because the IDs in them can have 32 KiB each.
 type (
 	consumerKey uint64
+	groupKey    uint64
 	inputKey    uint64 // a group and a partition
 )
 
 // evidence holds what is known about consumers and their partitions since the restart; see restart.go.
 type evidence struct {
-	restart     time.Time
-	inputs      Inputs        // may be nil
-	snapshotted chan struct{} // closed when the snapshot is complete
-	seed        maphash.Seed
+	restart   time.Time
+	atRestart *snapshot
+	seed      maphash.Seed
 
-	mu sync.Mutex
+	mu        sync.Mutex
+	snapshots snapshots
+	losses    map[groupKey]loss
 	// trusted holds the time from which each consumer has had no old input.
 	trusted    *simplelru.LRU[consumerKey, time.Time]
 	partitions *simplelru.LRU[inputKey, *groupInput]
+}
+
+// loss is the last time that a consumer of a group was told that it has lost its membership.
+type loss struct {
+	at   time.Time
+	ends *snapshot
 }
 
 // groupInput is one group's progress in one partition.
 type groupInput struct {
 	// from is at most the committed offset at the restart.
 	from int64
-	// caughtUp is set once it is known that no record followed that offset.
-	caughtUp bool
+	// caughtUp is a snapshot in which no record follows that offset, or nil.
+	caughtUp *snapshot
 	// last is the latest offset that was accepted, or nil.
 	last *sending
 }
@@ -67,33 +57,47 @@ type groupInput struct {
 // sending is one offset of a request.
 type sending struct {
 	consumer consumerKey
+	member   bool // the request names a member
 	offset   int64
 	began    time.Time // the start of its transaction
 	trusted  bool      // its consumer holds no input from before the restart
 }
 
-func newEvidence(restart time.Time, inputs Inputs) *evidence {
+func newEvidence(restart time.Time, inputs Inputs, background *tasks.Group) *evidence {
 	trusted, _ := simplelru.NewLRU[consumerKey, time.Time](maxEvidence, nil) // fails only without a size
 	partitions, _ := simplelru.NewLRU[inputKey, *groupInput](maxEvidence, nil)
-	return &evidence{
-		restart: restart, inputs: inputs, snapshotted: make(chan struct{}), seed: maphash.MakeSeed(),
-		trusted: trusted, partitions: partitions,
+	v := &evidence{
+		restart: restart, seed: maphash.MakeSeed(), snapshots: snapshots{inputs: inputs, tasks: background},
+		losses: map[groupKey]loss{}, trusted: trusted, partitions: partitions,
+	}
+	v.atRestart = v.snapshots.request()
+	return v
+}
+
+// awaitSnapshot waits for the snapshot of the restart, for at most snapshotWait.
+func (v *evidence) awaitSnapshot(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, snapshotWait)
+	defer cancel()
+	v.atRestart.await(ctx)
+}
+
+// noteLoss records that a consumer may have been reading until now with a membership from before the restart.
+func (v *evidence) noteLoss(group string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	key := groupKey(maphash.String(v.seed, group))
+	if _, ok := v.losses[key]; ok || len(v.losses) < maxEvidence {
+		v.losses[key] = loss{at: time.Now(), ends: v.snapshots.request()}
 	}
 }
 
-func (v *evidence) snapshot(ctx context.Context) {
-	defer close(v.snapshotted)
-	if v.inputs != nil {
-		v.inputs.Snapshot(ctx)
+// lastLoss has the snapshot of the restart if no consumer of the group has been told; mu is held.
+func (v *evidence) lastLoss(group string) loss {
+	last, ok := v.losses[groupKey(maphash.String(v.seed, group))]
+	if !ok && len(v.losses) < maxEvidence {
+		last.ends = v.atRestart
 	}
-}
-
-// awaitSnapshot waits for the snapshot, for at most snapshotWait.
-func (v *evidence) awaitSnapshot() {
-	select {
-	case <-v.snapshotted:
-	case <-time.After(snapshotWait):
-	}
+	return last
 }
 
 // consumerOf identifies the consumer that has read a partition for a request. One that assigns itself
@@ -178,25 +182,26 @@ func (v *evidence) overlaps(group string, p transaction.Partition, sent sending,
 	return overlap
 }
 
-// hadInput reports whether a group may have had uncommitted records in a partition at the restart.
-func (v *evidence) hadInput(ctx context.Context, group string, p transaction.Partition) bool {
+// hadInput reports whether an untrusted consumer may have read a transaction's input before it learned
+// of the restart.
+func (v *evidence) hadInput(ctx context.Context, group string, p transaction.Partition, sent sending) bool {
 	v.mu.Lock()
-	in := v.input(group, p, state.Committed{})
-	caughtUp := in.caughtUp
+	in, lost := v.input(group, p, state.Committed{}), v.lastLoss(group)
+	passed := sent.member && in.last != nil && in.last.consumer == sent.consumer && !in.last.trusted
+	caughtUp := in.caughtUp != nil && in.caughtUp == lost.ends
 	v.mu.Unlock()
-	if caughtUp || v.inputs == nil {
-		return !caughtUp
-	}
-	select {
-	case <-v.snapshotted:
-	case <-ctx.Done():
+	switch {
+	case passed: // it was a current member then, so a later loss is another consumer's
+		return false
+	case sent.began.Before(lost.at): // the input may be from a partition that it no longer has, and does not name
 		return true
-	}
-	if had, err := v.inputs.HadRecords(ctx, p, in.from); had || err != nil {
+	case caughtUp:
+		return false
+	case lost.ends.mayHaveRecords(ctx, p, in.from):
 		return true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	in.caughtUp = true
+	in.caughtUp = lost.ends
 	return false
 }

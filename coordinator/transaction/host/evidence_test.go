@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,22 +15,35 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 )
 
-// logEnd is the host.Inputs of partitions that ended at that offset. A negative one is unknown.
+// logEnd is where all partitions end. A negative one is unknown.
 type logEnd int64
 
-func (logEnd) Snapshot(context.Context) {}
-
-func (end logEnd) HadRecords(_ context.Context, _ transaction.Partition, from int64) (bool, error) {
+func (end logEnd) hadRecords(_ context.Context, _ transaction.Partition, from int64) (bool, error) {
 	if end < 0 {
 		return false, errors.New("unavailable")
 	}
 	return from < int64(end), nil
 }
 
-// pool hands out producers from before a restart in turn.
+// pool hands out producers from before a restart in turn. It is also the host.Inputs.
 type pool struct {
 	*fixture
-	idle []transaction.OffsetsRequest
+	idle   []transaction.OffsetsRequest
+	end    atomic.Int64
+	notify func(group string)
+}
+
+func (p *pool) OnUnknownMember(notify func(string)) { p.notify = notify }
+
+func (p *pool) Snapshot(context.Context) func(context.Context, transaction.Partition, int64) (bool, error) {
+	return logEnd(p.end.Load()).hadRecords
+}
+
+// loseMember lets a consumer learn of the restart when the partitions have grown to end.
+func (p *pool) loseMember(group string, end int64) {
+	p.end.Store(end)
+	p.notify(group)
+	p.wait(time.Second)
 }
 
 // restartWithPool restarts the host when the group has committed offset 10.
@@ -42,7 +56,8 @@ func (f *fixture) restartWithPool(end logEnd) *pool {
 	f.wait(time.Second)
 	require.NoError(f, f.host.Stop(f.Context()))
 	f.host = host.New(f.cfg, f.store, zap.NewNop())
-	f.host.UseInputs(end)
+	p.end.Store(int64(end))
+	f.host.UseInputs(p)
 	require.NoError(f, f.host.Start(f.Context()))
 	f.Cleanup(func() { require.NoError(f, f.host.Stop(context.Background())) })
 	return p
@@ -130,5 +145,41 @@ func TestTwoConsumersOfNewRecords(t *testing.T) {
 		require.False(f, slow("b", 20), "it began before the other's commit")
 		require.False(f, p.begin()("c", 15), "its records are committed")
 		require.True(f, p.begin()("c", 15), "it has rewound")
+	})
+}
+
+func TestRecordsAreOldUntilTheConsumerLearnsOfTheRestart(t *testing.T) {
+	for end, want := range map[int64]int{10: 0, 11: 1} {
+		run(t, func(f *fixture) {
+			p := f.restartWithPool(10)
+			require.False(f, p.begin()("forgotten", 10))
+			p.idle = p.idle[:3] // without the producer that has aborted
+			p.loseMember(group, end)
+			p.loseMember("another group", 20)
+			require.Equal(f, want, p.refusals("a"), "log end %d", end)
+			p.loseMember(group, 30)
+			require.Zero(f, p.refusals("a"), "that was another consumer")
+			require.Equal(f, 1, p.refusals("b"))
+		})
+	}
+}
+
+func TestTransactionThatSpansALostMembershipIsRefused(t *testing.T) {
+	run(t, func(f *fixture) {
+		p := f.restartWithPool(10)
+		finish := p.begin()
+		p.loseMember(group, 10)
+		require.False(f, finish("a", 11))
+		require.Zero(f, p.refusals("a"))
+	})
+}
+
+func TestLossWithoutASnapshotCostsOneRefusal(t *testing.T) {
+	run(t, func(f *fixture) {
+		p := f.restartWithPool(10)
+		for range 40 {
+			p.loseMember(group, 10)
+		}
+		require.Equal(f, 1, p.refusals("a"))
 	})
 }

@@ -56,7 +56,7 @@ type Host struct {
 	// started is when the states were loaded. It is set before the flag loaded becomes true.
 	started time.Time
 	// evidence is set with started. It stays nil if no state was loaded.
-	evidence *evidence
+	evidence atomic.Pointer[evidence]
 	// epochsUnchecked is set until the producer epochs in the loaded states have been compared with
 	// those that the partitions have seen.
 	epochsUnchecked bool
@@ -96,8 +96,8 @@ func (h *Host) Start(ctx context.Context) error {
 	if errors.Is(err, format.ErrNewer) {
 		return err
 	}
-	if h.evidence != nil {
-		h.evidence.awaitSnapshot()
+	if v := h.evidence.Load(); v != nil {
+		v.awaitSnapshot(ctx)
 	}
 	h.mayHaveOrphans.Store(err != nil)
 	h.tasks.Go(func(context.Context) { h.recoverAndRepair(err) })
@@ -181,8 +181,7 @@ func (h *Host) load(ctx context.Context) error {
 	}
 	h.started, h.epochsUnchecked = time.Now(), len(states) > 0
 	if len(states) > 0 {
-		h.evidence = newEvidence(h.started, h.inputs)
-		h.tasks.Go(h.evidence.snapshot)
+		h.evidence.Store(newEvidence(h.started, h.inputs, h.tasks))
 	}
 	// Install the states oldest first, because the table evicts idle IDs in the order in which they
 	// were added.

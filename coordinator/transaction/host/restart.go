@@ -29,10 +29,15 @@ import (
 // Refusals must be rare, however. Spring Kafka takes another producer from a pool for each attempt, and
 // skips a record after ten. Other frameworks exit at the first. So a refusal needs evidence, which is
 // that the partition had uncommitted records at the restart, and it is the consumer that an abort clears.
+//
+// For a consumer, the restart lasts until it is told that its group does not know it, because it keeps
+// fetching until then. It then rejoins, and reads the same records again from the committed offset. If the
+// application keeps its transaction open meanwhile, that has the results twice, and names a valid member.
+// So the records that arrive until a group's last consumer has been told count as old too.
 
 var (
 	errOpenAtRestart = errors.New("the transaction was open when the gateway restarted and lost its groups")
-	errOldInput      = errors.New("the consumer may have read these records before the gateway restarted and lost its groups")
+	errOldInput      = errors.New("the consumer may have read these records before it learned that the gateway restarted and lost its groups")
 	errTwoConsumers  = errors.New("a partition has had two consumers since the gateway restarted and lost its groups")
 )
 
@@ -110,11 +115,11 @@ type inputCheck struct {
 // newInputCheck returns the check of a request that leads to the state next. It returns false if
 // the group survives restarts, or if no producer is older than the restart.
 func (h *Host) newInputCheck(e *entry, r transaction.OffsetsRequest, next *state.State) (inputCheck, bool) {
-	if !r.VolatileGroup || h.evidence == nil {
+	if !r.VolatileGroup || h.evidence.Load() == nil {
 		return inputCheck{}, false
 	}
 	return inputCheck{
-		request: r, producer: &e.input, evidence: h.evidence, pending: &h.pending,
+		request: r, producer: &e.input, evidence: h.evidence.Load(), pending: &h.pending,
 		began: next.Started, late: time.Since(h.started) >= h.cfg.MaxTimeout,
 	}, true
 }
@@ -138,7 +143,7 @@ func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition
 			conflict = errTwoConsumers
 		}
 		switch {
-		case conflict != nil, sent.trusted, !c.evidence.hadInput(ctx, group, o.Partition):
+		case conflict != nil, sent.trusted, !c.evidence.hadInput(ctx, group, o.Partition, sent):
 		case !c.late:
 			conflict = errOldInput
 		case pending[o.Partition], c.evidence.sinceRestart(committed[o.Partition]):
@@ -151,7 +156,7 @@ func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition
 func (c inputCheck) sending(o transaction.Offset) sending {
 	consumer := c.evidence.consumerOf(c.request, o.Partition)
 	trusted := c.producer.status <= inputRewound || c.late && c.producer.accepted || c.evidence.trusts(consumer, c.began)
-	return sending{consumer: consumer, offset: o.Offset, began: c.began, trusted: trusted}
+	return sending{consumer: consumer, member: c.request.MemberID != "", offset: o.Offset, began: c.began, trusted: trusted}
 }
 
 // noteRefusal records whose input the producer's abort will discard. A member that the group does not

@@ -51,6 +51,9 @@ var (
 	_ transaction.ExpiryCounter = (*forwarder)(nil)
 )
 
+// UseInputs is [host.Host.UseInputs].
+func (f *forwarder) UseInputs(inputs host.Inputs) { f.host.UseInputs(inputs) }
+
 func newForwarder(h *host.Host, r roles.Roles, peers *peer.Node) *forwarder {
 	f := &forwarder{h, r, router.Router{Roles: r, Peers: peers, Timeout: peerTimeout, Wait: router.MoveTime}}
 	addMethod.Handle(peers, f.addHere)

@@ -7,7 +7,9 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 )
@@ -20,8 +22,35 @@ const (
 	markerBytes = 16 << 10
 )
 
-// inputs implements host.Inputs on a backend.
+// volatileGroups is a group coordinator that forgets its members, and reports when they find out.
+type volatileGroups interface {
+	OnUnknownMember(notify func(group string))
+}
+
+// inputs implements host.Inputs.
 type inputs struct {
+	volatileGroups
+	backend backend.Backend
+}
+
+// connectInputs does nothing for other coordinators. Their groups survive a restart, or else the host
+// assumes that every consumer has old input.
+func connectInputs(p gatewayParams) {
+	txns, usesInputs := p.Coordinator.(interface{ UseInputs(host.Inputs) })
+	groups, isVolatile := coordinator.As[volatileGroups](p.Groups)
+	if usesInputs && isVolatile && p.Backend != nil {
+		txns.UseInputs(inputs{groups, p.Backend})
+	}
+}
+
+func (in inputs) Snapshot(ctx context.Context) func(context.Context, transaction.Partition, int64) (bool, error) {
+	ends := &inputEnds{backend: in.backend}
+	ends.read(ctx)
+	return ends.hadRecords
+}
+
+// inputEnds holds the bounds of all partitions at one time.
+type inputEnds struct {
 	backend backend.Backend
 	topics  map[uuid.UUID][]snapshotBounds // by partition index
 	err     error                          // why the topics are unknown
@@ -32,7 +61,7 @@ type snapshotBounds struct {
 	err error
 }
 
-func (in *inputs) Snapshot(ctx context.Context) {
+func (in *inputEnds) read(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, inputsTimeout)
 	defer cancel()
 	topics, err := in.backend.AllTopics(ctx)
@@ -55,7 +84,7 @@ func (in *inputs) Snapshot(ctx context.Context) {
 	_ = workers.Wait() // each partition has its own error
 }
 
-func (in *inputs) bounds(ctx context.Context, p backend.Partition) snapshotBounds {
+func (in *inputEnds) bounds(ctx context.Context, p backend.Partition) snapshotBounds {
 	if err := ctx.Err(); err != nil {
 		return snapshotBounds{err: err}
 	}
@@ -63,9 +92,9 @@ func (in *inputs) bounds(ctx context.Context, p backend.Partition) snapshotBound
 	return snapshotBounds{bounds, err}
 }
 
-// HadRecords does not count transaction markers: most applications commit the offset after their last
+// hadRecords does not count transaction markers: most applications commit the offset after their last
 // record, which is that of its marker. A gap counts, because compaction may have made it since.
-func (in *inputs) HadRecords(ctx context.Context, p transaction.Partition, from int64) (bool, error) {
+func (in *inputEnds) hadRecords(ctx context.Context, p transaction.Partition, from int64) (bool, error) {
 	partitions := in.topics[p.Topic]
 	if int(p.Index) >= len(partitions) {
 		return false, in.err

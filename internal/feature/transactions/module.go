@@ -27,6 +27,7 @@ type gatewayParams struct {
 }
 
 func attach(p gatewayParams) dispatch.Values {
+	connectInputs(p)
 	logs, _ := backend.As[backend.Transactions](p.Backend)
 	groups, _ := coordinator.As[coordinator.ConsumerGroups](p.Groups)
 	return (&txnapi.Gateway{Coordinator: p.Coordinator, Groups: groups, Topics: p.Backend, Logs: logs}).Attach
@@ -35,7 +36,6 @@ func attach(p gatewayParams) dispatch.Values {
 type params struct {
 	fx.In
 	Config    transaction.Config    `optional:"true"`
-	Groups    coordinator.Config    `optional:"true"`
 	Backend   backend.Backend       `optional:"true"`
 	Promotion coordinator.Promotion `optional:"true"`
 	Peers     *peer.Node            `optional:"true"`
@@ -53,9 +53,6 @@ func provide(p params) transaction.Coordinator {
 	}
 	h := host.New(p.Config, store, p.Log.Named("transactions"))
 	h.Exclude(measureOutages(p))
-	if p.Groups.Coordinator != "durable" { // its groups survive a restart, so the snapshot would be wasted
-		h.UseInputs(&inputs{backend: p.Backend})
-	}
 	if p.Promotion == nil {
 		p.Lifecycle.Append(fx.StartStopHook(h.Start, h.Stop))
 		return h
