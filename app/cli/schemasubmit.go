@@ -97,6 +97,7 @@ func (s *schemaCommands) create() *cobra.Command {
 	compatibility := c.Flags().String("compatibility", "", "set the subject's compatibility `level` first, such as FULL or NONE")
 	c.RunE = s.writing(func(ctx context.Context, c *cobra.Command, registry *schemas.Registry, args []string) (result, error) {
 		v, err := file.read(c, args)
+		written := schemas.ContentOf(v.Type, schemas.FixLineEnds(v.Text))
 		if err == nil && *compatibility != "" {
 			var level sr.CompatibilityLevel
 			if level.UnmarshalText([]byte(strings.ToUpper(*compatibility))) != nil {
@@ -108,6 +109,9 @@ func (s *schemaCommands) create() *cobra.Command {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if written.Distance(schemas.ContentOf(v.Type, v.Text)) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when a subject is read-only or has a later, incompatible version; see \"schemas get --id %[1]d\"\n", v.ID)
 		}
 		return rowsOfVersions(v), nil
 	})

@@ -32,6 +32,7 @@
 //   - Karapace drops parts of Protobuf schemas, such as a descriptor's options and defaults. After a
 //     move, a look-up still finds the old ID, also of a schema that cannot be parsed.
 //   - A descriptor is stored as source code, which cannot have an option that no imported file defines.
+//     A custom one is refused. One that is newer than the built-in files of Google and Confluent is dropped.
 //   - An imported ID above two billion does not raise the next ID.
 //   - Schemas in other contexts are not served.
 //   - If references lead to several versions of one file, the most direct reference counts, and then

@@ -22,7 +22,7 @@ type LeftBehind struct{ Err error }
 func (l LeftBehind) Error() string { return l.Err.Error() }
 
 // Register adds v's schema to its subject, unless the subject has it. It returns the version, whose
-// number is 0 if the registry does not reveal it.
+// number is 0 if the registry does not reveal it. Its text is the stored one, if the response has that.
 func (r *Registry) Register(ctx context.Context, v Version) (Version, error) {
 	if err := checkSubject(v.Subject); err != nil {
 		return v, err
@@ -35,6 +35,9 @@ func (r *Registry) Register(ctx context.Context, v Version) (Version, error) {
 	if v.Version == 0 { // some registries return only the ID
 		found, _ := r.client.LookupSchema(ctx, v.Subject, v.schema()) // the schema is registered even if this fails
 		v.Version = found.Version
+	}
+	if stored.Text != "" {
+		v.Text = stored.Text
 	}
 	return v, nil
 }

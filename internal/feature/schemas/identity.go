@@ -39,8 +39,10 @@ type Identity struct {
 	fingerprint, meaning digest
 	// withoutJava is the meaning of an Avro schema without the attribute that the code generator adds.
 	withoutJava digest
-	karapace    karapaceReprint
-	parses      bool
+	// withoutRules is the result of fingerprintWithoutRules.
+	withoutRules digest
+	karapace     karapaceReprint
+	parses       bool
 	// A text has content, and a Protobuf descriptor has serialized, which covers its bytes. Protobuf in
 	// both forms has compiled, which is the result of descriptorContent.
 	content, serialized, compiled digest
@@ -57,6 +59,7 @@ func Identify(format sr.SchemaType, text string, references []Reference) (id *Id
 	if format == sr.TypeProtobuf && decodeDescriptor(text) != nil {
 		data, _ := base64.StdEncoding.DecodeString(text) // it has just been decoded
 		id.serialized = sha256.Sum256(data)
+		id.withoutRules = fingerprintWithoutRules(text, sourcesOf(references))
 	} else {
 		id.content = ContentOf(format, text).digest()
 	}
@@ -110,7 +113,7 @@ func (id *Identity) reprintsDescriptor(original *Identity) bool {
 // Likeness compares a requested schema with a stored one of the same format.
 func (id *Identity) Likeness(stored *Identity) Likeness {
 	switch {
-	case id.fingerprint.matches(stored.fingerprint):
+	case id.fingerprint.matches(stored.fingerprint), id.withoutRules.matches(stored.fingerprint):
 		return SameFingerprint
 	case id.meaning.matches(stored.meaning):
 		return SameMeaning

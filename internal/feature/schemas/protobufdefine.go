@@ -23,16 +23,6 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// confluentOptions defines the options with which Confluent's serializers tag fields. Without it, a
-// descriptor would lose them when it is printed.
-var confluentOptions = source{"confluent/meta.proto", `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
-	message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
-	extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-	extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-	extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-	extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-	extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`}
-
 type protobufDefinition struct {
 	file       protoreflect.FileDescriptor
 	descriptor []byte
@@ -73,7 +63,11 @@ func defineProtobuf(text string, references []source) (*Definition, error) {
 		return nil, err
 	}
 	if _, err := base64.StdEncoding.DecodeString(text); err == nil {
-		return defineFromDescriptor(file, root.GetWeakDependency(), l.files, references)
+		d, err := defineFromDescriptor(file, root.GetWeakDependency(), l.files, references)
+		if err == nil && d.Flaw == nil {
+			d.Flaw = checkOptionsDefined(text, references)
+		}
+		return d, err
 	}
 	root = protodesc.ToFileDescriptorProto(file) // with full names
 	eachElement(root, func(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {

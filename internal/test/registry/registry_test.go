@@ -148,6 +148,18 @@ func TestCommandsValidationAndConsole(t *testing.T) {
 	require.Equal(t, "error: Schema 1 not found.", g.run("schemas get --id 1 -b $ADDR"))
 }
 
+func TestCreateWarnsOfAnEditThatIsNotStored(t *testing.T) {
+	g := start(t)
+	create := func(text string) string {
+		var notes strings.Builder
+		args := []string{"schemas", "create", "s", "-b", g.addr, g.save("s.avsc", text)}
+		require.NoError(t, cli.Run(t.Context(), args, []string{"HOME=" + g.dir}, io.Discard, &notes))
+		return notes.String()
+	}
+	require.NotContains(t, create(`{"type": "int"}`)+create(`{ "type":"int" }`)+create(`"long"`), "warning")
+	require.Contains(t, create(`{"type":"int","doc":"d"}`), "warning: the text of ID 1 differs")
+}
+
 func TestCopyKeepsIDs(t *testing.T) {
 	source, target := start(t), start(t)
 	source.save("money.proto", `syntax = "proto3"; message Money {}`)

@@ -85,6 +85,14 @@ func (c *Catalog) addInvalidNames(names map[string]bool, v *Version) {
 	}
 }
 
+// restates reports whether a schema has the meaning of the latest version. It then adds no conflict, even
+// if that version has some from before the level became transitive. A refusal would return that version's
+// ID, and so discard the edit.
+func (c *Catalog) restates(ctx context.Context, s candidate, latest *Version) bool {
+	same, _ := c.findWithAlikeReferences(ctx, s, []*Version{latest}) // conflicts reports the errors
+	return same != nil
+}
+
 // conflicts fails if the schema is not valid, unless the registry has it already.
 func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, earlier []*Version) (found []string, err error) {
 	if flaw := c.checkValid(subject, s); flaw != nil {

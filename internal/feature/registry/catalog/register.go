@@ -127,7 +127,11 @@ func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 			return err
 		}
 	}
-	conflicts, err := c.conflicts(ctx, v.Subject, s, c.comparedVersions(v.Subject))
+	earlier := c.comparedVersions(v.Subject)
+	if len(earlier) > 1 && c.restates(ctx, s, earlier[len(earlier)-1]) {
+		earlier = nil
+	}
+	conflicts, err := c.conflicts(ctx, v.Subject, s, earlier)
 	if err != nil {
 		return err
 	}

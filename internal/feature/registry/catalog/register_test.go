@@ -71,8 +71,11 @@ func (e editable) edits(t *rapid.T) (texts []string) {
 }
 
 // compiled returns the descriptor that a serializer sends for a file.
-func compiled(t *testing.T, text string) string {
-	sources := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(map[string]string{"a.proto": text})}
+func compiled(t *testing.T, text string) string { return compiledWith(t, text, "", "") }
+
+// compiledWith is compiled for a file with an import.
+func compiledWith(t *testing.T, text, importName, importText string) string {
+	sources := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(map[string]string{"a.proto": text, importName: importText})}
 	files, err := (&protocompile.Compiler{Resolver: protocompile.WithStandardImports(sources)}).Compile(t.Context(), "a.proto")
 	require.NoError(t, err, text)
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(protoutil.ProtoFromFileDescriptor(files[0]))
@@ -208,4 +211,45 @@ func TestCommentEndsAtCR(t *testing.T) {
 	require.Equal(t, stored, c.lookup("old", withCR))
 	require.Equal(t, id, c.register("old", withCR))
 	require.Equal(t, id, c.lookup("old", withCR))
+}
+
+func TestDescriptorKeepsValidationRules(t *testing.T) {
+	meta := protoFile(`package confluent; import "google/protobuf/descriptor.proto";
+		message Meta { string doc = 1; repeated Rule rules = 4; bool future = 99; } message Rule { string expr = 3; }
+		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }`)
+	with := func(option string) Schema {
+		s := protoFile(`import "confluent/meta.proto"; message M { int32 a = 1 [(confluent.field_meta) = {doc: "d" ` + option + `}]; }`)
+		s.Text = compiledWith(t, s.Text, "confluent/meta.proto", meta.Text)
+		return s
+	}
+	c, ruled := subjects{New(), t}, with(`rules: {expr: "this > 0"}`)
+	old := c.register("s", with("")) // what 0.8.0 stored for both
+	require.Equal(t, old, c.lookup("s", ruled))
+	id := c.register("s", ruled)
+	require.Contains(t, First(c.WithID(id)).Text, "this > 0")
+	require.Equal(t, id, c.register("s", ruled))
+	require.Equal(t, id, c.lookup("s", ruled))
+	require.Equal(t, old, c.lookup("s", with("")))
+	require.Equal(t, c.register("s", with("future: true")), c.register("s", with("future: true")), "a restart adds no version")
+}
+
+func TestDescriptorWithAnUndefinedOptionIsRefused(t *testing.T) {
+	const options = `import "google/protobuf/descriptor.proto"; message R { %s } extend google.protobuf.FieldOptions { R r = 5000; %s }`
+	c := subjects{New(), t}
+	c.register("o", protoFile(fmt.Sprintf(options, "", "")))
+	newer := protoFile(fmt.Sprintf(options, "int32 b = 2;", "bool pii = 5001;"))
+	for option, reason := range map[string]string{"(pii) = true": "field 5001 of", "(r).b = 1": "field 2 of R"} {
+		s := protoFile(`import "o.proto"; message M { int32 a = 1 [`+option+`]; }`, sr.SchemaReference{Name: "o.proto", Subject: "o", Version: 1})
+		s.Text = compiledWith(t, s.Text, "o.proto", newer.Text)
+		c.refuses("s", s, reason)
+	}
+}
+
+func TestLatestVersionCanBeEditedDespiteOldConflicts(t *testing.T) {
+	c := subjects{New(), t}
+	c.Apply(0, Record{[]byte(`{"keytype":"CONFIG"}`), []byte(`{"compatibilityLevel":"BACKWARD_TRANSITIVE"}`)})
+	c.inherit("s", Schema{Text: `"string"`}, Schema{Text: `"int"`})
+	edited := Schema{Text: `{"type":"int","doc":"d"}`}
+	require.Equal(t, edited.Text, First(c.WithID(c.register("s", edited))).Text)
+	c.refuses("s", Schema{Text: `"long"`}, "incompatible")
 }
