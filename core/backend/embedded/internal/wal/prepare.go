@@ -46,21 +46,36 @@ func (p *preparer) ahead(pageSync time.Duration) int64 {
 	return min(preparedGroups*p.usual, maxPrepared)
 }
 
+// zerosToAdd returns how many zeros a commit adds to the end of the open file; writing is held.
+func (l *Log) zerosToAdd(f *file) int64 {
+	wanted := min(l.preparer.ahead(l.fs.Saturation.PageSyncs().Fastest), l.opts.MaxBytes/64)
+	left := f.prepared - f.size
+	switch {
+	case f.synced == 0: // a store that is nearly idle has one group in each file
+		return 0
+	case left < 0:
+		return wanted
+	case f.witnessed == f.synced:
+		// The last commit has renamed the witness. Only a sync that goes through the journal stores that
+		// name, so the file must grow. Otherwise the loss of all that overwrote zeros could pass for a crash.
+		return max(wanted-left, 1)
+	}
+	return 0
+}
+
 // writeGroup adds a group to the open file, whose size already counts it, and syncs that; writing is held.
 func (l *Log) writeGroup(f *file, group []byte) error {
 	began := time.Now()
 	if _, err := l.out.Write(group); err != nil {
 		return err
 	}
-	var ahead int64
-	if f.size > f.prepared && f.synced > 0 { // a store that is nearly idle has one group in each file
-		ahead = min(l.preparer.ahead(l.fs.Saturation.PageSyncs().Fastest), l.opts.MaxBytes/64)
-	}
+	end := max(f.size, f.prepared)
+	ahead := l.zerosToAdd(f)
 	if ahead > 0 {
-		if _, err := l.out.WriteAt(zeros[:ahead], f.size); err != nil {
+		if _, err := l.out.WriteAt(zeros[:ahead], end); err != nil {
 			return err
 		}
-		f.prepared = f.size + ahead
+		f.prepared = end + ahead
 	}
 	if err := l.out.SyncData(); err != nil {
 		return err

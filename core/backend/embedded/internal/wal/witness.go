@@ -9,7 +9,7 @@ import (
 
 // A file cannot show that it has lost its end, or that it is gone. So each has a witness: an empty file
 // whose name gives a length that has been synced. A witness is never synced itself. A file system with a
-// journal stores its name at no further cost when the log's file next grows, and one that lags only knows
+// journal stores its name with the next commit, which makes the log's file grow, and one that lags only knows
 // less. It is durably gone before its file is deleted or rewritten, so it never claims too much.
 //
 // Witnesses are outside the log's directory, so that they outlive its deletion, and so that the backup of
