@@ -87,7 +87,8 @@
 // # Waiting producers
 //
 // Produce requests of more than 64 KiB share a quarter of memory_budget. Beyond that they wait unread, in a fair
-// order (package fair), for up to read_timeout plus budget_wait. Their connection is then closed.
+// order (package fair), for up to read_timeout plus budget_wait, and two minutes more with acks=0. Their
+// connection is then closed.
 //
 // # Slow consumers
 //

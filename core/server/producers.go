@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/wire"
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
@@ -21,6 +23,10 @@ import (
 // arrive slowly may be what fills it, so they go on counting.
 const producerLapse = 250 * time.Millisecond
 
+// noAcksWait is how much longer a request with acks=0 may wait. Its producer does not retry, so closing its
+// connection loses the records. This is as long as Java's producer retries the others by default.
+const noAcksWait = 2 * time.Minute
+
 func newProducerShare(cfg Config, budget *guard.Budget) *fair.Gate {
 	share := cfg.MemoryBudget / 4
 	scarce := func() bool { return budget.Stats().Used > cfg.MemoryBudget/2 }
@@ -32,8 +38,12 @@ func (c *conn) awaitProducerShare(t *turn) error {
 	if t.size <= freeMemory || c.caller.Session != nil && !c.begun {
 		return nil
 	}
-	key, err := c.in.Key()
-	if err != nil || key != kmsg.Produce.Int16() {
+	start, err := c.in.Peek(t.size)
+	if err != nil {
+		return err
+	}
+	header, err := wire.ParseHeader(start)
+	if err != nil || header.Key != kmsg.Produce.Int16() {
 		return err
 	}
 	t.share = c.s.producers.TryEnter(int64(t.size))
@@ -46,6 +56,9 @@ func (c *conn) awaitProducerShare(t *turn) error {
 	}
 	// The end of an unread connection goes unnoticed, so the wait has a limit.
 	limit := c.s.cfg.ReadTimeout + c.s.cfg.BudgetWait
+	if hasNoAcks(header, start) {
+		limit += noAcksWait
+	}
 	ctx, cancel := context.WithTimeout(c.ctx, limit)
 	defer cancel()
 	began := time.Now()
@@ -57,4 +70,22 @@ func (c *conn) awaitProducerShare(t *turn) error {
 	}
 	c.socket.readBy = c.socket.readBy.Add(time.Since(began))
 	return err
+}
+
+// hasNoAcks reports whether the start of a Produce request has acks=0.
+func hasNoAcks(header wire.Header, start []byte) bool {
+	const transactionalIDVersion = 3
+	req := kmsg.ProduceRequest{Version: header.Version}
+	_, body, err := wire.Split(start, req.IsFlexible())
+	if err != nil {
+		return false
+	}
+	fields := kbin.Reader{Src: body}
+	if req.IsFlexible() {
+		fields.CompactNullableString()
+	} else if req.Version >= transactionalIDVersion {
+		fields.NullableString()
+	}
+	acks := fields.Int16()
+	return fields.Ok() && acks == 0
 }

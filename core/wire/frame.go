@@ -89,12 +89,14 @@ func (r *Reader) Prefix() (int, error) {
 	return n, nil
 }
 
-// Key reads the API key of the frame whose Prefix has returned at least 2. It stays part of the frame.
-func (r *Reader) Key() (int16, error) {
-	if err := r.need(PrefixSize + 2); err != nil {
-		return 0, unexpected(err)
+// Peek returns as much of the payload as fits the reader's buffer, for the frame whose Prefix has
+// returned size. Those bytes stay part of the frame, and are valid until the next call.
+func (r *Reader) Peek(size int) ([]byte, error) {
+	n := min(PrefixSize+size, len(r.buf))
+	if err := r.need(n); err != nil {
+		return nil, unexpected(err)
 	}
-	return int16(binary.BigEndian.Uint16(r.buf[r.r+PrefixSize:])), nil // #nosec G115 -- the same bits, as the protocol has them
+	return r.buf[r.r+PrefixSize : r.r+n], nil
 }
 
 // foreign says what is spoken by who begins like this, if it is known, and is not Kafka's protocol.
