@@ -180,7 +180,11 @@ func (p *Log) dropSegments(old []segment.Segment) error {
 	}
 	// Add a checkpoint to the batch; false means that the log may have unsynced writes. This call
 	// marks the partition's changes as saved, so the function must not return before the commit.
-	p.addCheckpointLocked(b, false)
+	if !p.addCheckpointLocked(b, false) {
+		// A failed sync has just taken the partition offline. Its stored checkpoint may still name one of
+		// these segments, and lack their producers, so recovery needs the files.
+		return nil
+	}
 	if err := b.Commit(kv.Durable); err != nil {
 		return err
 	}

@@ -235,3 +235,18 @@ func TestShutdownIsCleanOnlyIfAllIsSyncedAndOnline(t *testing.T) {
 		s.requireShutdown(false, false)
 	})
 }
+
+func TestPartitionThatFailsDuringADropKeepsItsFiles(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
+		s.append(plain)
+		s.save()
+		old := s.fillSegment()
+		require.NoError(t, s.p.DropOldest(func(segment.Snapshot) int {
+			s.p.failure = backend.ErrStorage // as a background sync does, which needs only mu
+			return 1
+		}))
+		require.Equal(t, old.Base, s.checkpoint().Active)
+		require.True(t, s.Dir.FS.Exists(old.Name), "the checkpoint names it")
+		require.Zero(t, s.keys(schema.KeyDropped))
+	})
+}
