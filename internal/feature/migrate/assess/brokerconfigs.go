@@ -22,7 +22,7 @@ type brokerConfig struct {
 	deletes func(value, other string) bool
 	// recent says that a broker without it lacks the feature.
 	recent bool
-	// shared says that its key sets other limits too. They cannot all be equal, so only a lower one counts.
+	// shared says that its key sets other limits too. They cannot all be equal, so only the highest counts, if the target's is lower.
 	shared bool
 }
 
@@ -36,6 +36,7 @@ const (
 	timestampAfter   = "log.message.timestamp.after.max.ms"
 	timestampEither  = "log.message.timestamp.difference.max.ms"
 	offsetsRetention = "offsets.retention.minutes"
+	requestBytes     = "socket.request.max.bytes"
 )
 
 var brokerConfigs = []brokerConfig{
@@ -52,7 +53,7 @@ var brokerConfigs = []brokerConfig{
 	{name: "compression.type"},
 	{name: "message.max.bytes"},
 
-	{name: "socket.request.max.bytes", key: "max_frame_size"},
+	{name: requestBytes, key: "max_frame_size"},
 	{name: "fetch.max.bytes", key: "fetch.max_bytes", recent: true},
 	{name: "num.partitions", key: "topics.default_partitions"},
 	{name: "auto.create.topics.enable", key: "topics.auto_create"},
@@ -132,6 +133,9 @@ func retentionOf(c cluster.Configs) (value string, known bool) {
 // centuryMinutes stands for offsets that never expire. Kafka's highest value does not fit into a time.Duration.
 const centuryMinutes = "52560000"
 
+// defaultRequestBytes is the default of Kafka and of the gateway, whose default memory_budget has room for it.
+const defaultRequestBytes = "104857600"
+
 // settable returns the nearest value that the target takes.
 func (c brokerConfig) settable(value string) string {
 	if c.name == offsetsRetention && isLower(centuryMinutes, value) {
@@ -165,6 +169,10 @@ func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string 
 	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.key, c.settable(value), c.unit)
 	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 { // the memory coordinator expires none
 		remedy += " and groups.coordinator: durable"
+	}
+	// The gateway refuses to start with less. It reports neither of those keys, so they may well suffice.
+	if c.name == requestBytes && isLower(defaultRequestBytes, value) {
+		remedy += " and a memory_budget of at least that plus request_memory"
 	}
 	return remedy
 }

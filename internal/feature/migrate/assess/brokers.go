@@ -35,6 +35,9 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	for _, c := range brokerConfigs {
 		for _, source := range valuesOf(c.name, "source", b.Source) {
 			for _, target := range valuesOf(c.name, "target", b.Target) {
+				if c.shared && target.broker.Configs.OfGateway() && !decidesKey(c, source.value, b.Source) {
+					continue
+				}
 				if c.differs(source.value, target.value) {
 					differences = append(differences, differenceOf(c, source, target))
 				}
@@ -42,6 +45,23 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 		}
 	}
 	return differences
+}
+
+// decidesKey reports whether a value of a config is the highest of those that share its key, and the first of equal ones.
+// Its remedy removes the other differences too, and a configuration file must not set a key twice.
+func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bool {
+	var name, highest string
+	for _, other := range brokerConfigs {
+		if other.key != c.key {
+			continue
+		}
+		for _, v := range valuesOf(other.name, "source", source) {
+			if name == "" || isLower(highest, v.value) {
+				name, highest = other.name, v.value
+			}
+		}
+	}
+	return name == c.name && highest == value
 }
 
 // unknownConfigs reports what the brokers of a side do not reveal.
