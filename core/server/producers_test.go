@@ -92,3 +92,18 @@ func TestAcksAreReadFromTheStartOfARequest(t *testing.T) {
 		}
 	}
 }
+
+// The start of a request has the same acks as the whole, unless it ends before them.
+func FuzzHasNoAcks(f *testing.F) {
+	req := produceOf(10)
+	req.Acks = 0
+	for version := range req.MaxVersion() + 1 {
+		f.Add(frame(req, version, 1)[wire.PrefixSize:], []byte("rest"))
+	}
+	f.Fuzz(func(t *testing.T, start, rest []byte) {
+		header, err := wire.ParseHeader(start)
+		if err == nil && hasNoAcks(header, start) {
+			require.True(t, hasNoAcks(header, append(start, rest...)))
+		}
+	})
+}
