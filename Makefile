@@ -62,7 +62,7 @@ dist: ## build archives, Debian packages and checksums in dist/; VERSION names t
 	GO=$(GO) scripts/dist.sh
 
 run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
-	./bin/kafka-gateway
+	./bin/kafka-gateway --groups.coordinator durable
 
 # A path that is no program keeps these targets from starting real Iggy servers, and from searching PATH for one.
 FAKE_ONLY := test test-system test-race test-race-short test-clients-short
@@ -110,7 +110,7 @@ test-upgrade: ## the latest release: a rolling upgrade from it, a rollback to it
 
 # With CI=true a missing runtime fails its tests instead of skipping them.
 test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
-	CI=true $(SERVERS) $(TEST) -tags $(TAGS),clients $(call select,clients)
+	CI=true $(SERVERS) $(TEST) -timeout 1h -tags $(TAGS),clients $(call select,clients)
 
 test-clients-short: ## one or two scenarios for each client in another language, and the console in a browser
 	CI=true $(TEST) -tags $(TAGS),clients -run '^(TestConfluent|TestKafkaPython|TestAioKafka|TestKafkaJS|TestPlatformatic)$$/^embedded$$/^(records|groups)$$|^TestFirstApplication$$' \
