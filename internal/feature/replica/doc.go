@@ -12,6 +12,7 @@
 //  4. A promotion is in the state, and is never undone. The gateway then only watches its former source.
 //  5. Nothing here delays the start or changes the gateway's readiness. Whatever keeps it from
 //     following is an error in its verdict.
+//  6. The problems that a run has found stay in the verdict until the next run makes its own.
 //
 // The audit log shows the replica's requests as Gateway:replica. A gateway refuses to follow itself or its own
 // replica, or to start a replica while it has a topic with the name of one that it would copy. It never

@@ -49,9 +49,10 @@ type follower struct {
 	logOutage rate.Sometimes
 
 	// Only the goroutine of follow uses the fields below.
-	mirrors  []string
-	stateEnd int64     // the log end offset of the state topic
-	grown    time.Time // when that last changed
+	mirrors   []string
+	published []assess.Finding // by the last call of publish
+	stateEnd  int64            // the log end offset of the state topic
+	grown     time.Time        // when that last changed
 }
 
 // phase is what the follower does, and the ID of the cluster that it has copied from.
@@ -133,7 +134,9 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 			break
 		}
 		s, last := p.State(), f.phase.Load().state
-		switch f.mirrors, _ = p.Mirrors(own); {
+		f.mirrors, _ = p.Mirrors(own)
+		f.forgetPromoted(s)
+		switch {
 		case s.Ended() && len(f.mirrors) > 0:
 			f.phase.Store(&phase{state: replicastatus.Promoted})
 			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: "the promotion has yet to open some mirrors, which nothing copies; if migrate promote has failed, repeat it"})
@@ -168,28 +171,57 @@ func (f *follower) commandActive(p *pair.Pair) bool {
 	return time.Since(f.grown) < abandonedAfter
 }
 
-// publish replaces the verdict while no run makes one. It keeps the last verdict's times, so the lag grows.
+// publish replaces the follower's own findings in the verdict, while no run makes one.
+//
+// The rest of the last verdict stays, because the end of a run repairs nothing. Its lag grows, and its
+// problems count until the next run has looked again. Say that the source has recreated a topic, and that
+// finish then takes over. The lag is still low, so only the error shows that the copy is wrong.
 func (f *follower) publish(findings ...assess.Finding) {
 	last := cmp.Or(f.progress.Verdict.Load(), &assess.Verdict{})
-	known := map[string]assess.Topic{}
-	for _, t := range last.Topics {
-		known[t.Name] = t
+	v := &assess.Verdict{
+		Time: last.Time, Commits: last.Commits, RecordsCompared: last.RecordsCompared, LeftOut: last.LeftOut,
+		Topics: slices.Clone(last.Topics), Groups: last.Groups, Problems: last.Problems,
+		Findings: slices.Concat(findings, without(last.Findings, f.published)),
 	}
-	v := &assess.Verdict{Time: last.Time, Commits: last.Commits, RecordsCompared: last.RecordsCompared, LeftOut: last.LeftOut, Findings: findings}
-	for _, p := range last.Problems {
-		if p.Kind == assess.Differs || p.Kind == assess.Vanished { // nothing has removed them, so their alerts go on
-			v.Problems = append(v.Problems, p)
-		}
+	known := map[string]bool{}
+	for _, t := range last.Topics {
+		known[t.Name] = true
 	}
 	for _, name := range f.mirrors {
-		v.Topics = append(v.Topics, assess.Topic{Name: name, Lag: known[name].Lag, Complete: known[name].Complete})
+		if !known[name] {
+			v.Topics = append(v.Topics, assess.Topic{Name: name})
+		}
 	}
+	f.published = findings
 	f.progress.Verdict.Store(v)
 	for _, finding := range findings {
 		if !slices.Contains(last.Findings, finding) {
 			f.logFinding(finding)
 		}
 	}
+}
+
+// forgetPromoted drops the topics from the verdict that a command has promoted since. The remedy for
+// a broken mirror is to delete it, which would now lose records.
+func (f *follower) forgetPromoted(s *state.State) {
+	last := f.progress.Verdict.Load()
+	if last == nil {
+		return
+	}
+	v := *last
+	v.Topics = nil
+	for _, t := range last.Topics {
+		if stored := s.Topics[t.Name]; stored != nil && stored.Applied && !t.Finished {
+			v.Findings = without(v.Findings, assess.FindingsOf(t.Problems))
+		} else {
+			v.Topics = append(v.Topics, t)
+		}
+	}
+	f.progress.Verdict.Store(&v)
+}
+
+func without(all, dropped []assess.Finding) []assess.Finding {
+	return slices.DeleteFunc(slices.Clone(all), func(found assess.Finding) bool { return slices.Contains(dropped, found) })
 }
 
 // flagsAsKeys rewrites the remedies that the engine has worded for the command line.
