@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/clienttest/internal/history"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/test/simnet"
 )
@@ -99,7 +100,12 @@ func disaster(t *testing.T, seed uint64, replica sim.Spec) {
 	r.Await("the replica to catch up", func() bool {
 		workload.AwaitProgress(t) // which ends the slow copier's transaction
 		run := r.current.Load()
-		return run.Ready() == nil && run.Verdict.Load().Commits.After(healed)
+		if run.Ready() != nil {
+			return false
+		}
+		// Ready allows a minute, so a busy topic may still have its time from before the faults.
+		v := run.Verdict.Load()
+		return v.Commits.After(healed) && !slices.ContainsFunc(v.Topics, func(t assess.Topic) bool { return !t.Complete.After(healed) })
 	})
 
 	// Until the disaster, note what the source has at each time.
