@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -198,6 +199,12 @@ func readLogState(ctx context.Context, b backend.Backend, p backend.Partition) (
 	}
 	for offset := s.Start; offset < s.End; {
 		batches, _, err := b.Read(ctx, backend.Read{Partition: p, Offset: offset, MaxBytes: 1 << 20, AtLeastOne: true})
+		if errors.Is(err, backend.ErrOffsetOutOfRange) {
+			// Reads from Iggy take time, in which a replica may follow its source's log start offset.
+			if now, err := transactions.Stable(ctx, p); err == nil && now.Start > offset {
+				return readLogState(ctx, b, p)
+			}
+		}
 		if err != nil || len(batches) == 0 {
 			return s, fmt.Errorf("nothing is read at offset %d of %d: %w", offset, s.End, err)
 		}
