@@ -95,15 +95,18 @@ func (c *crowd) verify() {
 // onWaitForRoom returns a context for one call of Append, which notices each wait before the batches are written.
 func onWaitForRoom(ctx context.Context, notice func()) context.Context {
 	spy := &waitSpy{Context: ctx, notice: notice}
-	return backend.WithQueued(spy, func() { spy.notice = func() {} })
+	return backend.WithQueued(spy, func() { spy.queued.Store(true) })
 }
 
 type waitSpy struct {
 	context.Context
 	notice func()
+	queued atomic.Bool // the earlier parts of a large request wait in goroutines of their own
 }
 
 func (s *waitSpy) Done() <-chan struct{} {
-	s.notice()
+	if !s.queued.Load() {
+		s.notice()
+	}
 	return s.Context.Done()
 }
