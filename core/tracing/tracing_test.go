@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/trace"
@@ -84,11 +85,17 @@ func TestCollectorThatFails(t *testing.T) {
 // More spans than the queue holds are dropped, and nobody waits for a collector
 // that does not answer.
 func TestNobodyWaits(t *testing.T) {
-	t.Parallel()
 	hang := make(chan struct{})
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hang }))
 	t.Cleanup(s.Close)
-	t.Cleanup(func() { close(hang) })
+	s.Config.SetKeepAlivesEnabled(false)
+	earlier := goleak.IgnoreCurrent()
+	// The exporter empties its queue after Stop has given up. A connection that it opens while the
+	// collector closes can stay in its handshake until after the tests, so it must finish first.
+	t.Cleanup(func() {
+		close(hang)
+		require.Eventually(t, func() bool { return goleak.Find(earlier) == nil }, time.Minute, time.Millisecond)
+	})
 	e, err := NewExporter(Config{Endpoint: s.URL, SampleRatio: 1}, zap.NewNop())
 	require.NoError(t, err)
 	for range 3 * queueLength {
