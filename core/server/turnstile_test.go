@@ -299,21 +299,20 @@ func TestOneOfMany(t *testing.T) {
 		flood := time.NewTicker(20 * time.Millisecond) // a permit takes 32
 		defer flood.Stop()
 		var in atomic.Int32
-		tried := 0
-		for range 3000 {
+		random := rand.New(rand.NewPCG(1, 1))
+		for arrival := range 3000 {
 			<-flood.C
-			time.Sleep(time.Duration(rand.IntN(5)) * time.Millisecond)
-			go shake(10 * time.Second)
-			if tried++; tried > 1000 && rand.IntN(20) == 0 {
-				go func() {
-					if shake(10 * time.Second) {
-						in.Add(1)
-					}
-				}()
-			}
+			// No two events share an instant, so the scheduler does not decide who is the newest.
+			time.Sleep(time.Duration(random.Int64N(int64(5 * time.Millisecond))))
+			correct := arrival >= 1000 && random.IntN(20) == 0
+			go func() {
+				if shake(10*time.Second) && correct {
+					in.Add(1)
+				}
+			}()
 		}
 		time.Sleep(time.Minute)
-		require.Greater(t, in.Load(), int32(2), "of about 100")
+		require.Greater(t, in.Load(), int32(20), "of about 100")
 		require.NoError(t, own.Take(t.Context(), security.Before), "no place is lost")
 	})
 }
