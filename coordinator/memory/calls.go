@@ -25,15 +25,17 @@ func (c Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coordi
 	case len(r.Protocols) > 0 && r.Protocols[0].Name == "stream":
 		c.advice.give("Kafka Streams", r.Group)
 	}
+	group, member := r.Group, r.MemberID // the rest of the request can be freed during the wait
 	result := c.Host.Join(ctx, r)
-	c.reportIfUnknown(r.Group, r.MemberID, result.Code)
+	c.reportIfUnknown(group, member, result.Code)
 	return result
 }
 
 // Sync implements [coordinator.Syncer].
 func (c Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
+	group, member := r.Group, r.MemberID // as in Join
 	result := c.Host.Sync(ctx, r)
-	c.reportIfUnknown(r.Group, r.MemberID, result.Code)
+	c.reportIfUnknown(group, member, result.Code)
 	return result
 }
 
