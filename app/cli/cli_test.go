@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -182,6 +185,29 @@ func TestNobodyAnswers(t *testing.T) {
 	require.NoError(t, taken.Close())
 	_, err = execute(t, "topics", "list", "--bootstrap", address, "--timeout", "20s")
 	require.ErrorContains(t, err, "no Kafka broker responds at "+address+": connect: connection refused")
+}
+
+// balancer sends four of five connections to a standby.
+type balancer struct {
+	network.Network
+	dials atomic.Int32
+}
+
+func (b *balancer) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if b.dials.Add(1)%5 != 0 {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+func TestCommandsGetPastAStandby(t *testing.T) {
+	t.Parallel()
+	ctx, addr := network.With(t.Context(), new(balancer)), gatewaytest.Start(t)
+	var out bytes.Buffer
+	for _, line := range []string{"topics create orders", "produce orders", "consume orders -o :end"} {
+		require.NoError(t, cli.RunWithInput(ctx, strings.Fields(line+" -b "+addr), nil, strings.NewReader("teapot\n"), &out, t.Output()))
+	}
+	require.Contains(t, out.String(), "teapot")
 }
 
 // A server that accepts connections and never responds delays a command only until its timeout.

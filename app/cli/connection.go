@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/internal/util/redial"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/ssl"
 )
@@ -106,22 +107,13 @@ func (c Connection) newAttempt(ctx context.Context) (*connectionAttempt, error) 
 // options returns the franz-go options for TLS and SASL. wrapConn, if not nil, wraps each connection
 // above TLS, so it sees unencrypted bytes.
 func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
-	switch {
-	case wrapConn != nil:
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := a.dial(ctx, network, address)
-			if err != nil {
-				return nil, err
-			}
-			return wrapConn(conn), nil
-		}))
-	case a.shortcut.local != "":
-		opts = append(opts, kgo.Dialer(a.dial))
-	case a.tls != nil:
-		opts = append(opts, kgo.DialTLSConfig(a.tls))
-	case a.network != nil:
-		opts = append(opts, kgo.Dialer(a.dial))
-	}
+	opts = append(opts, kgo.Dialer(func(ctx context.Context, protocol, address string) (net.Conn, error) {
+		conn, err := a.dial(ctx, protocol, address)
+		if err != nil || wrapConn == nil {
+			return conn, err
+		}
+		return wrapConn(conn), nil
+	}))
 	if a.connectionSettings.login != nil {
 		opts = append(opts, kgo.SASL(a.connectionSettings.login))
 	}
@@ -129,7 +121,10 @@ func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kg
 }
 
 func (a *connectionAttempt) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
-	address = a.shortcut.resolve(address)
+	return redial.IfRefused(a.dialOnce)(ctx, protocol, a.shortcut.resolve(address))
+}
+
+func (a *connectionAttempt) dialOnce(ctx context.Context, protocol, address string) (net.Conn, error) {
 	tcp := &net.Dialer{Timeout: dialTimeout}
 	if a.tls == nil {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)

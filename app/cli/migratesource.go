@@ -15,8 +15,7 @@ func (c Connection) ReplicaClient(ctx context.Context, addresses []string) (*kgo
 	if err != nil {
 		return nil, err
 	}
-	unchanged := func(conn net.Conn) net.Conn { return conn } // with a wrapper, the client has a dialer to replace
-	return first.newClient(addresses, unchanged, kgo.ClientID(migrateClientID), kgo.Dialer(func(ctx context.Context, protocol, address string) (net.Conn, error) {
+	return first.newClient(addresses, nil, kgo.ClientID(migrateClientID), kgo.Dialer(func(ctx context.Context, protocol, address string) (net.Conn, error) {
 		attempt, err := c.newAttempt(ctx)
 		if err != nil {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/clusterhealth"
 	"github.com/iggykafka/gateway/internal/util/network"
+	"github.com/iggykafka/gateway/internal/util/redial"
 )
 
 // shortcut keeps a command that runs beside a single gateway at its bootstrap address. In a
@@ -53,7 +54,7 @@ func (s *shortcut) warnings(ctx context.Context) (findings []clusterhealth.Findi
 	dialer := net.Dialer{Timeout: time.Second}
 	for key := range s.seeds.Range {
 		advertised := key.(string)
-		if conn, err := dialer.DialContext(ctx, "tcp", advertised); err == nil {
+		if conn, err := redial.IfRefused(dialer.DialContext)(ctx, "tcp", advertised); err == nil {
 			_ = conn.Close() // nothing was written
 			continue
 		}

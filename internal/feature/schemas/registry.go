@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/util/redial"
 )
 
 // Limits on one schema together with the schemas that it refers to.
@@ -41,7 +44,7 @@ func Open(s Settings) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: redial.IfRefused(new(net.Dialer).DialContext), IdleConnTimeout: time.Minute}
 	if transport.TLSClientConfig, err = s.tls(); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/internal/util/redial"
 )
 
 // tool is one of Kafka's tools.
@@ -154,11 +156,14 @@ func (c *call) parse(arguments int) error {
 
 const (
 	// timeout is how long Kafka's clients keep trying. Init scripts rely on it to wait for the broker.
-	timeout    = time.Minute
-	retryDelay = 200 * time.Millisecond
+	timeout     = time.Minute
+	dialTimeout = 10 * time.Second
+	retryDelay  = 200 * time.Millisecond
 )
 
 func (c *call) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
+	dialer := net.Dialer{Timeout: dialTimeout}
+	opts = append(opts, kgo.Dialer(redial.IfRefused(dialer.DialContext)))
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.seeds...), kgo.ClientID(c.flags.Name()), kgo.MetadataMinAge(retryDelay))...)
 }
 
