@@ -35,12 +35,17 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/topiccreate"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
-	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg}
+	return newHandler(topics, c, cfg, nil)
+}
+
+func newHandler(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics, pending *topiccreate.Pending) handler.Handler {
+	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg, pending}
 	return handler.New(0, 13, guard.SchemaOf(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
@@ -77,6 +82,7 @@ type server struct {
 	replicasOf func(topic uuid.UUID) int   // returns a topic's replica count
 	cluster    *cluster.Cluster
 	cfg        settings.Topics
+	pending    *topiccreate.Pending
 }
 
 // entry is one topic of the response before it is built.

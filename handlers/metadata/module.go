@@ -7,10 +7,18 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/topiccreate"
 )
 
 // Module serves Metadata.
-var Module = fx.Module("metadata", fx.Provide(
-	func(b backend.Backend, node *settings.Node, cfg settings.Topics) handler.Out {
-		return handler.Out{Handler: New(b, cluster.New(b, node), cfg)}
-	}))
+var Module = fx.Module("metadata", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: newHandler(p.Backend, cluster.New(p.Backend, p.Node), p.Settings, p.Pending)}
+}))
+
+type params struct {
+	fx.In
+	Backend  backend.Backend
+	Node     *settings.Node
+	Settings settings.Topics
+	Pending  *topiccreate.Pending `optional:"true"`
+}

@@ -155,6 +155,9 @@ func (c *creation) mayCreate(ctx context.Context, name string) bool {
 // existing one, that is, differs from it only in dots and underscores.
 func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	refused := func(code int16) entry { return entry{name: name, code: code} }
+	if s.pending.Has(*name) {
+		return refused(kerr.LeaderNotAvailable.Code) // the client retries
+	}
 	if c.newPartitions += int64(s.cfg.DefaultPartitions); c.newPartitions > int64(s.cfg.MaxNewPartitions) {
 		return refused(kerr.PolicyViolation.Code)
 	}

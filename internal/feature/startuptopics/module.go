@@ -1,6 +1,7 @@
 package startuptopics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +12,17 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/topiccreate"
 	"github.com/iggykafka/gateway/internal/feature/replica"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Module creates the topics of a Config, if there is one, before the server listens. Otherwise an
 // early client could have one of them auto-created with the defaults.
-var Module = fx.Module("startuptopics", fx.Provide(func(p params) (registered, error) { return registered{}, register(p, nil) }))
+var Module = fx.Module("startuptopics", fx.Provide(
+	func() *topiccreate.Pending { return new(topiccreate.Pending) },
+	func(p params) (registered, error) { return registered{}, register(p, nil) },
+))
 
 // registered makes the server depend on the start hook, so that its own comes later.
 type registered struct {
@@ -27,8 +33,9 @@ type registered struct {
 type params struct {
 	fx.In
 	Lifecycle fx.Lifecycle
-	Config    Config          `optional:"true"`
-	Backend   backend.Backend `optional:"true"`
+	Config    Config               `optional:"true"`
+	Backend   backend.Backend      `optional:"true"`
+	Pending   *topiccreate.Pending `optional:"true"`
 	Settings  settings.Topics
 	Log       *zap.Logger
 }
@@ -65,8 +72,11 @@ func register(p params, following func(context.Context) (bool, error)) error {
 			return fmt.Errorf("%s.partitions: %d is out of range; set 1 to topics.max_new_partitions, %d", t.key, t.partitions, limit)
 		}
 	}
-	c := creator{p.Backend, p.Settings.DefaultPartitions, p.Log.Named("topics")}
-	p.Lifecycle.Append(fx.StartHook(func(ctx context.Context) error {
+	c := creator{
+		topics: p.Backend, defaultPartitions: p.Settings.DefaultPartitions, log: p.Log.Named("topics"),
+		pending: cmp.Or(p.Pending, new(topiccreate.Pending)), background: tasks.New(),
+	}
+	p.Lifecycle.Append(fx.StartStopHook(func(ctx context.Context) error {
 		if following == nil {
 			return c.ensureAll(ctx, topics)
 		}
@@ -81,6 +91,6 @@ func register(p params, following func(context.Context) (bool, error)) error {
 			return c.ensureAll(ctx, topics)
 		}
 		return nil
-	}))
+	}, c.background.Stop))
 	return nil
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/topiccreate"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // creator creates the topics of one start.
@@ -25,6 +27,8 @@ type creator struct {
 	topics            backend.Topics
 	defaultPartitions int32
 	log               *zap.Logger
+	pending           *topiccreate.Pending
+	background        *tasks.Group
 }
 
 // The controller may be starting too. Waiting for it is quicker than starting again.
@@ -33,18 +37,52 @@ const (
 	retryDelay = 200 * time.Millisecond
 )
 
-// ensureAll stops at the first topic that cannot be created.
+// postponedRetries paces the attempts after the start.
+var postponedRetries = backoff.Policy{First: retryDelay, Max: 5 * time.Second}
+
+// ensureAll postpones the topics for which the store has no space, and stops at any other failure.
 func (c creator) ensureAll(ctx context.Context, topics []wanted) error {
+	var postponed []wanted
 	for _, t := range topics {
 		err := c.ensure(ctx, t)
 		for began := time.Now(); retriable(err) && time.Since(began) < retryTime && backoff.Sleep(ctx, retryDelay) == nil; {
 			err = c.ensure(ctx, t)
 		}
-		if err != nil {
+		switch {
+		case needsSpace(err):
+			c.log.Warn("cannot create a topic of startup_topics yet; the gateway starts without it, and keeps trying", zap.String("topic", t.name), zap.Error(err))
+			c.pending.Add(t.name)
+			postponed = append(postponed, t)
+		case err != nil:
 			return fmt.Errorf("%s: cannot create topic %s: %w", t.key, t.name, err)
 		}
 	}
+	c.background.Go(func(ctx context.Context) { c.ensureLater(ctx, postponed) })
 	return nil
+}
+
+// ensureLater returns when no topic is worth another attempt, or when the gateway stops.
+func (c creator) ensureLater(ctx context.Context, topics []wanted) {
+	for failures := 1; len(topics) > 0 && backoff.Sleep(ctx, postponedRetries.Delay(failures)) == nil; failures++ {
+		var left []wanted
+		for _, t := range topics {
+			err := c.ensure(ctx, t)
+			if needsSpace(err) || retriable(err) || errors.Is(err, backend.ErrNotController) || ctx.Err() != nil {
+				left = append(left, t)
+				continue
+			}
+			if err != nil {
+				c.log.Error("cannot create a topic of startup_topics; correct its entry before the next start", zap.String("topic", t.name), zap.Error(err))
+			}
+			c.pending.Remove(t.name)
+		}
+		topics = left
+	}
+}
+
+// needsSpace reports whether the remedy may be to delete records or topics, which takes a running gateway.
+func needsSpace(err error) bool {
+	return errors.Is(err, backend.ErrStorage) || errors.Is(err, backend.ErrTooManyTopics)
 }
 
 func retriable(err error) bool {

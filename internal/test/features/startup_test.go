@@ -2,11 +2,15 @@ package features
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
@@ -66,6 +70,47 @@ func TestNoStartWithoutTheStartupTopics(t *testing.T) {
 	} {
 		c.StartupTopics = app.StartupTopics{"t": topic}
 		require.ErrorContains(t, app.Serve(t.Context(), c, zap.NewNop(), gateway.Plugins()), want)
+	}
+}
+
+// fullStore refuses topics of several partitions until it has space. An auto-creation would
+// succeed, like one that comes just after space has been freed.
+type fullStore struct {
+	backend.Backend
+	refusal  error
+	hasSpace *atomic.Bool
+}
+
+func (s fullStore) Unwrap() backend.Backend { return s.Backend }
+
+func (s fullStore) CreateTopic(ctx context.Context, topic backend.NewTopic) (backend.Topic, error) {
+	if topic.Partitions > 1 && !s.hasSpace.Load() {
+		return backend.Topic{}, s.refusal
+	}
+	return s.Backend.CreateTopic(ctx, topic)
+}
+
+func TestStartupTopicsWaitForSpace(t *testing.T) {
+	t.Parallel()
+	for _, refusal := range []error{backend.ErrStorage, backend.ErrTooManyTopics} {
+		var hasSpace atomic.Bool
+		client, err := kgo.NewClient(kgo.SeedBrokers(gatewaytest.Start(t,
+			fx.Decorate(func(b backend.Backend) backend.Backend { return fullStore{b, refusal, &hasSpace} }),
+			gatewaytest.Config(func(c *app.Config) { c.StartupTopics = app.StartupTopics{"orders": {Partitions: 3}} }))))
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		autoCreate := func(name string) kmsg.MetadataResponseTopic {
+			req := kmsg.NewPtrMetadataRequest()
+			req.AllowAutoTopicCreation = true
+			req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+			resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
+			require.NoError(t, err)
+			return resp.Topics[0]
+		}
+		require.Len(t, autoCreate("other").Partitions, 1)
+		require.Equal(t, kerr.LeaderNotAvailable.Code, autoCreate("orders").ErrorCode)
+		hasSpace.Store(true)
+		require.Eventually(t, func() bool { return len(autoCreate("orders").Partitions) == 3 }, time.Minute, 20*time.Millisecond)
 	}
 }
 
