@@ -143,6 +143,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 		setup.Fault = err // the configuration errors, which Examine reports
 	}
 	report = append(report, doctor.Examine(ctx, setup)...)
+	report = append(report, certificateNames(setup.Listeners)...)
 	if production {
 		report = append(report, l.checklist(setup, report)...)
 	}
