@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
@@ -89,7 +90,8 @@ func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, ar
 		l.limits = p.limits
 		l.fitMemoryBudget()
 		p.modules = l.withPlugins(p.modules)
-		return l.explainOwner(run(p, l, args), p.environ)
+		err = l.explainOwner(run(p, l, args), p.environ)
+		return explainSandbox(err, l.dataDir(), l.kafka != nil || config.Getenv(p.environ, container.VolumeVar) != "")
 	}
 	return c
 }

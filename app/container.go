@@ -7,8 +7,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/doctor"
@@ -150,6 +152,25 @@ func (l loaded) explainOwner(err error, environ []string) error {
 		cure = "it is on no volume, so set KAFKA_GATEWAY_STORAGE__DIR=/var/lib/kafka-gateway/data"
 	}
 	return fmt.Errorf("%w\nthe gateway runs as user %d, and %s belongs to user %d; %s", err, os.Geteuid(), denied, owner, cure)
+}
+
+// homes matches the directories that systemd's ProtectHome hides.
+var homes = regexp.MustCompile(`^/(home|root|run/user)(/|$)`)
+
+// explainSandbox adds the cure to an error about storage.dir that a container or systemd may have caused.
+func explainSandbox(err error, dir string, inContainer bool) error {
+	if err == nil || dir == "" || !strings.Contains(err.Error(), "storage.dir") {
+		return err
+	}
+	switch readOnly := errors.Is(err, syscall.EROFS); {
+	case readOnly && inContainer:
+		return fmt.Errorf("%w\ngive the container a volume at %s, and mount it without :ro or readOnly", err, dir)
+	case readOnly:
+		return fmt.Errorf("%w\nunder systemd, run systemctl edit kafka-gateway and add ReadWritePaths=%s to [Service]", err, dir)
+	case !inContainer && errors.Is(err, fs.ErrPermission) && homes.MatchString(dir):
+		return fmt.Errorf("%w\nthe systemd service cannot see home directories, because of ProtectHome=", err)
+	}
+	return err
 }
 
 // privateDirs returns the directories of the embedded store to which other users must have no access.

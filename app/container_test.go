@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +52,24 @@ func TestPermissionErrorNamesTheUsers(t *testing.T) {
 	err := l.explainOwner(fmt.Errorf("storage.dir cannot be used: %w", denied), []string{container.VolumeVar + "=" + volume})
 	require.ErrorContains(t, err, fmt.Sprintf("runs as user %d, and %s belongs to user %[1]d", os.Geteuid(), volume))
 	require.ErrorContains(t, err, fmt.Sprintf("chown -R %d:%d %q", os.Geteuid(), os.Getegid(), volume))
+}
+
+func TestAdviceFitsTheSandbox(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		cause       error
+		dir         string
+		inContainer bool
+		want        string
+	}{
+		{syscall.EROFS, "/mnt/kafka", false, "add ReadWritePaths=/mnt/kafka to"},
+		{syscall.EROFS, "/mnt/kafka", true, "system\ngive the container a volume at /mnt/kafka,"},
+		{syscall.EACCES, "/home/kafka", false, "ProtectHome="},
+		{syscall.EACCES, "/home/kafka", true, "denied$"},
+		{syscall.EACCES, "/homework", false, "denied$"},
+	} {
+		require.Regexp(t, c.want, explainSandbox(fmt.Errorf("storage.dir cannot be used: %w", c.cause), c.dir, c.inContainer).Error())
+	}
 }
 
 func TestDoctorLooksInsideAStickyDirectory(t *testing.T) {

@@ -32,8 +32,8 @@ func NewNotifier(environ []string, log *zap.Logger) Notifier {
 // Enabled reports whether the notifier has a socket.
 func (n Notifier) Enabled() bool { return n.socket != "" }
 
-// Starting reports that the service is not ready. The Debian package's script waits for as long as
-// the status is this word.
+// Starting reports that the service is not ready. The Debian package's script depends on this
+// exact message, and searches the binary for it.
 func (n Notifier) Starting() { n.send("STATUS=starting") }
 
 // Ready reports that the start is complete. "systemctl status" shows the status, which is one line.

@@ -102,5 +102,5 @@ func TestReadOnlySnapshotCanBeVerifiedButNotStarted(t *testing.T) {
 	require.Empty(t, report.Problems)
 	require.EqualValues(t, 20, report.Records)
 	_, err = b.try()
-	require.ErrorContains(t, err, "ReadWritePaths="+b.cfg.Dir)
+	require.ErrorContains(t, err, "mount the file system for writing")
 }

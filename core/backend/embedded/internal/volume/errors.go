@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -54,21 +53,14 @@ func (LostError) NeedsRestart() {}
 // IsLost reports whether an error is a LostError.
 func IsLost(err error) bool { return errors.As(err, new(LostError)) }
 
-// homes matches the directories that systemd's ProtectHome hides.
-var homes = regexp.MustCompile(`^/(home|root|run/user)(/|$)`)
-
 // Unusable wraps an error that makes the directory unusable, and adds advice.
 func (d *Dir) Unusable(err error) error {
 	advice := "check the disk, or choose another directory"
 	switch {
 	case errors.Is(err, syscall.EROFS):
-		advice = "under systemd, run systemctl edit kafka-gateway and add ReadWritePaths=" + d.absolutePath() +
-			" to [Service]; otherwise mount the file system for writing, and check the kernel's log"
+		advice = "mount the file system for writing, or check the kernel's log if it has become read-only"
 	case errors.Is(err, fs.ErrPermission):
 		advice = "give the gateway's user read and write permission on the directory, or choose another directory"
-		if homes.MatchString(d.absolutePath()) {
-			advice += "; the systemd service cannot see home directories, because of ProtectHome="
-		}
 	case vfs.IsNoSpaceError(err):
 		advice = "free some space on the disk"
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):

@@ -12,18 +12,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-func TestAdviceOutsideTheSandboxOfSystemd(t *testing.T) {
-	dir := func(name string) *Dir { return New(vfs.NewMem(), name, zap.NewNop(), time.Now()) }
-	require.ErrorContains(t, dir("/mnt/kafka").Unusable(syscall.EROFS), "add ReadWritePaths=/mnt/kafka to [Service]")
-	require.ErrorContains(t, dir("/mnt/kafka").Unreadable(syscall.EROFS), "ReadWritePaths=")
-	require.ErrorContains(t, dir("/home/kafka/data").Unusable(syscall.EACCES), "ProtectHome=")
-	require.NotContains(t, dir("/homework").Unusable(syscall.EACCES).Error(), "ProtectHome=")
-}
-
 func TestAdviceForUnreadableMetadataDependsOnTheCause(t *testing.T) {
 	dir := New(vfs.NewMem(), "/data", zap.NewNop(), time.Now())
 	for cause, want := range map[error]string{
 		ErrNoStore:      "^" + ErrNoStore.Error() + "$",
+		syscall.EROFS:   "cannot be used: .*: mount the file system for writing",
 		syscall.ENOSPC:  "cannot be used: .*: free some space on the disk$",
 		format.ErrNewer: "^storage.dir /data: written by a newer version; nothing has been changed$",
 		syscall.EIO:     "cannot be read: .* run kafka-gateway storage repair",
