@@ -57,9 +57,10 @@ build() {
 	(cd "$dist" && shasum -a 256 "$chart" >>SHA256SUMS)
 }
 
-# image NAME DOCKERFILE builds and pushes an image.
+# image NAME DOCKERFILE [ANOTHER_TAG] builds and pushes an image.
 image() {
 	local tags=(--tag "$registry/$owner/$1:$version")
+	if [ $# -eq 3 ]; then tags+=(--tag "$registry/$owner/$1:$3"); fi
 	if $latest; then tags+=(--tag "$registry/$owner/$1:latest"); fi
 	docker buildx build --push --platform linux/amd64,linux/arm64 --file "$2" "${tags[@]}" --build-arg "VERSION=$tag" \
 		--label "org.opencontainers.image.source=$home" --label "org.opencontainers.image.version=$version" .
@@ -69,7 +70,8 @@ push() {
 	docker login "$registry" --username "$owner" --password-stdin <<<"$GH_TOKEN"
 	helm registry login "$registry" --username "$owner" --password-stdin <<<"$GH_TOKEN"
 	image kafka-gateway deploy/Dockerfile
-	image kafka-gateway-dev deploy/Dockerfile.dev
+	# Testcontainers takes the tag for a version of Confluent Platform, and refuses KRaft mode below 7.0.0.
+	image kafka-gateway-dev deploy/Dockerfile.dev "7.$version"
 	helm push "$dist/$chart" "oci://$registry/$owner/charts"
 }
 

@@ -40,7 +40,7 @@ func TestRelease(t *testing.T) {
 	calls := c.publish(release.Latest)
 	for _, want := range []string{
 		"linux/amd64,linux/arm64 --file deploy/Dockerfile --tag ghcr.io/example/kafka-gateway:V --tag ghcr.io/example/kafka-gateway:latest --build-arg VERSION=vV",
-		"linux/amd64,linux/arm64 --file deploy/Dockerfile.dev --tag ghcr.io/example/kafka-gateway-dev:V",
+		"linux/amd64,linux/arm64 --file deploy/Dockerfile.dev --tag ghcr.io/example/kafka-gateway-dev:V --tag ghcr.io/example/kafka-gateway-dev:7.V ",
 		"helm push dist/kafka-gateway-V.tgz oci://ghcr.io/example/charts",
 		"--latest=true --prerelease=false --notes-file - dist/kafka-gateway_V_amd64.deb dist/kafka-gateway-V.tgz dist/SHA256SUMS",
 	} {
