@@ -157,6 +157,12 @@ IGGY_TEST_IMAGES ?= 0.9.0 0.10.0
 test-iggy-images: ## test-iggy and test-iggy-commands with the servers in Apache's images of IGGY_TEST_IMAGES; needs Linux and Docker
 	scripts/test-iggy-images.sh $(IGGY_TEST_IMAGES)
 
+# An engine has addresses for only about 30 networks, which limits the parallel tests.
+.PHONY: test-docker
+test-docker: ## the images, Compose and Testcontainers on the Docker engine that KAFKA_GATEWAY_TEST_DOCKER names
+	$(if $(KAFKA_GATEWAY_TEST_DOCKER),,$(error set KAFKA_GATEWAY_TEST_DOCKER to an engine on this machine, such as unix:///var/run/docker.sock))
+	$(TEST) -v -timeout 40m -count=1 -parallel 4 -tags $(TAGS),clients ./internal/test/containers
+
 # The first run builds about 250 crates into CARGO_TARGET_DIR, or .cache/rust-target.
 test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through the gateway; needs cargo
 	$(TEST) -timeout 1h -count=1 -tags $(TAGS),rust -run '^TestRust' ./clienttest/native

@@ -23,4 +23,6 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - run: scripts/test-containers.sh docker
+      - run: make test-docker
+        env:
+          KAFKA_GATEWAY_TEST_DOCKER: unix:///var/run/docker.sock

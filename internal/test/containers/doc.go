@@ -1,7 +1,12 @@
-// Package containers runs the development image as the services of Compose files, and under
-// Testcontainers' own modules. scripts/test-containers.sh runs it.
+// Package containers builds both images, and runs them on Docker: alone, from the Compose files, in
+// place of Kafka's images, and under Testcontainers' own modules.
 //
-// By default it needs no container engine. It builds the image's files from Debian's packages, and
-// runs them in namespaces that have no route out and no file or socket of the host. With the flag
-// -docker, it uses Docker instead. The flag -services names another file of services.
+//	KAFKA_GATEWAY_TEST_DOCKER=unix:///var/run/docker.sock make test-docker
+//
+// It uses only the engine that this variable names, and is skipped without it. The engine must run on
+// this Linux machine, where the Compose files need the ports 8081, 8090, 9092 and 9644. The tests remove
+// their containers, networks and volumes. The images kafka-gateway-test and kafka-gateway-test-dev stay.
+//
+// The flag -services names another file of services. The flag -install only downloads Testcontainers'
+// modules, for a later run without a network.
 package containers

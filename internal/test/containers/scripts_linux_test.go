@@ -9,32 +9,23 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// testIsolation reads a container's routes and files. It connects to nothing.
-func testIsolation(t *testing.T, e engine) {
-	c := mustStart(t, e, spec{user: "0", volumes: []string{"/var/run/docker.sock"}, command: []string{"sleep", "1h"}})
-	require.Equal(t, "2\n", c.run(t, "grep", "-c", ".", "/proc/net/route"), "the heading, and the route to the containers' network")
-	require.Empty(t, c.run(t, "find", "/", "(", "-path", "/proc", "-o", "-path", "/sys", ")", "-prune", "-o", "-type", "s", "-print"))
-}
-
 // testStartScripts calls each start script with a variable that docker exec does not have.
-func testStartScripts(t *testing.T, e engine, image dockerfile) {
+func testStartScripts(t *testing.T, e engine) {
 	for _, script := range []string{
 		"touch /opt/kafka/start.sh; exec /__cacert_entrypoint.sh /etc/kafka/docker/run",
 		"zookeeper-server-start none & : >/etc/confluent/docker/ensure; exec /etc/confluent/docker/run",
 		"exec /opt/bitnami/scripts/kafka/entrypoint.sh /opt/bitnami/scripts/kafka/run.sh",
 		"exec start-kafka.sh",
 	} {
-		c := mustStart(t, e, spec{
+		c := e.start(t, spec{
 			environ: []string{"KAFKA_LISTENERS=PLAINTEXT://:9093,TC-0://:9094,", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=TC-0:PLAINTEXT,PLAINTEXT:PLAINTEXT,"},
 			command: []string{"bash", "-ec", "export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:32768,TC-0://$(hostname -i):9094,; " + script},
 		})
 		c.awaitLog(t, "Kafka Server started")
-		c.run(t, image.healthCheck...)
+		c.awaitHealth(t)
 		require.Regexp(t, `\nadvertise +"localhost:32768" +env KAFKA_ADVERTISED_LISTENERS\n`, c.run(t, "kafka-gateway", "config"))
 		require.Contains(t, c.run(t, "sh", "-ec", "kafka-gateway topics create a; echo teapot | kafka-gateway produce a; kafka-gateway consume a -o :end"), "teapot")
-		_ = c.command("", "sh", "-c", "kill 1").Run() // it may end with the container
-		<-c.exited
-		require.NoError(t, c.result)
+		c.stop(t)
 	}
 }
 
@@ -46,15 +37,14 @@ func testRefusals(t *testing.T, e engine) {
 		"export KAFKA_LOG_DIRS=/srv/kafka":          "it is on no volume",
 		"export KAFKA_LOG_DIRS=/data/kafka":         "runs as user 1000, and /data belongs to user 0; run: docker run",
 	} {
-		c := mustStart(t, e, spec{volumes: []string{"/data"}, command: []string{"sh", "-ec", script + "; exec /etc/kafka/docker/run"}})
+		c := e.start(t, spec{volumes: []string{"/data"}, command: []string{"sh", "-ec", script + "; exec /etc/kafka/docker/run"}})
 		c.awaitLog(t, want)
-		<-c.exited
-		require.Error(t, c.result)
+		require.NotEqual(t, "0", c.awaitExit(t))
 		require.NotContains(t, c.log.String(), "Testcontainers")
 	}
-	c := mustStart(t, e, spec{command: []string{"sleep", "1h"}})
+	c := e.start(t, spec{command: []string{"sleep", "1h"}})
 	for tool := range strings.FieldsSeq(c.run(t, "sh", "-c", "ls /opt/kafka/bin/*.sh")) {
-		out, err := c.command("", tool, "--unheard-of").CombinedOutput()
+		out, err := c.command(tool, "--unheard-of").CombinedOutput()
 		require.Error(t, err, tool)
 		require.Contains(t, string(out), "; use kafka-gateway ", tool)
 	}

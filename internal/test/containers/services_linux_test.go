@@ -130,17 +130,18 @@ func (s service) spec() spec {
 	return described
 }
 
-func (s service) test(t *testing.T, e engine, image dockerfile) {
+func (s service) test(t *testing.T, e engine) {
 	t.Parallel()
 	described := s.spec()
+	described.network = e.create(t, "network", "--internal")
 	bootstrap := append(s.inNetwork(), "localhost:9092")[0]
 	inside, topics := script(s.RunInside, bootstrap, "inside")
 	if slices.ContainsFunc(s.RunInside, toolCall.startsBroker) {
 		described.command = []string{"bash", "-ec", inside + "echo the calls have ended; wait"}
 	}
-	broker := mustStart(t, e, described)
+	broker := e.start(t, described)
 	broker.awaitLog(t, "Kafka Server started")
-	broker.run(t, image.healthCheck...)
+	broker.awaitHealth(t)
 	switch check := s.Healthcheck; {
 	case check.Form == "CMD":
 		broker.run(t, "sh", "-c", "exec "+check.Command)
@@ -153,9 +154,8 @@ func (s service) test(t *testing.T, e engine, image dockerfile) {
 		broker.run(t, "sh", "-ec", inside)
 	}
 	if calls, created := script(s.Init.Calls, bootstrap, "init"); calls != "" {
-		second := mustStart(t, e, spec{command: []string{strings.Fields(cmp.Or(s.Init.Shell, "sh"))[0], "-ec", calls}})
-		<-second.exited
-		require.NoError(t, second.result)
+		second := e.start(t, spec{network: described.network, command: []string{strings.Fields(cmp.Or(s.Init.Shell, "sh"))[0], "-ec", calls}})
+		require.Equal(t, "0", second.awaitExit(t))
 		topics = append(topics, created...)
 	}
 	s.requireDataOnVolume(t, broker)
@@ -163,13 +163,13 @@ func (s service) test(t *testing.T, e engine, image dockerfile) {
 	target := net.JoinHostPort(broker.ip, "9092")
 	for _, address := range s.inNetwork() {
 		target = net.JoinHostPort(broker.ip, portOf(address))
-		requireRoundTrip(t, e, address, target)
+		requireRoundTrip(t, address, target)
 	}
 	for _, address := range s.Clients.Host {
 		target = net.JoinHostPort(broker.ip, s.published(t, address))
-		requireRoundTrip(t, e, address, target)
+		requireRoundTrip(t, address, target)
 	}
-	client := connect(t, e, bootstrap, target)
+	client := connect(t, bootstrap, target)
 	s.requireTopics(t, kadm.NewClient(client), topics)
 	s.requireBrokerDefaults(t, client)
 	s.requireTopicDefaults(t, kadm.NewClient(client))

@@ -14,6 +14,13 @@ public class Start {
         serve(confluent, confluent::getBootstrapServers);
         var deprecated = new org.testcontainers.containers.KafkaContainer(image.asCompatibleSubstituteFor("confluentinc/cp-kafka"));
         serve(deprecated, deprecated::getBootstrapServers);
+        var kraftImage = DockerImageName.parse(args[1]).asCompatibleSubstituteFor("confluentinc/cp-kafka");
+        var kraft = new org.testcontainers.containers.KafkaContainer(kraftImage).withKraft();
+        serve(kraft, kraft::getBootstrapServers);
+
+        // The manual's fixture, which runs the production image.
+        System.out.println("bootstrap " + ContainerTest.bootstrap);
+        System.in.read();
     }
 
     static void serve(GenericContainer<?> container, Supplier<String> address) throws Exception {

@@ -2,8 +2,10 @@
 import { once } from "node:events";
 import { KafkaContainer } from "@testcontainers/kafka";
 
-const container = await new KafkaContainer(process.argv[2]).start();
-console.log(`bootstrap ${container.getHost()}:${container.getMappedPort(9093)}`);
-await once(process.stdin, "data");
-await container.stop();
+for (const described of [new KafkaContainer(process.argv[2]), new KafkaContainer(process.argv[3]).withKraft()]) {
+  const container = await described.start();
+  console.log(`bootstrap ${container.getHost()}:${container.getMappedPort(9093)}`);
+  await once(process.stdin, "data");
+  await container.stop();
+}
 process.exit(0);

@@ -3,6 +3,7 @@ import sys
 
 from testcontainers.community.kafka import KafkaContainer
 
-with KafkaContainer(sys.argv[1]) as container:
-    print("bootstrap", container.get_bootstrap_server(), flush=True)
-    input()
+for container in KafkaContainer(sys.argv[1]), KafkaContainer(sys.argv[2]).with_kraft():
+    with container:
+        print("bootstrap", container.get_bootstrap_server(), flush=True)
+        input()
