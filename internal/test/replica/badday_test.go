@@ -211,6 +211,20 @@ func TestPositionsWaitForTheRecords(t *testing.T) {
 	})
 }
 
+func TestCommitsInABusyPositionTopicAreCopied(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		s.replica.Config.Replica.PositionTopics = []string{"drill"}
+		s.start(s.replica)
+		s.awaitCopied(s.replica)
+		for offset := range int64(60) {
+			s.write(s.source, "drill", 0, "position")
+			s.commit(s.source, "drill", offset+1, "billing")
+			time.Sleep(500 * time.Millisecond)
+		}
+		require.Greater(t, s.committed(s.replica, "drill", "billing"), int64(30))
+	})
+}
+
 func TestWritesToTheOldPrimaryAreReported(t *testing.T) {
 	embedded(t, func(t *testing.T, s *scene) {
 		s.produce(s.source, "orders", "copied")

@@ -24,7 +24,8 @@ type gate struct {
 	held reading
 	mark *observe.Mark
 	// passed are the latest commits that may be copied.
-	passed reading
+	passed    reading
+	unreached unreachedCommits
 }
 
 // reading is the offsets that were read from the source at once.
@@ -77,6 +78,7 @@ func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe
 func (c *gate) pass(s *observe.Snapshot) {
 	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
 		c.passed, c.mark = c.held, nil
+		c.unreached.keepOnly(c.passed.offsets)
 		for j, stable := range c.passed.positions {
 			j.Handle(partition.Released{Below: stable})
 		}
@@ -97,7 +99,8 @@ func (c *gate) extendAims(jobs []*copier.Job) {
 // the source's present offset, which is lower if the group was reset since, or its topic recreated.
 func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset) {
 	for i, o := range g.Offsets {
-		passed, ok := c.passed.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}]
+		key := observe.GroupPartition{Group: g.Name, Partition: o.Partition}
+		passed, ok := c.passed.offsets[key]
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
@@ -108,22 +111,18 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if upToDate {
 			g.Offsets[i].AsOf = c.passed.asOf
 		}
-		if !ok || o.Promoted || !hasReached(s.Partition(o.Partition), passed.At) {
+		if !ok || o.Promoted {
 			continue
 		}
-		o.Source, o.Translated = passed, passed.At
-		o.AsOf = c.passed.asOf
+		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})
+		if !ok {
+			continue
+		}
+		o.Source, o.Translated = commit.Offset, commit.At
+		o.AsOf = commit.asOf
 		if !o.Copied() {
 			due = append(due, o)
 		}
 	}
 	return due
-}
-
-// hasReached reports whether a mirror is known to be intact up to an offset.
-func hasReached(p *observe.Partition, offset int64) bool {
-	if p.Copy() == nil || !p.Target.Present() {
-		return false
-	}
-	return offset <= p.Copy().End && p.Fault.Presence == observe.Absent
 }

@@ -57,3 +57,25 @@ func TestNoCommitIsDueBeyondThatOfTheSource(t *testing.T) {
 		require.Equal(t, want, due[0].Translated)
 	}
 }
+
+func TestEarlierCommitIsDueWhileTheLatestIsAheadOfItsMirror(t *testing.T) {
+	var g gate
+	// review lets a commit pass, dated by its offset, and returns the one that is due.
+	review := func(commit, copied int64) int64 {
+		g.passed = reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: commit}}, asOf: time.Unix(commit, 0)}
+		offset := observe.Offset{Partition: firstOfOrders, Source: kadm.Offset{At: commit}, Target: kadm.Offset{At: -1}}
+		due := g.due(snapshotOfOrders(time.Now(), copied, 100), &observe.Group{Name: "billing", Offsets: []observe.Offset{offset}})
+		if len(due) == 0 {
+			return -1
+		}
+		require.Equal(t, due[0].Translated, due[0].AsOf.Unix(), "a commit keeps its own time")
+		return due[0].Translated
+	}
+	require.EqualValues(t, -1, review(5, 0))
+	require.EqualValues(t, -1, review(10, 4))
+	require.EqualValues(t, 5, review(20, 9))
+	require.EqualValues(t, -1, review(15, 9), "the group is reset")
+	require.EqualValues(t, 15, review(30, 25))
+	require.EqualValues(t, 35, review(35, 35))
+	require.EqualValues(t, -1, review(40, 35), "30 is outdated")
+}
