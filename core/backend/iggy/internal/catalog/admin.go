@@ -17,38 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// beginChange locks admin and makes sure that the cache is current. After an error the
-// lock is not held.
-func (c *Catalog) beginChange(ctx context.Context) error {
-	if c.deps.Guard.TopicsUnsaved() {
-		return diskguard.ErrUnsaved
-	}
-	if err := c.lock(ctx); err != nil {
-		return err
-	}
-	if c.cache.age() <= missAge {
-		return nil
-	}
-	err := c.refreshLocked(ctx)
-	if err != nil {
-		c.unlock()
-	}
-	return err
-}
-
-// beginChangeOf is beginChange for an existing topic.
-func (c *Catalog) beginChangeOf(ctx context.Context, id uuid.UUID) (*Topic, error) {
-	if err := c.beginChange(ctx); err != nil {
-		return nil, err
-	}
-	t, err := c.cached(id)
-	if err != nil {
-		c.unlock()
-	}
-	return t, err
-}
-
-// createLocked creates a topic; admin is held. It stores the overrides first, so that the topic
+// createLocked creates a topic once the change has begun. It stores the overrides first, so that the topic
 // has them even if the gateway crashes.
 func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
 	none := backend.Topic{}
@@ -79,7 +48,8 @@ func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend
 	}
 	settings := c.settingsOf(n)
 	settings.Replicas = backend.RequestedReplicationFactor(ctx)
-	if err := c.create(ctx, at, settings); err != nil {
+	err = c.prepare(n.Name, nil, func() error { return c.create(ctx, at, settings) })
+	if err != nil {
 		if !errors.Is(err, backend.ErrOutcomeUnknown) {
 			_ = c.deps.Meta.Set(ctx, pending.Key, nil) // otherwise the next start removes it
 		}
@@ -189,7 +159,7 @@ func (c *Catalog) changeError(topic string, err error) error {
 
 // DeleteTopic implements backend.Topics. It deletes the topic in Iggy first. If the gateway
 // then crashes, the next start removes the topic's journal keys. It waits for sends in
-// flight before it takes the lock, so that other topic changes do not wait for them.
+// flight before it takes the locks, so that other topic changes do not wait for them.
 func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	before, err := c.lookup(ctx, id)
 	if err != nil {
@@ -200,22 +170,32 @@ func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 		return err
 	}
 	defer release()
-	t, err := c.beginChangeOf(ctx, id)
+	t, end, err := c.beginChangeOf(ctx, id, changesPartitions)
 	if err != nil {
 		return err
 	}
-	defer c.unlock()
+	defer end()
 	if t.Info.Partitions != before.Info.Partitions {
 		return fmt.Errorf("%w: partitions were just added to topic %s", backend.ErrUnavailable, t.Info.Name)
 	}
-	err = c.deps.Server.DeleteTopic(ctx, t.At)
-	if err == nil {
-		c.changeEntry(t.Slot, func(e *entry) { e.deleted = true })
-	}
-	if err := driver.Settled(ctx, err); err != nil && !driver.IsMissing(err) {
+	c.changeEntryOf(id, func(e *entry) { e.deleting = true })
+	defer c.changeEntryOf(id, func(e *entry) { e.deleting = false })
+	confirmed := false
+	err = c.unlocked(func() error {
+		err := c.deps.Server.DeleteTopic(ctx, t.At)
+		confirmed = err == nil
+		return driver.Settled(ctx, err)
+	})
+	if err != nil && !driver.IsMissing(err) {
 		return c.changeError(t.Info.Name, err)
 	}
+	if confirmed {
+		c.changeEntryOf(id, func(e *entry) { e.deleted = true })
+	}
 	err = c.refreshLocked(ctx)
+	if err == nil {
+		err = c.finishDeletion(ctx, t)
+	}
 	switch deleted := c.cache.get(id) == nil; {
 	case deleted && err != nil:
 		c.deps.Log.Warn("the journal keys of a deleted topic will be removed later", zap.String("topic", t.Info.Name), zap.Error(err))
@@ -227,14 +207,29 @@ func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	return nil
 }
 
+// finishDeletion removes the bases and the journal keys of a topic, if it is proved to be deleted; admin
+// is held. The bases take requests for each partition, so they are not left to a refresh.
+func (c *Catalog) finishDeletion(ctx context.Context, t *Topic) error {
+	var latest entry
+	c.changeEntryOf(t.Info.ID, func(e *entry) { latest = *e })
+	if latest.deleted && t.Info.Config.Rewrite {
+		err := c.unlocked(func() error { return c.deleteBases(ctx, t.Slot, latest) })
+		if err != nil {
+			return err
+		}
+	}
+	c.changeEntryOf(t.Info.ID, func(e *entry) { e.deleting = false })
+	return c.removeDeleted(ctx)
+}
+
 // GrowTopic implements backend.Topics. It raises the size limit first, because a topic
 // that briefly keeps too much loses nothing.
 func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err error) {
-	t, err := c.beginChangeOf(ctx, id)
+	t, end, err := c.beginChangeOf(ctx, id, changesPartitions)
 	if err != nil {
 		return err
 	}
-	defer c.unlock()
+	defer end()
 	if total <= t.Info.Partitions {
 		return backend.ErrPartitionCount
 	}
@@ -249,7 +244,9 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err
 			return err
 		}
 	}
-	if err := driver.Settled(ctx, c.deps.Server.AddPartitions(ctx, t.At, uint32(total-t.Info.Partitions))); err != nil {
+	added := uint32(total - t.Info.Partitions) // #nosec G115 -- positive
+	err = c.prepare(t.Info.Name, t, func() error { return driver.Settled(ctx, c.deps.Server.AddPartitions(ctx, t.At, added)) })
+	if err != nil {
 		return c.changeError(t.Info.Name, err)
 	}
 	t, err = c.reread(ctx, id)
@@ -261,11 +258,11 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err
 
 // AlterTopic implements backend.Topics. It changes Iggy first, because Iggy may reject the change.
 func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) (err error) {
-	t, err := c.beginChangeOf(ctx, id)
+	t, end, err := c.beginChangeOf(ctx, id, changesConfigs)
 	if err != nil {
 		return err
 	}
-	defer c.unlock()
+	defer end()
 	overrides, managed, err := t.alteration(change)
 	if err != nil {
 		return err

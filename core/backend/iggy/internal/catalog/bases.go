@@ -127,7 +127,7 @@ func GrantedStreams(ctx context.Context, server driver.Users) (map[uint32]string
 	return granted, nil
 }
 
-// deleteBases deletes the stream of a deleted topic, before the journal forgets the topic; admin is held.
+// deleteBases deletes the stream of a deleted topic, before the journal forgets the topic.
 func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry) error {
 	overrides, _ := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, e.ID)) // doctor names what is left
 	if e.discarded || !topicconfig.Rewrites(overrides) {

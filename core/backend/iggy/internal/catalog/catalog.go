@@ -98,10 +98,18 @@ type Catalog struct {
 	deps       Deps
 	partitions Partitions
 
-	// admin is held during a topic change or a refresh, and guards the fields below.
+	// locks.go explains the three locks.
+	names   nameLocks
+	permits *semaphore.Weighted
+	// admin is held during a refresh and the short steps of a topic change, and guards the fields below.
 	admin   *semaphore.Weighted
 	entries map[metastore.Slot]entry
 	hidden  map[driver.Topic]error // why Kafka clients do not see these topics
+	// unfinished has the topics whose new partitions are not ready, by name, as they were before.
+	// A topic that is being created has nil.
+	unfinished map[string]*Topic
+	// outdated is true if a change may have reached Iggy since the last refresh.
+	outdated bool
 	// created is the topic that CreateTopic has just created, during the refresh that follows.
 	created driver.Topic
 	// createdWith holds the configs that were declared for that topic; see declared.go.
@@ -114,7 +122,10 @@ type Catalog struct {
 
 // New returns an empty catalog. Load fills it.
 func New(deps Deps) *Catalog {
-	c := &Catalog{deps: deps, admin: semaphore.NewWeighted(1), sampled: map[uuid.UUID]bool{}}
+	c := &Catalog{
+		deps: deps, permits: semaphore.NewWeighted(permitsFor(deps.Server.Capabilities())), admin: semaphore.NewWeighted(1),
+		unfinished: map[string]*Topic{}, sampled: map[uuid.UUID]bool{},
+	}
 	c.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error {
 		if err := c.lock(ctx); err != nil {
 			return err
@@ -156,7 +167,3 @@ func readEntries(view journal.View) (map[metastore.Slot]entry, error) {
 	}
 	return entries, err
 }
-
-func (c *Catalog) lock(ctx context.Context) error { return c.admin.Acquire(ctx, 1) }
-
-func (c *Catalog) unlock() { c.admin.Release(1) }

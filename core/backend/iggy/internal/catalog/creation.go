@@ -19,17 +19,18 @@ const (
 	errInterrupted   driver.Reason = "its creation in Iggy was interrupted; the gateway's log has the cause"
 )
 
-// outageSeconds is how long a creation that no request waits for may hold admin while the server does not respond.
+// outageSeconds is how long a creation that no request waits for may hold its locks while the server does not respond.
 const outageSeconds = 5
 
 // CreateTopic implements backend.Topics. Once a creation has begun, it outlasts ctx, because a client with a
-// short timeout would otherwise never get its topic. A retry waits for admin, and so for that creation. As
+// short timeout would otherwise never get its topic. A retry waits for the name's lock, and so for that creation. As
 // in Kafka, it then finds that the topic exists.
 func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
 	if n.Partitions < 1 {
 		return backend.Topic{}, backend.ErrPartitionCount
 	}
-	if err := c.beginChange(ctx); err != nil {
+	end, err := c.beginCreation(ctx, n.Name)
+	if err != nil {
 		return backend.Topic{}, err
 	}
 	n.Overrides = maps.Clone(n.Overrides)
@@ -42,11 +43,11 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 		defer stop()
 		var err error
 		created, err = c.createLocked(work, n)
-		c.unlock()
+		end()
 		result <- c.explainCreation(n.Name, err)
 	}) {
 		cancel()
-		c.unlock()
+		end()
 		return backend.Topic{}, fmt.Errorf("%w: the gateway is stopping", backend.ErrUnavailable)
 	}
 	select {
@@ -59,6 +60,23 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 		})
 		return backend.Topic{}, fmt.Errorf("%w: %w: %w", backend.ErrOutcomeUnknown, errStillCreating, ctx.Err())
 	}
+}
+
+// beginCreation is beginChange for a new topic. Many applications create their topics at every start,
+// so it reports an existing one without waiting for a permit.
+func (c *Catalog) beginCreation(ctx context.Context, name string) (end func(), _ error) {
+	if c.cache.byName(name) != nil {
+		endCheck, err := c.beginChangeNamed(ctx, name, 0)
+		if err != nil {
+			return nil, err
+		}
+		exists := c.cache.byName(name) != nil
+		endCheck()
+		if exists {
+			return nil, backend.ErrTopicExists
+		}
+	}
+	return c.beginChangeNamed(ctx, name, changesPartitions)
 }
 
 // awaitOutage returns when the server has not responded for outageSeconds, or ctx has ended.

@@ -60,6 +60,7 @@ func TestCreationOutlastsItsRequest(t *testing.T) {
 func TestAbandonedCreationEndsInAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := timeOutCreation(t, false)
+		time.Sleep(2 * outageSeconds * time.Second)
 		_, err := f.find(slowTopic.Name)
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
 		synctest.Wait()

@@ -30,10 +30,11 @@ func (c *Catalog) loadDefaults() error {
 // override. The others are changed in Iggy first. If the outcome is unknown, some may show
 // their new retention as an override, and repeating the request completes the change.
 func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) (err error) {
-	if err := c.beginChange(ctx); err != nil {
+	end, err := c.beginChange(ctx, permitsFor(c.caps))
+	if err != nil {
 		return err
 	}
-	defer c.unlock()
+	defer end()
 	next, value, err := topicdefaults.Prepare(c.deps.Configs, change)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@
 // also while Iggy is unreachable. An unknown one causes a refresh, because native clients
 // can create, change and delete topics at any time. What the journal stores about a topic follows
 // its identity (identity.go), and is kept while the topic is merely absent (kept.go).
+// Refreshes go on while Iggy creates or deletes partitions (locks.go).
 //
 // Among several active gateways, only the controller has a [Catalog]. Its [Publisher] stores the
 // topics in the journal, and every gateway reads them from there through a [Subscriber].

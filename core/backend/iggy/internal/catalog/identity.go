@@ -44,6 +44,8 @@ type entry struct {
 	// deleted is true if the topic is certainly gone or its state is discarded, although the journal
 	// still has it. Any later topic in the slot is another one, even after a restart of the server.
 	deleted bool
+	// deleting is true while DeleteTopic runs. Refreshes leave the removal of the topic's state to it.
+	deleting bool
 	// discarded is true if an operator has given the state up. The topic may still exist.
 	discarded bool
 	// reported is true if the log says that the topic's state is kept.
@@ -211,5 +213,14 @@ func (c *Catalog) changeEntry(slot metastore.Slot, change func(*entry)) {
 	if e, ok := c.entries[slot]; ok {
 		change(&e)
 		c.entries[slot] = e
+	}
+}
+
+// changeEntryOf is changeEntry for a topic whose entry a refresh may have moved to another slot.
+func (c *Catalog) changeEntryOf(id uuid.UUID, change func(*entry)) {
+	for slot, e := range c.entries {
+		if e.ID == id {
+			c.changeEntry(slot, change)
+		}
 	}
 }

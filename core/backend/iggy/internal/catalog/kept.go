@@ -153,7 +153,7 @@ func (e *entry) update(slot metastore.Slot, streams map[string]census, m matcher
 func (c *Catalog) reportKept() {
 	var names []string
 	for slot, e := range c.entries {
-		if c.cache.get(e.ID) == nil && !e.deleted && !e.reported {
+		if c.cache.get(e.ID) == nil && !e.deleted && !e.deleting && !e.reported {
 			names = append(names, e.describe(slot))
 			c.changeEntry(slot, func(e *entry) { e.reported = true })
 		}
@@ -171,7 +171,7 @@ func (c *Catalog) removeDeleted(ctx context.Context) error {
 	ids := map[uuid.UUID]bool{}
 	var slots []metastore.Slot
 	for slot, e := range c.entries {
-		if e.deleted && c.cache.get(e.ID) == nil {
+		if e.deleted && !e.deleting && c.cache.get(e.ID) == nil {
 			if err := c.deleteBases(ctx, slot, e); err != nil {
 				return err
 			}
@@ -184,7 +184,7 @@ func (c *Catalog) removeDeleted(ctx context.Context) error {
 	if err := c.deps.Meta.RemoveTopics(ctx, ids, slots); err != nil {
 		return fmt.Errorf("remove the journal keys of deleted topics: %w", err)
 	}
-	maps.DeleteFunc(c.entries, func(_ metastore.Slot, e entry) bool { return e.deleted })
+	maps.DeleteFunc(c.entries, func(_ metastore.Slot, e entry) bool { return e.deleted && !e.deleting })
 	return nil
 }
 

@@ -23,6 +23,9 @@ import (
 // once for each of Deps.Connections, which are opened one after another.
 const maxSurveys = 20
 
+// errNoPartitions hides a topic that Kafka cannot have. Kafka's tools fail for all topics if one is listed.
+var errNoPartitions = errors.New("it has no partitions; add one with Iggy's tools, or delete the topic there")
+
 // survey is the topics that the server has now.
 type survey struct {
 	found  []found                // the topics that Kafka clients see
@@ -99,6 +102,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		}
 	}
 	c.cache.confirm(began, s.counts)
+	c.outdated = false
 	c.review(ctx)
 	return c.removeDeleted(ctx)
 }
@@ -147,19 +151,28 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 		for _, t := range topics {
 			at := driver.Topic{Stream: stream, Name: t.Name}
 			name, err := c.deps.Names.KafkaName(at)
+			before, unfinished := c.unfinished[name]
 			switch {
 			case errors.Is(err, ErrNotMapped), driver.IsStaged(t.Name):
 			case err != nil:
 				s.hidden[at] = err
+			case unfinished && before == nil: // CreateTopic publishes it
+			case t.PartitionsCount == 0:
+				s.hidden[at] = errNoPartitions
 			default:
 				if c.caps.Incarnations != nil {
 					at.Created = t.CreatedAt
 				}
-				s.found = append(s.found, found{Listing{
+				l := Listing{
 					At: at, Slot: metastore.Slot{Stream: stream, Number: t.Id},
 					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
 					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize, replicas: t.Replicas,
-				}, totals{signed(t.MessagesCount), signed(t.Size)}})
+				}
+				if unfinished && before.Slot == l.Slot {
+					l.partitions = min(l.partitions, before.partitions)
+					l.Retention.MaxSize = before.Retention.MaxSize // it was raised for the new partitions
+				}
+				s.found = append(s.found, found{l, totals{signed(t.MessagesCount), signed(t.Size)}})
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (i Inspector) CheckStreams(ctx context.Context) {
 
 func (i Inspector) checkMappedStreams(ctx context.Context) error {
 	var all []driver.Topic
-	var unmapped, hidden []string
+	var unmapped, hidden, empty []string
 	for _, stream := range i.Names.Streams() {
 		topics, err := i.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {
@@ -40,6 +40,8 @@ func (i Inspector) checkMappedStreams(ctx context.Context) error {
 				unmapped = append(unmapped, stream+"/"+t.Name)
 			} else if err != nil {
 				hidden = append(hidden, stream+"/"+t.Name)
+			} else if t.PartitionsCount == 0 {
+				empty = append(empty, stream+"/"+t.Name)
 			}
 		}
 	}
@@ -48,6 +50,9 @@ func (i Inspector) checkMappedStreams(ctx context.Context) error {
 	}
 	if hidden != nil {
 		i.warn("some Iggy topics are hidden from Kafka clients, because their Kafka names would be invalid or are mapped elsewhere; give each a name=stream/topic entry in iggy.topic_map", list("hidden_topics", hidden))
+	}
+	if empty != nil {
+		i.note("some Iggy topics are hidden from Kafka clients, because they have no partitions; add one with Iggy's tools, or delete them there", list("topics_without_partitions", empty))
 	}
 	if unmapped != nil {
 		i.note("some topics of mapped streams are not exposed to Kafka clients; add them to iggy.topic_map if they should be", list("unmapped_topics", unmapped))

@@ -35,6 +35,7 @@ type Driver struct {
 	routes     routes
 	lists      topicLists
 	staging    staging
+	prober     prober
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
 	checks     sessionBudget // of passwords
@@ -55,6 +56,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 		return nil, err
 	}
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics}
+	d.prober = newProber(cfg.Connections.Poll)
 	d.settler = pool.Settler{Timeout: 2 * cfg.RequestTimeout, Log: d.log}
 	d.logs.topics, d.routes.topics = map[driver.Topic]replicatedTopic{}, map[driver.Topic]*topicRoutes{}
 	d.lists.streams, d.emptyLogs.topics = map[string][]iggcon.Topic{}, map[driver.Topic]map[uint32]emptyLog{}

@@ -243,7 +243,7 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation
 		if err == nil {
 			err = d.awaitBuilt(ctx, t, count)
 		}
-		if err != nil || generation == d.Generation() || server.SameServerSince(generation) {
+		if err != nil || generation == d.Generation() || server.RunsSince(ctx, generation) {
 			return generation, err
 		}
 	}
@@ -256,11 +256,11 @@ func (d *Driver) awaitBuilt(ctx context.Context, t driver.Topic, count uint32) e
 		return err
 	}
 	work := 2 * time.Duration(count) * workPerPartition // to remove them, and to build them
-	for id := range count {
+	return d.prober.each(ctx, 0, count, func(ctx context.Context, id uint32) error {
 		for stall := (retries{limit: work + stallTimeout}); ; {
 			err := d.awaitWritable(ctx, partition{t, id}, work)
 			if err == nil {
-				break
+				return nil
 			}
 			// A busy server refuses the write, or holds it until its connection times out.
 			busy := (driver.IsUnreachable(err) || driver.AsUnanswered(err) != nil) && !errors.Is(err, errUnexpected)
@@ -271,8 +271,7 @@ func (d *Driver) awaitBuilt(ctx context.Context, t driver.Topic, count uint32) e
 				return err
 			}
 		}
-	}
-	return nil
+	})
 }
 
 // responds reports whether the server is up, or comes back within the request timeout.
@@ -289,7 +288,7 @@ func (d *Driver) responds(ctx context.Context) bool {
 // writes back or refuses them. A write that it rejects as invalid therefore shows that.
 func (d *Driver) awaitWritable(ctx context.Context, p partition, work time.Duration) error {
 	invalid := codec.StoreConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 1<<64-1)
-	switch _, err := d.exchange(ctx, p, node.Request{Request: invalid, Lane: pool.Admin, Name: node.NameBarrier, Work: work}); {
+	switch _, err := d.exchange(ctx, p, node.Request{Request: invalid, Lane: d.prober.lane, Name: node.NameBarrier, Work: work}); {
 	case err == nil:
 		return errOffsetStored
 	case driver.Code(err) != ierror.InvalidOffsetCode:

@@ -13,15 +13,15 @@ import (
 // of a deleted topic. The server reuses topic ids and replaces the old partitions in the
 // background. Until then it serves polls from them.
 func (d server09) awaitReplaced(ctx context.Context, t driver.Topic, first, end uint32) error {
-	for id := first; id < end; id++ {
+	return d.prober.each(ctx, first, end, func(ctx context.Context, id uint32) error {
 		p := partition{t, id}
 		polled, err := d.poll(ctx, p, iggcon.OffsetPollingStrategy(0), 1)
 		if err == nil && (len(polled.Messages) > 0 || polled.Current > 0) {
 			err = d.awaitWritable(ctx, p, 0)
 		}
-		if err != nil && !isMissingPartition(err) && !errors.Is(err, errOffsetStored) {
-			return err
+		if isMissingPartition(err) || errors.Is(err, errOffsetStored) {
+			return nil
 		}
-	}
-	return nil
+		return err
+	})
 }

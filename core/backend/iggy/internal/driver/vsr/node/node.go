@@ -81,6 +81,16 @@ func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	return Response(response), err
 }
 
+// RunsSince is SameServerSince, but asks the server if that is unknown, as it is just after a spare
+// connection was opened. A restart would have broken the connections of that generation.
+func (p *Pool) RunsSince(ctx context.Context, generation uint64) bool {
+	if p.SameServerSince(generation) {
+		return true
+	}
+	response, err := p.Pool.Do(ctx, pool.Request{Frame: p.Ping(), Name: pool.NamePing, Lane: pool.Admin})
+	return err == nil && (response.Connection <= generation || p.SameServerSince(generation))
+}
+
 // Login authenticates on a separate connection and logs out. The server replicates a
 // login like any metadata change. A refusal wraps a *frame.Eviction.
 func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {

@@ -1,0 +1,56 @@
+package vsr
+
+import (
+	"context"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+)
+
+// probesPerLogin is how many probes justify a spare connection, whose login is costly for the server.
+const probesPerLogin = 8
+
+// prober runs the requests that show whether server 0.9 has built new partitions. The server holds such
+// a probe back until it has, so probes avoid the few admin connections, which lookups need. They use at
+// most three quarters of those for polls.
+type prober struct {
+	lane    pool.Lane
+	limit   int
+	permits *semaphore.Weighted // for all topics together
+}
+
+func newProber(pollConnections int) prober {
+	lane, limit := pool.Poll, pollConnections*3/4
+	if limit == 0 { // consumers need the only one
+		lane, limit = pool.Admin, 1
+	}
+	return prober{lane: lane, limit: limit, permits: semaphore.NewWeighted(int64(limit))}
+}
+
+// each probes the partitions from first to end-1 concurrently, and returns the first error.
+//
+// Each of the server's shards builds its partitions in ascending order. So the last one is probed
+// first and alone: one connection waits for the server's work, and the other probes rarely have to.
+func (p prober) each(ctx context.Context, first, end uint32, probe func(ctx context.Context, id uint32) error) error {
+	if first >= end {
+		return nil
+	}
+	limited := func(ctx context.Context, id uint32) error {
+		if err := p.permits.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer p.permits.Release(1)
+		return probe(ctx, id)
+	}
+	if err := limited(ctx, end-1); err != nil {
+		return err
+	}
+	probes, ctx := errgroup.WithContext(ctx)
+	probes.SetLimit(min(p.limit, max(pool.Permanent-1, int(end-first)/probesPerLogin)))
+	for id := first; id < end-1; id++ {
+		probes.Go(func() error { return limited(ctx, id) })
+	}
+	return probes.Wait()
+}

@@ -1,0 +1,60 @@
+package vsr
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+)
+
+func TestProbesAreConcurrentOnceTheLastPartitionIsBuilt(t *testing.T) {
+	for connections, concurrent := range map[int]int{1: 1, 4: 3, 16: 12} {
+		synctest.Test(t, func(t *testing.T) {
+			sent, respond, result := make(chan uint32, 200), make(chan error), make(chan error)
+			go func() {
+				result <- newProber(connections).each(t.Context(), 5, 205, func(_ context.Context, id uint32) error {
+					sent <- id
+					return <-respond
+				})
+			}()
+			synctest.Wait()
+			require.Len(t, sent, 1)
+			require.EqualValues(t, 204, <-sent)
+			respond <- nil
+			synctest.Wait()
+			require.Len(t, sent, concurrent)
+			close(respond)
+			require.NoError(t, <-result)
+			var want, probed []uint32
+			for id := uint32(5); id < 204; id++ {
+				want, probed = append(want, id), append(probed, <-sent)
+			}
+			require.ElementsMatch(t, want, probed)
+		})
+	}
+}
+
+func TestAnyFailedProbeIsTheResult(t *testing.T) {
+	for failing := range uint32(10) {
+		require.ErrorIs(t, newProber(16).each(t.Context(), 0, 10, func(_ context.Context, id uint32) error {
+			if id == failing {
+				return errOffsetStored
+			}
+			return nil
+		}), errOffsetStored)
+	}
+}
+
+// Probes open spare connections, which must not look like a restart of the server.
+func TestNewConnectionIsToldFromARestart(t *testing.T) {
+	f, _ := fake(t, iggytest.V09)
+	node, before := f.nodes.Nodes()[0], f.Generation()
+	f.generation.Add(1)
+	require.Eventually(t, func() bool { return node.RunsSince(t.Context(), before) }, patience, tick)
+	f.restart()
+	f.retry(func() error { _, err := f.Topic(t.Context(), topic); return err })
+	require.False(t, node.RunsSince(t.Context(), before))
+}
