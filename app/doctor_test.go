@@ -125,10 +125,11 @@ func TestDoctorOfIggysUsers(t *testing.T) { // not parallel, as above
 		require.NoError(t, err)
 	}
 	const asks = "--authorization.authorizer=iggy"
+	// The warning about these two users becomes a note for one that cannot see them.
 	usual := len(ofIggy(t, server.Address(), iggytest.Password))
 	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=blind"), usual)
 	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=blind", "--sasl.plain.passwords=iggy"), usual, "each password is a login of its own")
-	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=seeing", asks), usual)
+	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=seeing", asks), usual+1, "a note names the root user")
 	blind := ofIggy(t, server.Address(), "secret", "--iggy.username=blind", asks)
 	require.Len(t, blind, usual+1)
 	require.Equal(t, doctor.Finding{

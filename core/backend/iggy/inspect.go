@@ -96,6 +96,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	if users {
 		i.CheckUsers(ctx)
 	}
+	i.CheckInternalAccess(ctx)
 	i.CheckDurability(ctx)
 	i.CheckClock(ctx)
 	i.CheckTopics(ctx)
@@ -103,6 +104,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	i.CheckOpenFiles(ctx)
 	i.CheckStreams(ctx)
 	i.CheckSettings(ctx, newGate(cfg, names, shared, log))
+	i.CheckNativeGroups(ctx)
 	return advice, nil
 }
 

@@ -47,6 +47,7 @@ func (s *Server) handlers08() map[uint32]handler {
 		wiretest.DeleteTopic:        {false, s.catalog.deleteTopic},
 		wiretest.CreatePartitions:   {false, s.catalog.createPartitions},
 		wiretest.DeletePartitions:   {false, s.catalog.deletePartitions},
+		vsrtest.GetGroups:           {false, s.catalog.getGroups},
 		wiretest.PollMessages:       {false, s.logs.poll},
 	}
 }

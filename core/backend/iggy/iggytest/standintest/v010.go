@@ -34,7 +34,6 @@ func (s *Server) handlers010() map[uint32]handler {
 		vsrtest.DescribeOptions:     {false, s.catalog.describeOptions010},
 		vsrtest.UpdateResource:      {false, s.catalog.updateResource},
 		vsrtest.CreateGroup:         {false, s.catalog.createGroup},
-		vsrtest.GetGroups:           {false, s.catalog.getGroups},
 		vsrtest.GetRoute:            {false, s.cluster.getRoute},
 		wiretest.GetClusterMetadata: {false, s.cluster.getClusterMetadata010},
 		wiretest.GetTopic:           {false, s.catalog.getTopic010},

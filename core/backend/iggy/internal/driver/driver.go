@@ -35,6 +35,7 @@ import (
 type Driver interface {
 	Storage
 	Users
+	NativeGroups
 
 	// Start connects and authenticates. It waits for an unreachable server until ctx
 	// ends. It returns at once with an error that a retry cannot fix, such as wrong
@@ -57,6 +58,9 @@ type Driver interface {
 	// Stats returns the server's statistics, including its version. It needs the
 	// permission read_servers (code 41 otherwise).
 	Stats(ctx context.Context) (*iggcon.Stats, error)
+	// OwnUserID returns the ID of the driver's user. It can need the permission read_servers
+	// (code 41 otherwise).
+	OwnUserID(ctx context.Context) (uint32, error)
 	// Tokens returns the expiry times of the own user's personal access tokens, by name.
 	// It leaves out those that never expire.
 	Tokens(ctx context.Context) (map[string]time.Time, error)
@@ -68,6 +72,14 @@ type Storage interface {
 	Topics
 	// Capabilities returns the same value on every call after Start.
 	Capabilities() Capabilities
+}
+
+// NativeGroups reads the consumer groups of native clients. On a cluster, the results can be stale.
+type NativeGroups interface {
+	// IdleGroups returns the names of a topic's groups that have no members.
+	IdleGroups(ctx context.Context, t Topic) ([]string, error)
+	// HasGroupOffset reports whether a group has stored an offset in a partition.
+	HasGroupOffset(ctx context.Context, t Topic, partition uint32, group string) (bool, error)
 }
 
 // Users reads the server's users. User and UserNames need the permission read_users

@@ -53,6 +53,19 @@ func (wrapped) Tokens(context.Context) (map[string]time.Time, error) {
 	return nil, errors.ErrUnsupported
 }
 
+// OwnUserID fails too.
+func (wrapped) OwnUserID(context.Context) (uint32, error) { return 0, errors.ErrUnsupported }
+
+// IdleGroups fails too.
+func (wrapped) IdleGroups(context.Context, driver.Topic) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// HasGroupOffset fails too.
+func (wrapped) HasGroupOffset(context.Context, driver.Topic, uint32, string) (bool, error) {
+	return false, errors.ErrUnsupported
+}
+
 func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	used, err := w.client.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, clientdriver.Messages(runs))
 	return used, w.WriteError(err)

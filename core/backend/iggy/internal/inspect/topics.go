@@ -42,7 +42,7 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 	i.warnOfDamage(found)
 	i.noteUnmanaged(found.unmanaged)
 	if found.hidden != nil {
-		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/reference/iggy.md says when they are deleted",
+		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/reference/iggy.md says when they are deleted, which the stored offset of a native consumer or group prevents until it has read them or you delete it",
 			zap.String("hidden", strings.Join(found.hidden, ", ")))
 	}
 	if found.native != nil {

@@ -24,6 +24,11 @@ const (
 	StoreConsumerOffset  = 121
 	DeleteConsumerOffset = 122
 	DeleteSegments       = 503
+	GetGroups            = 601
+	CreateGroup          = 602
+	DeleteGroup          = 603
+	JoinGroup            = 604
+	LeaveGroup           = 605
 )
 
 // Codes of the requests of server 0.10.
@@ -34,8 +39,6 @@ const (
 	WaitingPoll    = 106
 	CancelWait     = 108
 	Fetch          = 109
-	GetGroups      = 601
-	CreateGroup    = 602
 )
 
 // Protocol versions.
@@ -79,7 +82,7 @@ var operations = map[uint32]uint8{
 	wiretest.CreatePartitions: 136, wiretest.DeletePartitions: 137, DeleteSegments: 138,
 	wiretest.CreateUser: 141, wiretest.UpdateUser: 142, wiretest.DeleteUser: 143, wiretest.ChangePassword: 144,
 	wiretest.UpdatePermissions: 145, wiretest.CreateToken: 146, wiretest.DeleteToken: 147, UpdateResource: 150,
-	CreateGroup:           139,
+	CreateGroup: 139, DeleteGroup: 140, JoinGroup: 148, LeaveGroup: 149,
 	wiretest.SendMessages: 160, StoreConsumerOffset: 161, DeleteConsumerOffset: 162,
 }
 

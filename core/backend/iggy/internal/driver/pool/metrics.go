@@ -35,6 +35,7 @@ const (
 	NameDeleteStream Name = "delete_stream"
 
 	// Only commands and checks send these.
+	NameGetMe      Name = "get_me"
 	NameGetTokens  Name = "get_tokens"
 	NameGetStreams Name = "get_streams"
 	NameGetGroups  Name = "get_consumer_groups"

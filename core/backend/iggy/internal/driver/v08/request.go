@@ -30,6 +30,7 @@ const (
 	codeLoginWithToken   = 44
 	codePoll             = 100
 	codeSend             = 101
+	codeGetOffset        = 120
 	codeGetStream        = 200
 	codeGetStreams       = 201
 	codeCreateStream     = 202
@@ -40,6 +41,7 @@ const (
 	codeDeleteTopic      = 303
 	codeUpdateTopic      = 304
 	codeCreatePartitions = 402
+	codeGetGroups        = 601
 )
 
 // request is a frame under construction. Names must have passed checkNames.

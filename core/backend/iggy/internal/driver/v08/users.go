@@ -40,6 +40,11 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 	return lists.Map(users, func(u iggcon.UserInfo) string { return u.Username }), nil
 }
 
+// OwnUserID implements driver.Driver.
+func (d *Driver) OwnUserID(ctx context.Context) (uint32, error) {
+	return call(ctx, d, read(pool.NameGetMe, newRequest(codeGetMe)), codec.DecodeOwnUserID, nil)
+}
+
 // Tokens implements driver.Driver.
 func (d *Driver) Tokens(ctx context.Context) (map[string]time.Time, error) {
 	return call(ctx, d, read(pool.NameGetTokens, newRequest(codeGetTokens)), codec.DecodeTokens, nil)

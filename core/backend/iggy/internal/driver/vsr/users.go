@@ -29,6 +29,11 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 	return query(ctx, d, pool.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUserNames)
 }
 
+// OwnUserID implements driver.Driver.
+func (d *Driver) OwnUserID(ctx context.Context) (uint32, error) {
+	return query(ctx, d, pool.NameGetMe, codec.GetMe(), codec.DecodeOwnUserID)
+}
+
 // Tokens implements driver.Driver.
 func (d *Driver) Tokens(ctx context.Context) (map[string]time.Time, error) {
 	return query(ctx, d, pool.NameGetTokens, codec.GetTokens(), codec.DecodeTokens)

@@ -10,13 +10,34 @@ func GetGroups(stream, topic string) Request {
 
 // DecodeGroupNames decodes the list.
 func DecodeGroupNames(body []byte) ([]string, error) {
+	return decodeGroups(body, func(uint32) bool { return true })
+}
+
+// DecodeIdleGroups is DecodeGroupNames for the groups without members.
+func DecodeIdleGroups(body []byte) ([]string, error) {
+	return decodeGroups(body, func(members uint32) bool { return members == 0 })
+}
+
+func decodeGroups(body []byte, wanted func(members uint32) bool) ([]string, error) {
 	r := reader{rest: body}
 	var names []string
 	for r.more() {
-		r.take(4 + 4 + 4) // id, partitions, members
-		names = append(names, r.name())
+		r.take(4 + 4) // id, partitions
+		members := r.u32()
+		name := r.name()
+		if wanted(members) {
+			names = append(names, name)
+		}
 	}
 	return names, r.err
+}
+
+// ConsumerGroup is the kind of consumer that Iggy's own groups have, with every server.
+const ConsumerGroup = 2
+
+// GetGroupOffset asks for the offset of such a group. The response is empty if there is none.
+func GetGroupOffset(group, stream, topic string, partition uint32) Request {
+	return getOffset(ConsumerGroup, group, stream, topic, partition)
 }
 
 // GetExternalOffset asks for what StoreExternalOffset has stored. The response is empty if there

@@ -20,7 +20,7 @@ func TestDecodeOffset(t *testing.T) {
 func FuzzDecodeNames(f *testing.F) {
 	f.Add([]byte(writer{}.u32(0).u32(1).u32(0).name("g")))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, decode := range []func([]byte) ([]string, error){DecodeGroupNames, V09.DecodeStreamNames, V010.DecodeStreamNames} {
+		for _, decode := range []func([]byte) ([]string, error){DecodeGroupNames, DecodeIdleGroups, V09.DecodeStreamNames, V010.DecodeStreamNames} {
 			names, err := decode(body)
 			require.LessOrEqual(t, len(names), len(body))
 			if err != nil {

@@ -88,6 +88,14 @@ func DecodeMe(body []byte) (string, error) {
 	return address, r.err
 }
 
+// DecodeOwnUserID returns the user in a response to GetMe.
+func DecodeOwnUserID(body []byte) (uint32, error) {
+	r := reader{rest: body}
+	r.u32() // client ID
+	id := r.u32()
+	return id, r.err
+}
+
 // GetClients lists the connections of one node.
 func GetClients() Request { return read(codeGetClients, frame.New(0)) }
 
