@@ -43,7 +43,7 @@ const (
 	maxRenewals = 5
 	// maxStagings limits how often a creation starts over because of other gateways' sweeps.
 	maxStagings = 10
-	// stallTimeout is how long a server that responds may take for the next partition, beyond the work for all of them.
+	// stallTimeout is how long a server that responds may take for the next probe, beyond the work for all of them.
 	stallTimeout = time.Minute
 	// headStart is enough for the server to build a partition. A write that arrives before then makes it sleep for 50 ms.
 	headStart = 10 * time.Millisecond

@@ -9,8 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 )
 
-// probesPerLogin is how many probes justify a spare connection, whose login is costly for the server.
-const probesPerLogin = 8
+const (
+	// probesPerLogin is how many probes justify a spare connection, whose login is costly for the server.
+	probesPerLogin = 8
+	// probesPerRound limits how many partitions one probe waits for, so that a slow server is seen to make progress.
+	probesPerRound = 64
+)
 
 // prober runs the requests that show whether server 0.9 has built new partitions. The server holds such
 // a probe back until it has, so probes avoid the few admin connections, which lookups need. They use at
@@ -31,12 +35,9 @@ func newProber(pollConnections int) prober {
 
 // each probes the partitions from first to end-1 concurrently, and returns the first error.
 //
-// Each of the server's shards builds its partitions in ascending order. So the last one is probed
-// first and alone: one connection waits for the server's work, and the other probes rarely have to.
+// Each of the server's shards builds its partitions in ascending order. So the last one of a round is
+// probed first and alone: one connection waits for the server's work, and the other probes rarely have to.
 func (p prober) each(ctx context.Context, first, end uint32, probe func(ctx context.Context, id uint32) error) error {
-	if first >= end {
-		return nil
-	}
 	limited := func(ctx context.Context, id uint32) error {
 		if err := p.permits.Acquire(ctx, 1); err != nil {
 			return err
@@ -44,13 +45,19 @@ func (p prober) each(ctx context.Context, first, end uint32, probe func(ctx cont
 		defer p.permits.Release(1)
 		return probe(ctx, id)
 	}
-	if err := limited(ctx, end-1); err != nil {
-		return err
+	for from := first; from < end; from += probesPerRound {
+		last := min(from+probesPerRound, end) - 1
+		if err := limited(ctx, last); err != nil {
+			return err
+		}
+		round, ctx := errgroup.WithContext(ctx)
+		round.SetLimit(min(p.limit, max(pool.Permanent-1, int(end-first)/probesPerLogin)))
+		for id := from; id < last; id++ {
+			round.Go(func() error { return limited(ctx, id) })
+		}
+		if err := round.Wait(); err != nil {
+			return err
+		}
 	}
-	probes, ctx := errgroup.WithContext(ctx)
-	probes.SetLimit(min(p.limit, max(pool.Permanent-1, int(end-first)/probesPerLogin)))
-	for id := first; id < end-1; id++ {
-		probes.Go(func() error { return limited(ctx, id) })
-	}
-	return probes.Wait()
+	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-func TestProbesAreConcurrentOnceTheLastPartitionIsBuilt(t *testing.T) {
+func TestProbesAreConcurrentOnceTheirPartitionsAreBuilt(t *testing.T) {
 	for connections, concurrent := range map[int]int{1: 1, 4: 3, 16: 12} {
 		synctest.Test(t, func(t *testing.T) {
 			sent, respond, result := make(chan uint32, 200), make(chan error), make(chan error)
@@ -22,14 +22,17 @@ func TestProbesAreConcurrentOnceTheLastPartitionIsBuilt(t *testing.T) {
 			}()
 			synctest.Wait()
 			require.Len(t, sent, 1)
-			require.EqualValues(t, 204, <-sent)
+			last := <-sent
+			require.EqualValues(t, 4+probesPerRound, last)
 			respond <- nil
 			synctest.Wait()
 			require.Len(t, sent, concurrent)
 			close(respond)
 			require.NoError(t, <-result)
+			sent <- last
+			require.Len(t, sent, 200)
 			var want, probed []uint32
-			for id := uint32(5); id < 204; id++ {
+			for id := uint32(5); id < 205; id++ {
 				want, probed = append(want, id), append(probed, <-sent)
 			}
 			require.ElementsMatch(t, want, probed)
