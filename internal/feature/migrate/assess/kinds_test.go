@@ -184,6 +184,17 @@ func TestOverridesOfAMirror(t *testing.T) {
 		f.expect(overrides("", "", false), "")
 		f.expect(overrides("", "1", false), notCopied)
 	})
+	t.Run("owe nothing to a deleted mirror of the same name", func(t *testing.T) {
+		f := newFollower(t, true)
+		f.expect(overrides("1", "1", false), "")
+		f.store(&state.Adopt{Topic: "t"})
+		f.expect(overrides("3", "2", false), "set .*")
+		f.expect(overrides("", "2", false), "remove .*")
+		f.store(&state.Adopt{Topic: "t"})
+		f.expect(overrides("", "4", false), "remove .*")
+		f.store(&state.Adopt{Topic: "t"})
+		f.expect(overrides("", "9", true), keepsLonger)
+	})
 	t.Run("can be removed although they are refused", func(t *testing.T) {
 		f := newFollower(t, false)
 		f.Refused = map[observe.Config]error{{Topic: "t", Name: "retention.ms", Value: "1"}: errors.New("no")}

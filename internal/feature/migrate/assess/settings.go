@@ -112,7 +112,10 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 		}
 		key, severity, why := s.Item().Key(), Warning, ""
 		acts := r.Replica != nil || k.anyRun != nil && k.anyRun(s)
-		owned := k.keys != "" && r.State.Owned[key] || s.Target != nil && k.copied != nil && k.copied(*s.Target)
+		copied := s.Target != nil && k.copied != nil && k.copied(*s.Target)
+		owned := copied || k.keys != "" && r.State.Owned[key]
+		// The state can still have the values of a deleted mirror, which say nothing about a new one.
+		edited := func() bool { return !copied && r.changed(*s.Target) }
 		if exists[key] = true; acts && k.hold != nil && !s.Equal {
 			why = k.hold(s)
 		}
@@ -131,14 +134,14 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 		case why != "":
 		case s.Target != nil && !owned:
 			why = cmp.Or(k.adoption, "it was not copied, so it stays until you delete it on the target")
-		case s.Source == nil && r.changed(*s.Target):
+		case s.Source == nil && edited():
 			why = "it was changed on the target, so it stays until you delete it there"
 		case k.access && r.State.Notes[state.LostTail] != "":
 			why, severity = AwaitsAccept, Error
 		default:
 			if changes, why = append(changes, s), "the change has yet to be made, has failed, or waits for another"; s.Source == nil {
 				r.own(k.keys, key, fingerprint(*s.Target))
-			} else if s.Target == nil || r.changed(*s.Target) {
+			} else if s.Target == nil || edited() {
 				r.own(k.keys, key, fingerprint(*s.Source))
 			} else { // either value is a copy, whenever the run is interrupted
 				r.own(k.keys, key, fingerprint(*s.Source)+fingerprint(*s.Target))
