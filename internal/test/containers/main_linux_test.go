@@ -56,8 +56,8 @@ func TestDocker(t *testing.T) {
 	t.Run("production", func(t *testing.T) { testUsersAndMounts(t, e) })
 	t.Run("read-only", func(t *testing.T) { testReadOnly(t, e) })
 	t.Run("backup", func(t *testing.T) { testBackup(t, e) })
-	t.Run("compose-embedded", func(t *testing.T) { testCompose(t, e, "compose-embedded.yaml", "kafka") })
-	t.Run("compose-iggy", func(t *testing.T) { testCompose(t, e, "compose.yaml", "gateway") })
+	t.Run("compose-embedded", func(t *testing.T) { testCompose(t, e, "kafka", "deploy/compose-embedded.yaml") })
+	t.Run("compose-iggy", func(t *testing.T) { testComposeWithIggy(t, e) })
 	t.Run("services", func(t *testing.T) {
 		for _, s := range readServices(t) {
 			t.Run(s.Family, func(t *testing.T) { s.test(t, e) })

@@ -100,11 +100,20 @@ func testVersionAndLicenses(t *testing.T, e engine) {
 	}
 }
 
-// testCompose runs a file in deploy under a project name of its own, because it deletes the volumes.
-func testCompose(t *testing.T, e engine, file, service string) {
+func testComposeWithIggy(t *testing.T, e engine) {
+	files := []string{"deploy/compose.yaml"}
+	if out, err := e.command("run", "--rm", "--network=none", "--ulimit=memlock=-1", productionImage, "version").CombinedOutput(); err != nil {
+		t.Logf("Iggy runs with the engine's limit on locked memory: %s", out)
+		files = append(files, "internal/test/containers/testdata/default-limits.yaml")
+	}
+	testCompose(t, e, "gateway", files...)
+}
+
+// testCompose runs Compose files under a project name of its own, because it deletes the volumes.
+func testCompose(t *testing.T, e engine, service string, files ...string) {
 	project := uniqueName()
 	compose := func(line string) string {
-		cmd := e.command(strings.Fields("compose --project-name " + project + " --file deploy/" + file + " " + line)...)
+		cmd := e.command(strings.Fields("compose --project-name " + project + " --file " + strings.Join(files, " --file ") + " " + line)...)
 		cmd.Env = append(cmd.Env, "IGGY_PASSWORD="+project)
 		return output(t, cmd)
 	}
