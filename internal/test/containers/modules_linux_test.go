@@ -52,7 +52,7 @@ func moduleEnviron(t *testing.T, e engine) []string {
 // prepare installs the module, and returns its directory.
 func (m module) prepare(t *testing.T) string {
 	if exec.Command("sh", "-c", m.needs).Run() != nil {
-		clienttest.Missing(t, "a current "+m.name)
+		clienttest.Missing(t, "current "+m.name)
 	}
 	sources, err := filepath.Glob("testdata/" + m.name + "/*")
 	require.NoError(t, err)
