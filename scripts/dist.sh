@@ -41,6 +41,7 @@ debian() {
 	install -D -m 755 "$1/kafka-gateway" "$root/usr/bin/kafka-gateway"
 	install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/debian/*.service
 	install -D -m 755 -t "$root/usr/lib/kafka-gateway" deploy/debian/service
+	install -D -m 755 deploy/debian/generator "$root/usr/lib/systemd/system-generators/kafka-gateway-generator"
 	install -D -m 640 deploy/debian/config.yaml "$root/etc/kafka-gateway/config.yaml"
 	# Minimal systems do not unpack /usr/share/doc, so the files that are run or copied are elsewhere.
 	mkdir -p "$root/usr/share/doc" "$root/usr/share/kafka-gateway"

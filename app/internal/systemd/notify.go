@@ -19,7 +19,8 @@ type Notifier struct {
 	log    *zap.Logger
 }
 
-// NewNotifier returns a notifier for the socket that the environment names, if any.
+// NewNotifier returns a notifier for the socket that the environment names, if any. The Debian
+// package's script searches a binary for this function's name, to tell whether it will report.
 func NewNotifier(environ []string, log *zap.Logger) Notifier {
 	for _, variable := range environ {
 		if socket, found := strings.CutPrefix(variable, "NOTIFY_SOCKET="); found {
@@ -32,8 +33,8 @@ func NewNotifier(environ []string, log *zap.Logger) Notifier {
 // Enabled reports whether the notifier has a socket.
 func (n Notifier) Enabled() bool { return n.socket != "" }
 
-// Starting reports that the service is not ready. The Debian package's script depends on this
-// exact message, and searches the binary for it.
+// Starting reports that the service is not ready. The Debian package's script waits for as long as
+// the status is this word.
 func (n Notifier) Starting() { n.send("STATUS=starting") }
 
 // Ready reports that the start is complete. "systemctl status" shows the status, which is one line.
