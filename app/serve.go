@@ -58,6 +58,8 @@ func (p program) serve(ctx context.Context, l loaded, exitWithStdin bool) error 
 	l.warnAboutOtherBackend(log)
 	logFindings(log, l.environmentWarnings(p.environ))
 	l.logLimits(log)
+	p, stopRouting := withRouting(ctx, p, l.Config, log)
+	defer stopRouting()
 	if exitWithStdin {
 		return untilInputCloses(ctx, p.in, log, func(ctx context.Context) error { return p.runGateway(ctx, l, log) })
 	}

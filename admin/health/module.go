@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/common/pod"
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 )
 
@@ -21,7 +22,7 @@ var Module = fx.Module("health", fx.Provide(
 	fx.Annotate(func(r replicastatus.Reporter) admin.Route {
 		return admin.Route{Pattern: "GET /replicaz", Handler: replica(r), Audience: admin.Everyone}
 	}, fx.ParamTags(`optional:"true"`), fx.ResultTags(`group:"gateway.admin"`)),
-	fx.Annotate(func(s *server.Server, b backend.Backend, c coordinator.Coordinator, r prometheus.Registerer) (admin.Route, error) {
-		return admin.Route{Pattern: "GET /readyz", Handler: Ready(s, b, c), Always: true, Audience: admin.Everyone}, register(r, components(s, b, c))
-	}, fx.ParamTags("", "", "", `optional:"true"`), fx.ResultTags(`group:"gateway.admin"`)),
+	fx.Annotate(func(s *server.Server, b backend.Backend, c coordinator.Coordinator, r prometheus.Registerer, d *pod.Departure) (admin.Route, error) {
+		return admin.Route{Pattern: "GET /readyz", Handler: d.Guard(Ready(s, b, c)), Always: true, Audience: admin.Everyone}, register(r, components(s, b, c))
+	}, fx.ParamTags("", "", "", `optional:"true"`, `optional:"true"`), fx.ResultTags(`group:"gateway.admin"`)),
 ))

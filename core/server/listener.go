@@ -113,7 +113,7 @@ func (l *listener) open(ctx context.Context) error {
 	}
 	ln, err := listen(ctx, l.s.with.network, l.cfg.Section+"listen", l.cfg.Listen)
 	if err == nil {
-		l.take(ln)
+		l.take(l.s.with.relay.Attach(l.cfg.Section+"listen", ln))
 	}
 	return errors.Join(append(errs, err)...)
 }

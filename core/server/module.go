@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/util/choice"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
@@ -40,6 +41,7 @@ type in struct {
 	Audit      security.Audit       `optional:"true"`
 	Quotas     security.Quotas      `optional:"true"`
 	Network    network.Network      `optional:"true"`
+	Relay      *relay.Relay         `optional:"true"`
 	Observer   observer.Connections `optional:"true"`
 	Stranded   problem.Stranded     `optional:"true"`
 	Limiter    *security.CPULimiter
@@ -63,7 +65,7 @@ var Module = fx.Module("server",
 			s, err := New(i.Config, i.Dispatcher, i.Budget, i.Node, i.Log, i.Metrics,
 				WithProtocols(i.Listed.Protocols...), WithLogins(i.Logins), WithAudit(i.Audit), WithQuotas(i.Quotas), WithCPULimiter(i.Limiter),
 				func(w *collaborators) { w.network = i.Network }, func(w *collaborators) { w.observer = i.Observer },
-				func(w *collaborators) { w.stranded = i.Stranded })
+				func(w *collaborators) { w.stranded = i.Stranded }, func(w *collaborators) { w.relay = i.Relay })
 			if err != nil {
 				return nil, err
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/util/fair"
 	"github.com/iggykafka/gateway/internal/util/lists"
 	"github.com/iggykafka/gateway/internal/util/network"
@@ -79,6 +80,7 @@ type collaborators struct {
 	quotas    security.Quotas
 	turns     *security.CPULimiter
 	network   network.Network
+	relay     *relay.Relay
 	observer  observer.Connections
 	stranded  problem.Stranded
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/routed"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
@@ -44,6 +45,7 @@ type Params struct {
 	Metrics    prometheus.Registerer `optional:"true"`
 	Options    Options               `optional:"true"`
 	ScaleOut   *ScaleOutOptions      `optional:"true"`
+	Relay      *relay.Relay          `optional:"true"`
 	Network    network.Network       `optional:"true"`
 }
 
@@ -51,6 +53,7 @@ type Params struct {
 func Provide(p Params) *Store {
 	opts := p.Options
 	opts.network = p.Network
+	opts.relay = p.Relay
 	if opts.Log == nil {
 		opts.Log = p.Log.Named("iggy")
 	}

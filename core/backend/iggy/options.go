@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
@@ -45,6 +46,9 @@ type Options struct {
 	ScaleOut *ScaleOutOptions
 	// JournalFloorRecords is journal.Options.FloorRecords. A low value makes a test compact the journal.
 	JournalFloorRecords int64
+
+	// relay passes a standby's connections on to the active gateway. It may be nil.
+	relay *relay.Relay
 
 	// The rest is for tests.
 

@@ -80,7 +80,7 @@ func (s *Store) Following() bool {
 		return false
 	}
 	_, following := s.follower.Owner(s.cfg.leaseTime())
-	return following || (s.mode.acquiredJournal() || s.lost.Load() != nil) && !s.LeaseLost()
+	return following && s.opts.relay.Settled() || (s.mode.acquiredJournal() || s.lost.Load() != nil) && !s.LeaseLost()
 }
 
 // notStarted explains why Start has not returned yet.

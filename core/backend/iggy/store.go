@@ -115,6 +115,9 @@ func (s *Store) Start(ctx context.Context) error {
 	s.tasks.Go(func(ctx context.Context) { s.logs.CheckpointEvery(ctx, s.opts.checkpointInterval) })
 	s.log.Info("serving the topics of Iggy", zap.String("stream", s.names.DefaultStream()), zap.String("internal_stream", s.cfg.InternalStream),
 		zap.String("protocol", string(s.server.Capabilities().Protocol)), zap.Int("topics", len(s.catalog.Cached())), zap.Duration("took", time.Since(began)))
+	if s.opts.relay != nil {
+		s.tasks.Go(func(ctx context.Context) { publishContact(ctx, s.environment, s.meta) })
+	}
 	if !s.opts.skipCleanup {
 		s.startCleanup()
 	}
@@ -135,7 +138,10 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	if s.parts, err = s.mode.open(ctx); err != nil {
+	stopRelaying := s.opts.relay.Follow(func() ([]byte, bool) { return activeContact(&s.follower) })
+	s.parts, err = s.mode.open(ctx)
+	stopRelaying()
+	if err != nil {
 		return err
 	}
 	// The lease has just been written, so the journal shows the server's time. Cleanup waits until this succeeds.

@@ -36,6 +36,8 @@ type Site struct {
 
 	Log     *zap.Logger
 	Proxies proxyheader.Networks
+	// Wrap, if set, returns the listener to serve instead of the socket.
+	Wrap func(socket net.Listener) net.Listener
 	// MaxConnections is the number at which a new connection evicts another.
 	MaxConnections int
 	// ReadTimeout limits reading a whole request, and IdleTimeout the wait for the next one.
@@ -75,6 +77,9 @@ func (s *Server) Serve(site Site) {
 	s.site.Store(&site)
 	if s.Serving() {
 		return
+	}
+	if site.Wrap != nil {
+		s.socket = site.Wrap(s.socket)
 	}
 	requests, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel

@@ -28,7 +28,7 @@ func (e *Endpoint) own() *httpserver.Server {
 }
 
 // closeOnStandby ends the service of a stopped graph as soon as the gateway follows another one.
-// Clients go on to that one only if their connection is refused.
+// Clients reach that one only if their connection is refused, or if the relay gets the port.
 func (e *Endpoint) closeOnStandby(following func() bool) {
 	server := e.own()
 	if !server.Serving() {

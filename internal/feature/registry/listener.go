@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/httpserver"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/registryaddress"
+	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
 	"github.com/iggykafka/gateway/internal/feature/registry/rest"
 	"github.com/iggykafka/gateway/internal/util/network"
@@ -32,6 +33,7 @@ type Listener struct {
 	hosts    httpserver.Hosts
 	log      *zap.Logger
 	network  network.Network
+	relay    *relay.Relay // may be nil
 	proxies  proxyheader.Networks
 	metrics  *metrics
 	// dev makes the listener check the Host header on any interface.
@@ -77,6 +79,7 @@ func (l *Listener) start(ctx context.Context, api *rest.API, p policy, secure *t
 	l.endpoint.own().Serve(httpserver.Site{
 		Handler: l.metrics.measure(identify(handler, api.ClusterID), api.Route), TLS: secure, Log: l.log, Proxies: l.proxies,
 		MaxConnections: MaxConnections, ReadTimeout: rest.Timeout, IdleTimeout: idleTimeout,
+		Wrap: func(socket net.Listener) net.Listener { return l.relay.Attach(listenKey, socket) },
 	})
 	l.url.Store(&url)
 	l.log.Info("schema registry started", zap.String("url", url))

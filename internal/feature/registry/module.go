@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/registryaddress"
+	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/feature/registry/rest"
 	"github.com/iggykafka/gateway/internal/feature/registry/store"
 	"github.com/iggykafka/gateway/internal/feature/replica"
@@ -68,6 +69,7 @@ type settings struct {
 	Admin    admin.Config    `optional:"true"`
 	Dev      devmode.Mode    `optional:"true"`
 	Network  network.Network `optional:"true"`
+	Relay    *relay.Relay    `optional:"true"`
 	Idle     Idle            `optional:"true"`
 	Endpoint *Endpoint       `optional:"true"`
 	Log      *zap.Logger
@@ -81,6 +83,7 @@ func provide(s settings, lifecycle fx.Lifecycle) (*Listener, *schemas.Local) {
 		hosts:    httpserver.Hosts{Listen: s.Config.Listen, Names: s.Admin.ActionHosts},
 		log:      s.Log.Named("registry"),
 		network:  s.Network,
+		relay:    s.Relay,
 		proxies:  httpserver.TrustedProxies(s.Server),
 		metrics:  newMetrics(),
 		dev:      s.Dev.On,

@@ -1,0 +1,157 @@
+// Package relay lets a standby pass its clients' connections on to the active gateway, so that an
+// address that all gateways share always leads to the one that serves.
+//
+// Each gateway listens on a port of its own for this. The active one stores its contact, which is
+// that port's address and a random key, where the standbys can read it. A standby connects, names a
+// listener and the client's address, and proves that it has the key. From then on it only copies
+// bytes. TLS, authentication, ACLs and limits therefore work as if the client had connected itself.
+//
+// Many clients try the next address of a name only if their connection is refused. So a standby opens
+// a port only while it can deliver: it first makes a connection without a client, which the active
+// gateway keeps for as long as that listener is open.
+package relay
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
+)
+
+const (
+	// maxHandshakes limits the connections that have not yet proved that they come from a standby.
+	maxHandshakes = 64
+	// acceptPause follows a failed accept, as when the process has too many open files.
+	acceptPause = 100 * time.Millisecond
+)
+
+// Config says where a gateway meets the others, and what it relays.
+type Config struct {
+	// Listen is the address for connections from standbys, and Host the name by which they reach it.
+	Listen, Host string
+	// Listeners has the addresses of the listeners to relay, by configuration key.
+	Listeners map[string]string
+}
+
+// Relay has both sides, because a gateway changes its role. It outlives the gateway's fx graphs.
+type Relay struct {
+	addresses map[string]string
+	own       contact
+	log       *zap.Logger
+	tasks     *tasks.Group
+	socket    net.Listener
+	settled   atomic.Bool
+
+	mu       sync.Mutex
+	attached map[string]*listener
+}
+
+// Open starts to accept connections from standbys.
+func Open(ctx context.Context, c Config, log *zap.Logger) (*Relay, error) {
+	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", c.Listen)
+	if err != nil {
+		return nil, err
+	}
+	port := strconv.Itoa(socket.Addr().(*net.TCPAddr).Port)
+	r := &Relay{
+		addresses: c.Listeners, own: contact{Address: net.JoinHostPort(c.Host, port), Key: rand.Text()},
+		log: log, tasks: tasks.New(), socket: socket, attached: map[string]*listener{},
+	}
+	permits := make(chan struct{}, maxHandshakes)
+	r.tasks.Go(func(ctx context.Context) {
+		acceptAll(ctx, socket, func(conn *net.TCPConn) bool {
+			select {
+			case permits <- struct{}{}:
+			case <-ctx.Done():
+				return false
+			}
+			return r.tasks.Go(func(ctx context.Context) {
+				asked, err := readRequest(ctx, conn, r.own.Key)
+				<-permits
+				if err != nil || !r.deliver(ctx, conn, asked) {
+					_ = conn.Close()
+				}
+			})
+		})
+	})
+	return r, nil
+}
+
+// Close ends the relay. Call it after the listeners of Attach are closed.
+func (r *Relay) Close() {
+	_ = r.socket.Close()
+	r.tasks.Stop()
+}
+
+// Contact returns what the active gateway must store for its standbys. It contains a secret.
+func (r *Relay) Contact() []byte {
+	encoded, _ := json.Marshal(r.own) // two strings
+	return encoded
+}
+
+// Attach returns a listener that accepts the connections of socket, and those that standbys relay
+// for a configuration key. It returns socket itself if r is nil or does not relay that key.
+func (r *Relay) Attach(key string, socket net.Listener) net.Listener {
+	if r == nil || r.addresses[key] == "" {
+		return socket
+	}
+	l := newListener(socket)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.attached[key] = l
+	return l
+}
+
+// deliver serves a standby's request, and reports whether a listener has taken the connection.
+func (r *Relay) deliver(ctx context.Context, conn *net.TCPConn, asked request) bool {
+	r.mu.Lock()
+	l := r.attached[asked.Listener]
+	r.mu.Unlock()
+	if l == nil || l.open.Err() != nil || confirm(conn) != nil {
+		return false
+	}
+	if asked.Client.IsValid() {
+		return l.offer(relayed{conn, net.TCPAddrFromAddrPort(asked.Client)}, nil)
+	}
+	defer closeAfter(l.open, conn)()
+	hold(ctx, conn)
+	return false
+}
+
+// acceptAll passes connections to take until the socket is closed. It closes those that take declines.
+func acceptAll(ctx context.Context, socket net.Listener, take func(*net.TCPConn) bool) {
+	for {
+		conn, err := socket.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			if backoff.Sleep(ctx, acceptPause) != nil {
+				return
+			}
+		case !take(conn.(*net.TCPConn)):
+			_ = conn.Close()
+		}
+	}
+}
+
+// hold returns when ctx or a connection without a client has ended.
+func hold(ctx context.Context, conn net.Conn) {
+	defer closeAfter(ctx, conn)()
+	_, _ = conn.Read(make([]byte, 1))
+}
+
+// closeAfter closes a connection when ctx ends, unless stop is called first.
+func closeAfter(ctx context.Context, conn net.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { _ = conn.Close() })
+}
