@@ -163,6 +163,12 @@ test-docker: ## the images, Compose and Testcontainers on the Docker engine that
 	$(if $(KAFKA_GATEWAY_TEST_DOCKER),,$(error set KAFKA_GATEWAY_TEST_DOCKER to an engine on this machine, such as unix:///var/run/docker.sock))
 	$(TEST) -v -timeout 40m -count=1 -parallel 4 -tags $(TAGS),clients ./internal/test/containers
 
+.PHONY: test-kubernetes
+test-kubernetes: ## the manual's commands on the cluster of KAFKA_GATEWAY_TEST_KUBECONFIG; see internal/test/kubernetes
+	$(if $(KAFKA_GATEWAY_TEST_KUBECONFIG),,$(error set KAFKA_GATEWAY_TEST_KUBECONFIG to the absolute path of a test cluster's kubeconfig))
+	$(GO) build -tags $(TAGS) -buildvcs=false -ldflags='-s -w' -o bin/kafka-gateway ./app/kafka-gateway
+	$(GO) test -vet=off -v -timeout 1h -count=1 -parallel 4 -tags $(TAGS),kubernetes $(TESTFLAGS) ./internal/test/kubernetes
+
 # The first run builds about 250 crates into CARGO_TARGET_DIR, or .cache/rust-target.
 test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through the gateway; needs cargo
 	$(TEST) -timeout 1h -count=1 -tags $(TAGS),rust -run '^TestRust' ./clienttest/native
@@ -212,11 +218,11 @@ lint-darwin:
 	GOGC=400 $(GO) run ./internal/test/typecheck darwin arm64
 
 lint-vet:
-	$(GO) vet -tags $(TAGS),clients,stress,rust ./...
+	$(GO) vet -tags $(TAGS),clients,stress,rust,kubernetes ./...
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
 
 lint-analyzers:
-	$(GO) run $(STATICCHECK) -tags $(TAGS),clients,stress,rust ./...
+	$(GO) run $(STATICCHECK) -tags $(TAGS),clients,stress,rust,kubernetes ./...
 	GO=$(GO) scripts/gosec.sh
 
 lint-workflows: ## actionlint on the GitHub workflows

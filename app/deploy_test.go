@@ -128,7 +128,7 @@ func TestHelmConfiguration(t *testing.T) {
 		defaults += part
 	}
 	defaults = regexp.MustCompile(`\{\{.*\}\}`).ReplaceAllString(defaults, "example.com:9092") // all of them are addresses
-	deployment := deployFile(t, templates+"workload.yaml")
+	deployment := deployFile(t, templates+"_pod.tpl")
 	var environ []string
 	for _, name := range regexp.MustCompile(`KAFKA_GATEWAY_\w+`).FindAllString(deployment, -1) {
 		environ = append(environ, name+"=secret")

@@ -19,10 +19,9 @@ type manifest struct {
 	Kind string
 	Data map[string]string
 	Spec struct {
-		PublishNotReadyAddresses bool `yaml:"publishNotReadyAddresses"`
-		Ports                    []manifestPort
-		ServiceName              string `yaml:"serviceName"`
-		Ingress                  []struct {
+		Ports       []manifestPort
+		ServiceName string `yaml:"serviceName"`
+		Ingress     []struct {
 			Ports []manifestPort
 			From  []struct {
 				PodSelector map[string]map[string]string `yaml:"podSelector"`
@@ -59,17 +58,17 @@ func showPorts(ports []manifestPort) string {
 }
 
 // helmTemplate renders the chart with a values file, or skips the test.
-func helmTemplate(t *testing.T, values string) ([]byte, error) {
+func helmTemplate(t *testing.T, values string, flags ...string) ([]byte, error) {
 	if _, err := exec.LookPath("helm"); err != nil {
 		t.Skip("no helm on PATH")
 	}
-	return exec.CommandContext(t.Context(), "helm", "template", "kafka", "../deploy/helm/kafka-gateway",
-		"--namespace=default", "--set=image=gateway:1", "--values="+write(t, values)).CombinedOutput()
+	args := []string{"template", "kafka", "../deploy/helm/kafka-gateway", "--namespace=default", "--set=image=gateway:1", "--values=" + write(t, values)}
+	return exec.CommandContext(t.Context(), "helm", append(args, flags...)...).CombinedOutput() // #nosec G204 -- the test's own flags
 }
 
 // renderObjects returns the chart's objects by kind.
-func renderObjects(t *testing.T, values string) map[string]manifest {
-	output, err := helmTemplate(t, values)
+func renderObjects(t *testing.T, values string, flags ...string) map[string]manifest {
+	output, err := helmTemplate(t, values, flags...)
 	require.NoError(t, err, "%s", output)
 	objects := map[string]manifest{}
 	for documents := yaml.NewDecoder(bytes.NewReader(output)); ; {
@@ -99,9 +98,8 @@ const helmIggy = "iggy: {address: 'iggy:8090', credentialsSecret: iggy}\n"
 func TestHelmDefaults(t *testing.T) {
 	t.Parallel()
 	objects, l := renderChart(t, helmIggy)
-	require.True(t, objects["Service"].Spec.PublishNotReadyAddresses)
 	require.Equal(t, "admin:9644 kafka:9092", showPorts(objects["Service"].Spec.Ports))
-	require.Equal(t, 35, objects["Deployment"].Spec.Template.Spec.GracePeriod)
+	require.Equal(t, 41, objects["Deployment"].Spec.Template.Spec.GracePeriod)
 	require.Equal(t, []string{"iggy:8090", "secret", "secret", ""}, []string{l.Iggy.Address, l.Iggy.Username, l.Iggy.Password, l.Iggy.Token})
 }
 
@@ -139,7 +137,7 @@ func TestHelmProbesFollowTheAdminCertificate(t *testing.T) {
 
 func TestHelmGracePeriodFollowsTheDrain(t *testing.T) {
 	t.Parallel()
-	for drain, want := range map[string]int{"0": 10, "1m30s": 100, "1500ms": 12, "1.5 minutes": 100, "PT1H": 3610} {
+	for drain, want := range map[string]int{"0": 16, "1m30s": 106, "1500ms": 18, "1.5 minutes": 106, "PT1H": 3616} {
 		objects, _ := renderChart(t, helmIggy+"config: {shutdown_drain: "+drain+"}")
 		require.Equal(t, want, objects["Deployment"].Spec.Template.Spec.GracePeriod, drain)
 	}
@@ -153,7 +151,6 @@ func TestHelmScaleOut(t *testing.T) {
 	require.NotContains(t, objects, "Deployment")
 	require.Contains(t, objects, "PodDisruptionBudget")
 	require.Equal(t, "kafka", objects["StatefulSet"].Spec.ServiceName)
-	require.True(t, objects["Service"].Spec.PublishNotReadyAddresses)
 	pod := objects["StatefulSet"].Spec.Template.Spec
 	container := pod.Containers[0]
 	require.Equal(t, "admin:9644 kafka:9092 kafka-9094:9094 peer:9645", showPorts(container.Ports))
@@ -177,7 +174,7 @@ func TestHelmScaleOut(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, l.ScaleOut.Enabled)
 	require.Zero(t, l.NodeID)
-	require.Equal(t, []string{"kafka-0.kafka.default.svc.cluster.local", "kafka-0.example.com", "10.0.0.7"},
+	require.Equal(t, []string{"kafka-0.default.svc.cluster.local", "kafka-0.example.com", "10.0.0.7"},
 		[]string{l.Server.Advertise, l.Server.Listeners["external"].Advertise, l.ScaleOut.Advertise})
 	require.Greater(t, float64(pod.GracePeriod), l.shutdownTimeout().Seconds())
 }

@@ -3,12 +3,13 @@ package app
 import (
 	"bytes"
 	"path"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/iggykafka/gateway/internal/test/pagetest"
 )
 
 const (
@@ -41,15 +42,15 @@ func renderedField(t *testing.T, rendered []byte, object, field string) string {
 	}
 }
 
-func mustRender(t *testing.T, values string) []byte {
-	output, err := helmTemplate(t, values)
+func mustRender(t *testing.T, values string, flags ...string) []byte {
+	output, err := helmTemplate(t, values, flags...)
 	require.NoError(t, err, "%s", output)
 	return output
 }
 
-// helmGuideValues returns the values for outside clients that the manual shows.
-func helmGuideValues(t *testing.T) string {
-	return regexp.MustCompile("(?s)```yaml\n(secrets: .*?)```").FindStringSubmatch(manualPage(t, "tasks/kubernetes.md"))[1]
+// manualValues returns the flag for a file of values that a page of the manual shows.
+func manualValues(t *testing.T, page, file string) string {
+	return "--values=" + pagetest.Page(manualPage(t, page)).Save(t, t.TempDir(), file)
 }
 
 func TestHelmEmbeddedStore(t *testing.T) {
@@ -60,7 +61,7 @@ func TestHelmEmbeddedStore(t *testing.T) {
 	require.True(t, l.Storage.Sync)
 	require.Empty(t, l.otherBackendSettings())
 	container := objects["StatefulSet"].Spec.Template.Spec.Containers[0]
-	require.Empty(t, container.Env)
+	require.Equal(t, []struct{ Name string }{{"GATEWAY_POD_IP"}}, container.Env)
 	require.Equal(t, []string{"data", path.Dir(l.Storage.Dir)}, []string{container.VolumeMounts[1].Name, container.VolumeMounts[1].MountPath})
 
 	restored := mustRender(t, "embedded: {enabled: true, existingClaim: restored}")
@@ -73,7 +74,7 @@ func TestHelmEmbeddedStore(t *testing.T) {
 
 func TestHelmReplica(t *testing.T) {
 	t.Parallel()
-	objects := renderObjects(t, regexp.MustCompile("(?s)```yaml\n(embedded: .*?)```").FindStringSubmatch(manualPage(t, "tasks/kubernetes.md"))[1])
+	objects := renderObjects(t, helmEmbedded, manualValues(t, "tasks/kubernetes-data.md", "replica.yaml"))
 	// The files exist only where the pod mounts a Secret.
 	s, config := newSite(t), objects["ConfigMap"].Data["config.yaml"]
 	s.write("password", "secret")
@@ -84,7 +85,7 @@ func TestHelmReplica(t *testing.T) {
 	}
 	l := loadDeployed(t, config, nil)
 	require.Equal(t, "embedded", l.Storage.Backend)
-	require.Equal(t, []string{"kafka.example.com:9093"}, l.Replica.Source)
+	require.Equal(t, []string{"kafka:9093"}, l.Replica.Source)
 	require.Equal(t, []string{s.path("ca.crt"), s.path("password")}, []string{l.Replica.CA, l.Replica.PasswordFile})
 }
 
@@ -102,14 +103,15 @@ func TestHelmPlacement(t *testing.T) {
 
 func TestHelmSecretsAndOutsideClients(t *testing.T) {
 	t.Parallel()
-	values := helmEmbedded + helmGuideValues(t)
-	objects := renderObjects(t, values)
+	values := helmEmbedded + deployFile(t, "production/secure-values.yaml")
+	outside := manualValues(t, "tasks/kubernetes-clients.md", "outside.yaml")
+	objects := renderObjects(t, values, outside)
 	l := loadDeployed(t, objects["ConfigMap"].Data["config.yaml"], nil)
 	mounts := objects["StatefulSet"].Spec.Template.Spec.Containers[0].VolumeMounts
 	require.Equal(t, []string{path.Dir(l.TLS.Key), path.Dir(l.SASL.Users.UsersFile)}, []string{mounts[2].MountPath, mounts[3].MountPath})
-	require.YAMLEq(t, `{type: LoadBalancer, externalTrafficPolicy: Local, ports: [{name: kafka, port: 9093, targetPort: 9093}],
+	require.YAMLEq(t, `{type: LoadBalancer, externalTrafficPolicy: Local, ports: [{name: kafka, port: 9094, targetPort: 9094}],
 		selector: {app.kubernetes.io/name: kafka-gateway, app.kubernetes.io/instance: kafka}}`,
-		renderedField(t, mustRender(t, values), "Service/kafka-external", "spec"))
+		renderedField(t, mustRender(t, values, outside), "Service/kafka-external", "spec"))
 }
 
 func TestHelmGivesEachActiveGatewayAnExternalService(t *testing.T) {
@@ -150,6 +152,35 @@ func TestHelmRefusesValuesThatItWouldIgnore(t *testing.T) {
 func TestHelmWithTheValuesOfAnEarlierChart(t *testing.T) {
 	t.Parallel()
 	without := "embedded: null\nexternalService: null\nsecrets: null\nnodeSelector: null\ntolerations: null\naffinity: null\n" +
-		"priorityClassName: null\npodAnnotations: null\nreplicas: 2\n"
+		"priorityClassName: null\npodAnnotations: null\npodLabels: null\npodSecurityContext: null\nsecurityContext: null\nreplicas: 2\n"
 	require.Equal(t, string(mustRender(t, helmIggy)), string(mustRender(t, helmIggy+without)))
+}
+
+func TestHelmAddressesOutliveThePods(t *testing.T) {
+	t.Parallel()
+	for _, values := range []string{helmEmbedded, helmIggy} {
+		rendered := mustRender(t, values)
+		require.YAMLEq(t, "kafka-bootstrap.default.svc.cluster.local", renderedField(t, rendered, "Service/kafka", "spec.externalName"))
+		require.NotRegexp(t, "clusterIP|publishNotReady", renderedField(t, rendered, "Service/kafka-bootstrap", "spec"))
+		require.YAMLEq(t, "AlwaysAllow", renderedField(t, rendered, "PodDisruptionBudget/kafka", "spec.unhealthyPodEvictionPolicy"))
+	}
+	// Clients and certificates may have the names of pods.
+	for _, values := range []string{helmScaleOut, helmIggy + "headless: true", helmEmbedded + "config: {advertise: kafka-0.kafka.default.svc}"} {
+		require.YAMLEq(t, "None", renderedField(t, mustRender(t, values), "Service/kafka", "spec.clusterIP"))
+	}
+	const tls = helmScaleOut + "config: {protocol: SASL_SSL}"
+	require.Contains(t, string(mustRender(t, tls)), "--advertise=$(POD_NAME).kafka.default.svc")
+	require.Contains(t, string(mustRender(t, tls, "--set=scaleOut.stableNames=true")), "--advertise=$(POD_NAME).default.svc")
+}
+
+func TestHelmNamesLabelsAndSecurityContext(t *testing.T) {
+	t.Parallel()
+	const values = helmEmbedded + "enabled: true\npodLabels: {team: data}\npodSecurityContext: {enabled: false}\n"
+	for override, name := range map[string]string{"nameOverride: bus": "kafka-bus", "fullnameOverride: bus": "bus"} {
+		rendered := mustRender(t, values+override, "--is-upgrade")
+		require.NotRegexp(t, `(?m)^  name: kafka$|65532`, string(rendered))
+		require.YAMLEq(t, "data", renderedField(t, rendered, "StatefulSet/"+name, "spec.template.metadata.labels.team"))
+		require.Contains(t, renderedField(t, rendered, "StatefulSet/"+name, "spec.template.spec.volumes"), "claimName: "+name)
+		require.NotContains(t, renderedField(t, rendered, "Pod/"+name+"-check", "spec.volumes"), "claimName", "the gateway has the claim")
+	}
 }

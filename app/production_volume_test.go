@@ -99,7 +99,7 @@ func TestHelmCreatesAStoreOnlyOnRequest(t *testing.T) {
 		objects := renderObjects(t, values)
 		require.NotContains(t, objects, "Job")
 		gateway := objects["StatefulSet"].Spec.Template.Spec.Containers[0]
-		require.Empty(t, gateway.Env, "nothing overrides the configuration")
+		require.Equal(t, []struct{ Name string }{{"GATEWAY_POD_IP"}}, gateway.Env, "nothing overrides the configuration")
 		require.Empty(t, gateway.Args)
 		require.True(t, loadDeployed(t, objects["ConfigMap"].Data["config.yaml"], nil).Storage.MustExist)
 		require.NotContains(t, string(mustRender(t, values)), "helm.sh/hook", "some tools run hooks at every sync")

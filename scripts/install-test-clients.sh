@@ -1,8 +1,8 @@
 #!/bin/sh
 # Installs the programs that `make test-clients` needs and that are not on PATH yet, with
 # apt-get (Debian 12 or later; through sudo unless run as root). On another system, install
-# the programs listed below with its package manager. helm, etcd and
-# Kubernetes's API server come from conda-forge, if micromamba is on PATH.
+# the programs listed below with its package manager. helm comes from conda-forge,
+# if micromamba is on PATH.
 #
 # The client libraries need no root: on their first run the tests download the pinned
 # versions with Maven, pip and npm into .cache.
@@ -41,10 +41,8 @@ conda() {
 	rm -rf "$prefix"
 }
 
-# deploy/helm, in `make test-system`. The chart's tests are skipped without these.
+# deploy/helm, in `make test-system`. The chart's tests are skipped without it.
 conda helm kubernetes-helm
-conda kube-apiserver kubernetes-server
-conda etcd etcd
 has helm || echo "helm is not installed, so the tests of the chart will be skipped" >&2
 
 [ -n "$packages" ] || exit 0

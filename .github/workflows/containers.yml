@@ -26,3 +26,21 @@ jobs:
       - run: make test-docker
         env:
           KAFKA_GATEWAY_TEST_DOCKER: unix:///var/run/docker.sock
+
+  kubernetes:
+    runs-on: ubuntu-24.04 # it has Docker, kind and kubectl
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # for the latest release
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
+      - run: scripts/test-kubernetes-kind.sh
+        env:
+          KAFKA_GATEWAY_TEST_DOCKER: unix:///var/run/docker.sock

@@ -4,17 +4,19 @@
 #   credentials.sh kafka.example.com
 #   credentials.sh kafka.example.com iggy.example.com kafka-1.example.com kafka-2.example.com
 #   credentials.sh --client alice
+#   credentials.sh --names kafka kafka.default.svc.cluster.local localhost
 #
 # The first form is for a single gateway. The second takes the name that all gateways share, the
 # Iggy server's name, and each gateway's own name. The third adds a client certificate from the same
-# CA. Each host or client gets a directory with its files. Existing files are kept, so run it again
+# CA. The fourth issues one certificate for all of its names, into a directory with the first.
+# Each host or client gets a directory with its files. Existing files are kept, so run it again
 # to add a gateway, or after you delete a tls.crt or ca.crt to renew it. A renewed CA keeps its key,
 # so the other certificates stay valid. It needs kafka-gateway and openssl.
 set -euf
 case $#:${1-} in
-2:--client) ;;
+2:--client | [2-9]:--names | ??:--names) ;;
 0: | 2:* | *:-*)
-	echo "usage: $0 GATEWAY_HOST | SHARED_NAME IGGY_HOST GATEWAY_HOST... | --client USER" >&2
+	echo "usage: $0 GATEWAY_HOST | SHARED_NAME IGGY_HOST GATEWAY_HOST... | --client USER | --names NAME..." >&2
 	exit 2
 	;;
 esac
@@ -55,6 +57,13 @@ if [ "$1" = --client ]; then
 	certificate "$2" extendedKeyUsage=clientAuth
 	exit
 fi
+more=
+if [ "$1" = --names ]; then
+	host=$2
+	shift 2
+	for name; do more=$more,DNS:$name; done
+	set -- "$host"
+fi
 shared=$1 iggy=${2-}
 [ $# = 1 ] || shift 2
 
@@ -77,6 +86,6 @@ fi
 server=extendedKeyUsage=serverAuth
 [ -z "$iggy" ] || certificate "$iggy" "$server subjectAltName=DNS:$iggy"
 for host; do
-	certificate "$host" "$server subjectAltName=DNS:$host,DNS:$shared"
+	certificate "$host" "$server subjectAltName=DNS:$host,DNS:$shared$more"
 	cp ca.crt users gateways.secret "$host"
 done

@@ -1,4 +1,5 @@
 # Helm values for the embedded store on a replicated volume. See docs/tasks/kubernetes.md.
+# They have no security: add secure-values.yaml.
 embedded:
   enabled: true
   size: 100Gi

@@ -2,6 +2,22 @@
 image: ""
 imagePullSecrets: []
 
+# The objects are named after the release, or RELEASE-NAMEOVERRIDE, or FULLNAMEOVERRIDE. Set one if this
+# chart is a dependency. Do not change them later, because the addresses and the claim have that name too.
+nameOverride: ""
+fullnameOverride: ""
+# For the condition of a chart that depends on this one. It has no other effect.
+enabled: true
+
+# Before an upgrade or a rollback, a pod checks the image, the configuration and the Secrets. Turn this off
+# if that pod cannot finish: with a Secret that the same upgrade creates, an injected sidecar that never exits,
+# a volume that only one pod can mount, or an image before 0.8.0.
+checkBeforeUpgrade: true
+
+# Lets the main Service's name resolve to the pods, instead of to a cluster IP. A restart can then stop clients
+# for a minute. It is for tools that refuse a Service of the type ExternalName, and cannot use NAME-bootstrap.
+headless: false
+
 # The number of pods: by default 2, or 1 with the embedded store. One gateway is active and the
 # others are standbys, unless scaleOut is enabled.
 replicas: null
@@ -9,7 +25,7 @@ replicas: null
 # Runs one gateway that stores its data on a volume claim, instead of in Iggy.
 embedded:
   enabled: false
-  # The size of the claim, as in 100Gi. Required if enabled. The claim outlives the release.
+  # The size of the claim, as in 100Gi. Required if enabled. The claim outlives the release, and never shrinks.
   size: ""
   # Default: the cluster's default class. It should be block storage with XFS or ext4, not NFS. If it
   # is replicated, start from deploy/production/volume-values.yaml.
@@ -21,10 +37,13 @@ embedded:
   createStore: null
 
 # Makes all gateways active, as a StatefulSet. Needs Kubernetes 1.28 or later. A pod's node_id is its
-# index, and clients reach it at POD.RELEASE.NAMESPACE.svc. Any advertise key that you set in
+# index. Any advertise key that you set in
 # config must differ between pods, by $(POD_NAME) or $(POD_INDEX): kafka-$(POD_INDEX).example.com.
 scaleOut:
   enabled: false
+  # With true, a gateway advertises POD.NAMESPACE.svc, whose address outlives the pod. With false, it advertises
+  # POD.NAME.NAMESPACE.svc. The default is true, except with TLS, where the certificate needs those names first.
+  stableNames: null
   # A Secret with at least 32 random bytes in the key "secret". Required if enabled.
   secret: ""
   # The previous Secret, which is accepted too while a rollout replaces it.
@@ -62,7 +81,17 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
+serviceAccountName: ""
 podAnnotations: {}
+podLabels: {}
+# These are merged over settings that meet the "restricted" Pod Security Standard.
+podSecurityContext:
+  enabled: true # false leaves this section out, for OpenShift, which assigns the IDs itself
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+securityContext: {}
 
 # A Service for clients outside the cluster; with scaleOut, one for each pod. Its port is the one
 # that the listener advertises, which for NodePort is also the port on the nodes.

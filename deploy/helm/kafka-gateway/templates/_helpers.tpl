@@ -1,10 +1,42 @@
+{{/* The name of the workload, with which those of all other objects begin. */}}
+{{- define "gateway.name" -}}
+{{ .Values.fullnameOverride | default (list .Release.Name .Values.nameOverride | compact | join "-") }}
+{{- end }}
+
 {{- define "gateway.labels" -}}
-app.kubernetes.io/name: {{ .Chart.Name }}
+app.kubernetes.io/name: {{ .Values.nameOverride | default .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{- define "gateway.podLabels" -}}
+{{ merge (include "gateway.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml }}
+{{- end }}
+
+{{- define "gateway.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
 {{- define "gateway.host" -}}
-{{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "gateway.name" . }}.{{ include "gateway.domain" . }}
+{{- end }}
+
+{{/* Not empty if the main Service is headless. Only then do pods have names below it, such as kafka-0.kafka. */}}
+{{- define "gateway.headless" -}}
+{{- $pod := printf "%[1]s-0.%[1]s" (include "gateway.name" .) }}
+{{- if or .Values.headless (include "gateway.scaleOut" .) (list .Values.config .Values.env | toJson | contains $pod) }}true{{ end }}
+{{- end }}
+
+{{/*
+Not empty if active gateways advertise their own Services. A certificate may lack those names, so with TLS
+on the main listener, or with variables that may turn it on, the values have to ask for that.
+*/}}
+{{- define "gateway.stableNames" -}}
+{{- $config := .Values.config | default dict }}
+{{- if kindIs "bool" .Values.scaleOut.stableNames }}
+  {{- if .Values.scaleOut.stableNames }}true{{ end }}
+{{- else if not (list $config.protocol $config.listen .Values.env | toJson | regexMatch "(?i)ssl|tls|protocol") -}}
+true
+{{- end }}
 {{- end }}
 
 {{/* Not empty if all gateways are active. Values that an upgrade reuses may lack the section. */}}
@@ -66,7 +98,7 @@ storage:
 {{- end }}
 
 {{- define "gateway.scaleOutDefaults" -}}
-advertise: $(POD_NAME).{{ include "gateway.host" . }}
+advertise: $(POD_NAME).{{ include (include "gateway.stableNames" . | empty | ternary "gateway.host" "gateway.domain") . }}
 scale_out:
   enabled: true
   secret_file: /run/kafka-gateway/secret
@@ -101,23 +133,6 @@ scale_out:
 {{- toYaml $config }}
 {{- end }}
 
-{{/*
-Not empty if the release runs "storage init" instead of a gateway. Nothing else overrides
-storage.must_exist, and the value cannot be left on by mistake, because no gateway serves with it.
-An installation that may be a first one must say which it wants. A tool that only renders the chart
-sees no claim, so its users must always say so.
-*/}}
-{{- define "gateway.createStore" -}}
-{{- if include "gateway.embedded" . }}
-  {{- $mustExist := (include "gateway.config" . | fromYaml).storage.must_exist | toString | lower | eq "true" }}
-  {{- $undecided := and $mustExist .Release.IsInstall (kindIs "invalid" .Values.embedded.createStore) }}
-  {{- if and $undecided (not .Values.embedded.existingClaim) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace .Release.Name)) }}
-    {{- fail "with config.storage.must_exist, the gateway creates no store: set embedded.createStore to true to start a new, empty cluster, or to false if the claim has a store" }}
-  {{- end }}
-  {{- if .Values.embedded.createStore }}true{{ end }}
-{{- end }}
-{{- end }}
-
 {{/* The keys that differ between active gateways, as flags, in which Kubernetes expands variables. */}}
 {{- define "gateway.podFlags" -}}
 {{- $config := include "gateway.config" . | fromYaml }}
@@ -145,7 +160,7 @@ sees no claim, so its users must always say so.
 {{- last . | toString | trim | regexFind ":0*[1-9][0-9]*$" | regexFind "[1-9][0-9]*" | required (printf "config.%s needs a fixed port, as in 0.0.0.0:9000" (first .)) }}
 {{- end }}
 
-{{/* The ports of all listeners, as a mapping from names to numbers. */}}
+{{/* The ports of the listeners that other pods can reach, as a mapping from names to numbers. */}}
 {{- define "gateway.ports" -}}
 {{- $config := include "gateway.config" . | fromYaml }}
 admin: {{ include "gateway.port" (list "admin.listen" $config.admin.listen) }}
@@ -157,7 +172,9 @@ kafka: {{ include "gateway.port" (list "listen" .) }}
 {{- end }}
 {{- range $name, $listener := $config.listeners }}
 {{- $port := include "gateway.port" (list (printf "listeners.%s.listen" $name) $listener.listen) }}
+{{- if not (regexMatch `(^|/)(127\.|localhost:|\[::1\])` $listener.listen) }}
 kafka-{{ $port }}: {{ $port }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -167,13 +184,13 @@ kafka-{{ $port }}: {{ $port }}
 {{- end }}
 
 {{/*
-The seconds that a shutdown may take: shutdown_drain, 5 s to close files, a margin of 5 s, and with
-scaleOut 13 s to hand the partitions over.
+The seconds that a shutdown may take: 6 s to leave the Services, shutdown_drain, 5 s to close files,
+a margin of 5 s, and with scaleOut 13 s to hand the partitions over.
 */}}
 {{- define "gateway.gracePeriod" -}}
 {{- $drain := (include "gateway.config" . | fromYaml).shutdown_drain | toString | lower }}
 {{- $units := dict "ms" 0.001 "milli" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800 }}
-{{- $seconds := include "gateway.scaleOut" . | empty | ternary 10 23 }}
+{{- $seconds := include "gateway.scaleOut" . | empty | ternary 16 29 }}
 {{- range regexFindAll "[0-9.]+ *(ms|milli|[smhdw])" $drain -1 }}
   {{- $seconds = regexFind "[a-z]+" . | get $units | mulf (regexFind "[0-9.]+" .) | addf $seconds }}
 {{- end }}

@@ -1,7 +1,11 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "gateway.name" . }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
+  {{- with and (include "gateway.embedded" .) (include "gateway.claimWithStore" .) }}
+  annotations:
+    kafka-gateway/claim-with-store: {{ quote . }}
+  {{- end }}
 data:
   config.yaml: | {{- include "gateway.config" . | nindent 4 }}

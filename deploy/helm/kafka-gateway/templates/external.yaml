@@ -8,13 +8,13 @@
 {{- $scaleOut := include "gateway.scaleOut" . }}
 {{- /* Clients must reach each active gateway at its own address. Standbys share one. */}}
 {{- range $index := until (ternary 1 (include "gateway.replicas" . | int) (empty $scaleOut)) }}
-{{- $pod := printf "%s-%d" $.Release.Name $index }}
+{{- $pod := printf "%s-%d" (include "gateway.name" $) $index }}
 {{- $port := $advertise | replace "$(POD_INDEX)" (toString $index) | regexFind ":[0-9]+$" | trimPrefix ":" | default $target }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ if $scaleOut }}{{ $pod }}{{ else }}{{ $.Release.Name }}{{ end }}-external
+  name: {{ if $scaleOut }}{{ $pod }}{{ else }}{{ include "gateway.name" $ }}{{ end }}-external
   labels: {{- include "gateway.labels" $ | nindent 4 }}
   annotations: {{ $values.annotations | default dict | toJson | replace "$(POD_INDEX)" (toString $index) | replace "$(POD_NAME)" $pod }}
 spec:

@@ -1,17 +1,19 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "gateway.name" . }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  # A broken pod serves nobody, and another node may be its cure.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "gateway.labels" . | nindent 6 }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "gateway.name" . }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   podSelector:
@@ -26,8 +28,9 @@ spec:
         {{- with (include "gateway.ports" . | fromYaml).registry }}
         - port: {{ . }}
         {{- end }}
-    {{- if include "gateway.scaleOut" . }}
-    - ports: [{port: {{ include "gateway.peerPort" . }}}]
+    {{- if not (include "gateway.embedded" .) }}
+    # Active gateways call each other, and standbys relay connections.
+    - ports: [{port: {{ if include "gateway.scaleOut" . }}{{ include "gateway.peerPort" . }}{{ else }}9646{{ end }}}]
       from:
         - podSelector:
             matchLabels: {{- include "gateway.labels" . | nindent 14 }}

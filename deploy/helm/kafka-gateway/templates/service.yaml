@@ -1,18 +1,63 @@
-# The name resolves to every gateway. A standby refuses Kafka connections, so clients go on
-# to the next address and reach the active gateway. With scaleOut, each pod also gets a name below it.
+{{- $name := include "gateway.name" . }}
+{{- $ports := include "gateway.ports" . | fromYaml }}
+{{- $servicePorts := list }}
+{{- range $portName, $port := $ports }}
+  {{- $servicePorts = append $servicePorts (dict "name" $portName "port" $port) }}
+{{- end }}
+# The name in clients' configurations and in certificates. Earlier charts made it headless, and Kubernetes
+# can neither give such a Service a cluster IP nor take that back in a rollback. It allows both for an alias.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
+  {{- if include "gateway.headless" . }}
+  type: ClusterIP
   clusterIP: None
-  # No gateway is ready while Iggy is down. The name must still resolve, because a Java
-  # client fails at startup if it cannot resolve any bootstrap address. With scaleOut, clients are
-  # also sent to a pod before its first probe has passed, and while it hands its partitions over.
+  # A Java client fails at startup if it cannot resolve any bootstrap address.
+  publishNotReadyAddresses: true
+  {{- else }}
+  type: ExternalName
+  externalName: {{ $name }}-bootstrap.{{ include "gateway.domain" . }}
+  {{- end }}
+  selector: {{- include "gateway.labels" . | nindent 4 }}
+  ports: {{ toJson $servicePorts }}
+---
+# An address that outlives the pods, and leads to a ready one. A standby relays to the active gateway.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-bootstrap
+  labels: {{- include "gateway.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "gateway.labels" . | nindent 4 }}
+  ports: {{ toJson $servicePorts }}
+---
+# The addresses of all pods, whether they are ready or not, for monitoring.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-pods
+  labels: {{- include "gateway.labels" . | nindent 4 }}
+    app.kubernetes.io/component: pods
+spec:
+  clusterIP: None
   publishNotReadyAddresses: true
   selector: {{- include "gateway.labels" . | nindent 4 }}
-  ports:
-    {{- range $name, $port := include "gateway.ports" . | fromYaml }}
-    - {name: {{ $name }}, port: {{ $port }}}
-    {{- end }}
+  ports: {{ toJson $servicePorts }}
+{{- if include "gateway.scaleOut" . }}
+{{- range $index := include "gateway.replicas" . | int | until }}
+---
+# The address of one active gateway, which outlives its pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ $index }}
+  labels: {{- include "gateway.labels" $ | nindent 4 }}
+spec:
+  selector: {{- include "gateway.labels" $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $index }}
+  ports: {{ toJson $servicePorts }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,50 @@
+{{- define "gateway.claim" -}}
+{{ .Values.embedded.existingClaim | default (include "gateway.name" .) }}
+{{- end }}
+
+{{/* The number of bytes in a quantity such as 1.5Gi. */}}
+{{- define "gateway.bytes" -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "K" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
+{{- regexFind "[A-Za-z]+$" . | get $units | mulf (regexFind "^[0-9.]+" .) | int64 }}
+{{- end }}
+
+{{/*
+The UID of the claim, if that is known to have a store: a Job has created one, or a gateway has been ready
+on it. The ConfigMap remembers this, because a failed upgrade can remove both signs.
+*/}}
+{{- define "gateway.claimWithStore" -}}
+{{- $name := include "gateway.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- with $claim := (lookup "v1" "PersistentVolumeClaim" $namespace (include "gateway.claim" .)).metadata }}
+  {{- $known := lookup "v1" "ConfigMap" $namespace $name | dig "metadata" "annotations" "kafka-gateway/claim-with-store" "" | eq $claim.uid }}
+  {{- range append ((lookup "batch/v1" "Job" $namespace "").items | default list) (lookup "apps/v1" "StatefulSet" $namespace $name) }}
+    {{- if and (or (.status).succeeded (.status).readyReplicas) (regexMatch (printf "^%s(-init-[0-9]+)?$" $name) .metadata.name) }}
+      {{- $current := or .status.readyReplicas (ge (toString .status.completionTime) $claim.creationTimestamp) }}
+      {{- range .spec.template.spec.volumes }}
+        {{- $known = or $known (and $current (eq (toString (.persistentVolumeClaim).claimName) $claim.name)) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+  {{- if $known }}{{ $claim.uid }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Not empty if the release runs "storage init" instead of a gateway. Nothing else overrides
+storage.must_exist, and the value cannot be left on by mistake, because no gateway serves with it.
+An installation that may be a first one must say which it wants. A tool that only renders the chart
+sees no claim, so its users must always say so.
+*/}}
+{{- define "gateway.createStore" -}}
+{{- if include "gateway.embedded" . }}
+  {{- $mustExist := (include "gateway.config" . | fromYaml).storage.must_exist | toString | lower | eq "true" }}
+  {{- $undecided := and $mustExist .Release.IsInstall (kindIs "invalid" .Values.embedded.createStore) }}
+  {{- if and $undecided (not .Values.embedded.existingClaim) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (include "gateway.claim" .))) }}
+    {{- fail "with config.storage.must_exist, the gateway creates no store: set embedded.createStore to true to start a new, empty cluster, or to false if the claim has a store" }}
+  {{- end }}
+  {{- if and .Values.embedded.createStore (include "gateway.claimWithStore" .) }}
+    {{- fail "the claim already has a store: add --set embedded.createStore=false; --reuse-values takes the values of the last revision that succeeded" }}
+  {{- end }}
+  {{- if .Values.embedded.createStore }}true{{ end }}
+{{- end }}
+{{- end }}
