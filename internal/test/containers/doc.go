@@ -7,6 +7,6 @@
 // this Linux machine, where the Compose files need the ports 8081, 8090, 9092 and 9644. The tests remove
 // their containers, networks and volumes. The images kafka-gateway-test and kafka-gateway-test-dev stay.
 //
-// The flag -services names another file of services. The flag -install only downloads Testcontainers'
-// modules, for a later run without a network.
+// With go test -tags clients, the flag -services names another file of services, and -install only
+// downloads Testcontainers' modules, for a later run without a network.
 package containers
