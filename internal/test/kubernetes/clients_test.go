@@ -61,7 +61,9 @@ func (o *operator) declareAlice() {
 	o.manual.Save(o.t, o.dir, "topics.yaml")
 	o.refused(o.step("-f topics.yaml")+" --set config.startup_topics.orders.partitons=3", "partitons")
 	o.follow("-f topics.yaml")
+	good := o.run("helm get metadata kafka | sed -n 's/^REVISION: //p'")
 	o.refused(o.step(rollback), "partitons") // the previous revision is the mistake
+	o.run(o.step(rollback) + " " + good)
 	o.fails("image=$image-missing\n"+o.step("job/kafka-acls")+" --timeout 1s", "timed out")
 	o.follow("job/kafka-acls")
 	o.follow("job/kafka-acls")
