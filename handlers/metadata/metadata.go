@@ -10,8 +10,8 @@
 // # Creation
 //
 // A missing topic is created when the configuration and the client allow it (clients before version
-// 4 always do), and the same response lists it. Two clients that name a new topic at once both get
-// it. A request for all topics, or for a topic ID, never creates a topic.
+// 4 always do), and the same response lists it unless that is slow (creator.go). Two clients that name
+// a new topic at once both get it. A request for all topics, or for a topic ID, never creates a topic.
 //
 // # Size
 //
@@ -37,15 +37,16 @@ import (
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/topiccreate"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
-	return newHandler(topics, c, cfg, nil)
+	return newHandler(topics, c, cfg, nil, tasks.New())
 }
 
-func newHandler(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics, pending *topiccreate.Pending) handler.Handler {
-	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg, pending}
+func newHandler(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics, pending *topiccreate.Pending, background *tasks.Group) handler.Handler {
+	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg, pending, newCreator(topics, background)}
 	return handler.New(0, 13, guard.SchemaOf(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
@@ -83,6 +84,7 @@ type server struct {
 	cluster    *cluster.Cluster
 	cfg        settings.Topics
 	pending    *topiccreate.Pending
+	creator    *creator
 }
 
 // entry is one topic of the response before it is built.

@@ -124,7 +124,7 @@ func TestReserve(t *testing.T) {
 	require.Greater(t, handlertest.Spent(t, open(s, defaults), ask(12)), int64(1000*26))
 }
 
-// Clients that name a new topic at once all get it, and it is created once.
+// Clients that name a new topic at once, each at its own gateway, all get it, and it is created once.
 func TestConcurrentCreation(t *testing.T) {
 	t.Parallel()
 	s := admintest.New(t)
@@ -137,9 +137,9 @@ func TestConcurrentCreation(t *testing.T) {
 		}
 		return nil
 	}
-	h := open(s, defaults)
 	var done sync.WaitGroup
 	for range 8 {
+		h := open(s, defaults)
 		done.Go(func() {
 			resp, err := h.Handle(context.Background(), handler.Call{MaxFrame: 1 << 20}, ask(9, "new"))
 			require.NoError(t, err)

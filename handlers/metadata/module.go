@@ -8,17 +8,21 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/topiccreate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Module serves Metadata.
 var Module = fx.Module("metadata", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: newHandler(p.Backend, cluster.New(p.Backend, p.Node), p.Settings, p.Pending)}
+	background := tasks.New()
+	p.Lifecycle.Append(fx.StopHook(background.Stop))
+	return handler.Out{Handler: newHandler(p.Backend, cluster.New(p.Backend, p.Node), p.Settings, p.Pending, background)}
 }))
 
 type params struct {
 	fx.In
-	Backend  backend.Backend
-	Node     *settings.Node
-	Settings settings.Topics
-	Pending  *topiccreate.Pending `optional:"true"`
+	Lifecycle fx.Lifecycle
+	Backend   backend.Backend
+	Node      *settings.Node
+	Settings  settings.Topics
+	Pending   *topiccreate.Pending `optional:"true"`
 }

@@ -138,6 +138,7 @@ type creation struct {
 	newPartitions int64                 // total partitions of the topics that the request has tried to create
 	collisions    topicadmin.Collisions // finds names that differ only in dots and underscores
 	call          handler.Call
+	latest        *attempt // nil before the first
 	// The cluster-wide CREATE permission is checked once, and cached here.
 	clusterChecked, clusterAllowed bool
 }
@@ -156,7 +157,7 @@ func (c *creation) mayCreate(ctx context.Context, name string) bool {
 func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	refused := func(code int16) entry { return entry{name: name, code: code} }
 	if s.pending.Has(*name) {
-		return refused(kerr.LeaderNotAvailable.Code) // the client retries
+		return notReady(name)
 	}
 	if c.newPartitions += int64(s.cfg.DefaultPartitions); c.newPartitions > int64(s.cfg.MaxNewPartitions) {
 		return refused(kerr.PolicyViolation.Code)
@@ -169,20 +170,17 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 		return refused(kerr.InvalidTopicException.Code)
 	}
 
-	if !c.call.ChargePartitions(int(s.cfg.DefaultPartitions), true) {
-		return refused(kerr.UnknownTopicOrPartition.Code) // over the quota; the client retries
+	a, code := s.creator.start(ctx, c.call, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions}, c.latest)
+	if a == nil {
+		return refused(code)
 	}
-	t, err := s.topics.CreateTopic(ctx, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions})
-	topicadmin.AuditCreation(c.call, kmsg.Metadata, *name, errcode.ForTopics(err))
-	if errors.Is(err, backend.ErrTopicExists) { // a concurrent request created it first
-		t, err = s.topics.Topic(ctx, *name)
+	c.latest = a
+	if !a.await(ctx) {
+		c.collisions.Add(*name)
+		return notReady(name)
 	}
-	switch {
-	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, backend.ErrNotController):
-		return refused(kerr.LeaderNotAvailable.Code) // the topic may exist soon, so the client should retry
-	case err != nil:
-		return refused(errcode.ForTopics(err))
+	if a.result.code == 0 {
+		c.collisions.Add(*name)
 	}
-	c.collisions.Add(*name)
-	return entryOf(&t)
+	return a.result
 }

@@ -1,0 +1,139 @@
+package metadata
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/util/tasks"
+)
+
+// A creation can take minutes on Iggy, or wait that long for others. Responses are sent in order, so a
+// Metadata request that waited for it would also hold up the client's writes to other topics. As in Kafka,
+// topics are therefore created in the background. Unlike in Kafka, requests wait at first, because some
+// clients give up after a few quick retries. Later ones do not: librdkafka sends many, whose waits would add up.
+
+const (
+	// creationWait is how long the new topics of one request are waited for, all together.
+	creationWait = 2 * time.Second
+	// attemptTimeout keeps a call that hangs from blocking its topic's name for good.
+	attemptTimeout = 5 * time.Minute
+	// maxAttempts bounds the memory of unfinished creations.
+	maxAttempts = 4096
+)
+
+// creator creates topics in the background. It is safe for concurrent use.
+type creator struct {
+	topics backend.Topics
+	tasks  *tasks.Group
+
+	mu       sync.Mutex
+	attempts map[string]*attempt // the unfinished ones, by topic name
+}
+
+// attempt is the creation of one topic. Its result and panicked are valid once done is closed.
+type attempt struct {
+	deadline time.Time // no request waits for it longer
+	done     chan struct{}
+	result   entry
+	panicked error
+}
+
+func newCreator(topics backend.Topics, background *tasks.Group) *creator {
+	return &creator{topics: topics, tasks: background, attempts: map[string]*attempt{}}
+}
+
+// start returns the unfinished attempt for a topic, or else charges the caller's quota for a new one. That
+// begins after previous, which may be nil, so that one request cannot fill the backend's queue.
+// If there is no attempt, the error code makes the client retry.
+func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTopic, previous *attempt) (_ *attempt, code int16) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a := c.attempts[n.Name]; a != nil {
+		return a, 0
+	}
+	if len(c.attempts) >= maxAttempts {
+		return nil, kerr.LeaderNotAvailable.Code
+	}
+	charged := call.ChargePartitions(int(n.Partitions), true)
+	if !charged {
+		return nil, kerr.UnknownTopicOrPartition.Code
+	}
+	a := &attempt{deadline: time.Now().Add(creationWait), done: make(chan struct{}), result: notReady(&n.Name)}
+	if previous != nil {
+		a.deadline = previous.deadline
+	}
+	started := c.tasks.Go(func(running context.Context) {
+		defer c.finish(n.Name, a)
+		if previous != nil {
+			<-previous.done
+		}
+		if running.Err() != nil {
+			return
+		}
+		work, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
+		defer cancel()
+		stop := context.AfterFunc(running, cancel)
+		defer stop()
+		a.result = c.create(work, call, n)
+	})
+	if !started {
+		return nil, kerr.LeaderNotAvailable.Code
+	}
+	c.attempts[n.Name] = a
+	return a, 0
+}
+
+// finish must be deferred. It leaves a panic to the waiting requests, where it ends only a connection.
+func (c *creator) finish(name string, a *attempt) {
+	if p := recover(); p != nil {
+		a.panicked = fmt.Errorf("%v\n%s", p, debug.Stack())
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.attempts, name)
+	close(a.done)
+}
+
+func (c *creator) create(ctx context.Context, call handler.Call, n backend.NewTopic) entry {
+	t, err := c.topics.CreateTopic(ctx, n)
+	topicadmin.AuditCreation(call, kmsg.Metadata, n.Name, errcode.ForTopics(err))
+	if errors.Is(err, backend.ErrTopicExists) { // a concurrent request created it first
+		t, err = c.topics.Topic(ctx, n.Name)
+	}
+	switch {
+	case err == nil:
+		return entryOf(&t)
+	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, backend.ErrNotController), ctx.Err() != nil:
+		return notReady(&n.Name)
+	}
+	return entry{name: &n.Name, code: errcode.ForTopics(err)}
+}
+
+// await reports whether the attempt has finished by its deadline.
+func (a *attempt) await(ctx context.Context) bool {
+	ctx, cancel := context.WithDeadline(ctx, a.deadline)
+	defer cancel()
+	select {
+	case <-a.done:
+	case <-ctx.Done():
+		return false
+	}
+	if a.panicked != nil {
+		panic(a.panicked)
+	}
+	return true
+}
+
+// notReady returns the entry of a topic that may exist soon, so that the client retries.
+func notReady(name *string) entry { return entry{name: name, code: kerr.LeaderNotAvailable.Code} }
