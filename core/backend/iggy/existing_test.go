@@ -1,6 +1,8 @@
 package iggy
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -70,8 +72,13 @@ func TestDoctorNamesWhoCanReachTheInternalStream(t *testing.T) {
 		require.Equal(t, "blind can read, gateway can read and write, granter can grant itself access, heir can write", b.advice("users"))
 		require.False(t, says("root user can always"))
 
+		b.cfg.TokenFile = filepath.Join(t.TempDir(), "token")
+		require.NoError(t, os.WriteFile(b.cfg.TokenFile, []byte(b.cfg.Token), 0o600))
 		b.cfg.Token = ""
 		b.cfg.Username, b.cfg.Password = "gateway", "secret"
+		require.Contains(t, b.advice("users"), "gateway can read and write", "the token is another user's")
+
+		b.cfg.TokenFile = ""
 		require.Equal(t, "blind can read, granter can grant itself access, heir can write", b.advice("users"))
 		require.True(t, says("root user can always"))
 		b.cfg.InternalStream = "not-yet"

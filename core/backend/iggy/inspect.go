@@ -34,7 +34,7 @@ type Advice struct {
 func newInspector(cfg Config, names catalog.Names, server driver.Driver, report func(inspect.Finding)) inspect.Inspector {
 	return inspect.Inspector{
 		Server: server, Client: cfg.Config, Names: names, InternalStream: cfg.InternalStream, Durability: cfg.durability(), Report: report,
-		Rewriting: catalog.Rewriting(cfg.Compaction.Rewrite),
+		Rewriting: catalog.Rewriting(cfg.Compaction.Rewrite), UsesToken: cfg.Token != "" || cfg.TokenFile != "",
 	}
 }
 

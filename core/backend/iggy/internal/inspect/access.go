@@ -94,7 +94,7 @@ func (i Inspector) otherUsers(ctx context.Context) ([]iggcon.UserInfoDetails, er
 		}
 		users = append(users, user)
 	}
-	if i.Client.Token == "" {
+	if !i.UsesToken {
 		return slices.DeleteFunc(users, func(u iggcon.UserInfoDetails) bool { return u.Username == i.Client.Username }), nil
 	}
 	own, err := i.Server.OwnUserID(ctx)

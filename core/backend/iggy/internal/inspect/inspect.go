@@ -43,6 +43,8 @@ type Inspector struct {
 	Durability driver.Durability
 	Rewriting  catalog.Rewriting
 	Report     func(Finding)
+	// UsesToken is true if the gateway authenticates with a token, whose user need not be Client.Username.
+	UsesToken bool
 }
 
 func (i Inspector) warn(text string, fields ...zap.Field) {
