@@ -2,8 +2,10 @@ package app
 
 import (
 	"context"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"go.uber.org/fx"
@@ -54,7 +56,13 @@ func relayConfig(c Config, podIP string) relay.Config {
 		for _, l := range c.Server.All() {
 			listeners[l.Section+"listen"] = l.Listen
 		}
-		return relay.Config{Listen: net.JoinHostPort(podIP, pod.RelayPort), Host: podIP, Listeners: listeners}
+		port := pod.RelayPort
+		for _, address := range append(slices.Collect(maps.Values(listeners)), c.Admin.Listen) {
+			if strings.HasSuffix(address, ":"+pod.RelayPort) {
+				port = "0" // a NetworkPolicy may block that one, but the listener can start
+			}
+		}
+		return relay.Config{Listen: net.JoinHostPort(podIP, port), Host: podIP, Listeners: listeners}
 	}
 	host, _, _ := net.SplitHostPort(c.Registry.Listen) // loading has validated it
 	config := relay.Config{Listen: net.JoinHostPort(host, "0"), Host: host, Listeners: listeners}

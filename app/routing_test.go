@@ -32,6 +32,8 @@ func TestKafkaIsRelayedOnlyByStandbysInPods(t *testing.T) {
 	c.Storage.Backend, c.Iggy.Standby = "iggy", true
 	require.Empty(t, relayConfig(c, "").Listeners)
 	require.Equal(t, relay.Config{Listen: "[fd00::7]:9646", Host: "fd00::7", Listeners: map[string]string{"listen": c.Server.Listen}}, relayConfig(c, "fd00::7"))
+	c.Server.Listen = "0.0.0.0:9646"
+	require.Equal(t, "[fd00::7]:0", relayConfig(c, "fd00::7").Listen)
 	c.ScaleOut.Enabled = true
 	require.Empty(t, relayConfig(c, "fd00::7").Listeners)
 }

@@ -58,7 +58,7 @@ func (s Setup) withoutListener(ctx context.Context) (_ Finding, ok bool) {
 }
 
 // standingBy is reported instead of the client checks if this gateway is a standby.
-var standingBy = found("reachable", Note, "this gateway is a standby and follows the active one, so it refuses Kafka connections",
+var standingBy = found("reachable", Note, "this gateway is a standby and follows the active one, so it serves no clients itself",
 	"to check what clients find, name all gateways with --bootstrap")
 
 // standbys checks the configuration of a gateway that has standbys.

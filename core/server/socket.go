@@ -283,7 +283,7 @@ func (s *socket) flush() {
 // Close closes the connection. After a write timeout it discards unsent data,
 // which would otherwise hold megabytes of kernel memory for minutes.
 func (s *socket) Close() error {
-	if tcp, ok := s.Conn.(*net.TCPConn); ok && s.untaken.Load() {
+	if tcp, ok := s.Conn.(interface{ SetLinger(int) error }); ok && s.untaken.Load() {
 		tcp.SetLinger(0)
 	}
 	return s.Conn.Close()

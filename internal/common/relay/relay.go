@@ -69,12 +69,7 @@ func Open(ctx context.Context, c Config, log *zap.Logger) (*Relay, error) {
 	}
 	permits := make(chan struct{}, maxHandshakes)
 	r.tasks.Go(func(ctx context.Context) {
-		acceptAll(ctx, socket, func(conn *net.TCPConn) bool {
-			select {
-			case permits <- struct{}{}:
-			case <-ctx.Done():
-				return false
-			}
+		acceptAll(ctx, socket, permits, func(conn *net.TCPConn) bool {
 			return r.tasks.Go(func(ctx context.Context) {
 				asked, err := readRequest(ctx, conn, r.own.Key)
 				<-permits
@@ -128,19 +123,27 @@ func (r *Relay) deliver(ctx context.Context, conn *net.TCPConn, asked request) b
 	return false
 }
 
-// acceptAll passes connections to take until the socket is closed. It closes those that take declines.
-func acceptAll(ctx context.Context, socket net.Listener, take func(*net.TCPConn) bool) {
+// acceptAll passes connections to take until the socket is closed, or until take declines one. Each needs
+// a permit, which take must release. Meanwhile, others wait in the kernel's backlog.
+func acceptAll(ctx context.Context, socket net.Listener, permits chan struct{}, take func(*net.TCPConn) bool) {
 	for {
+		select {
+		case permits <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
 		conn, err := socket.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
+			<-permits
 			if backoff.Sleep(ctx, acceptPause) != nil {
 				return
 			}
 		case !take(conn.(*net.TCPConn)):
 			_ = conn.Close()
+			return
 		}
 	}
 }

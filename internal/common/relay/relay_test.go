@@ -2,8 +2,12 @@ package relay
 
 import (
 	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -100,6 +104,75 @@ func TestStandbyRefusesWhatItCannotDeliver(t *testing.T) {
 		standby, _ := follow(t, contact)
 		require.True(t, refuses(standby), "%s", contact)
 	}
+}
+
+func TestStandbyDropsAStalledClientWithTheActiveGateway(t *testing.T) {
+	r := open(t)
+	l := serve(t, r)
+	_, client := connect(t, r, l)
+	server, active := connect(t, r, l)
+	joined := make(chan struct{})
+	go func() {
+		defer close(joined)
+		join(t.Context(), client.(*net.TCPConn), server.(*net.TCPConn))
+	}()
+	response := make([]byte, 1<<20)
+	var err error
+	for err == nil {
+		require.NoError(t, active.SetWriteDeadline(time.Now().Add(300*time.Millisecond)))
+		_, err = active.Write(response)
+	}
+	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	require.False(t, disconnected(server.(*net.TCPConn)))
+	require.NoError(t, active.(*net.TCPConn).SetLinger(0))
+	require.NoError(t, active.Close())
+	select {
+	case <-joined:
+	case <-time.After(time.Minute):
+		t.Fatal("the standby keeps the connection")
+	}
+}
+
+func TestConnectionsWithoutAPermitStayInTheBacklog(t *testing.T) {
+	r := open(t)
+	l := serve(t, r)
+	for range 3 {
+		require.False(t, refuses(r))
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var taken int
+	acceptAll(ctx, l, make(chan struct{}, 2), func(conn *net.TCPConn) bool {
+		require.NoError(t, conn.Close())
+		taken++
+		if taken == 2 {
+			cancel()
+		}
+		return taken <= 2
+	})
+	require.Equal(t, 2, taken)
+}
+
+func TestConfirmedClientsReleaseTheirPermits(t *testing.T) {
+	active := open(t)
+	l := serve(t, active)
+	standby, _ := follow(t, active.Contact())
+	for range max(maxUnconfirmed, maxHandshakes) + 1 {
+		connect(t, standby, l)
+	}
+}
+
+// Gateways of different releases exchange these bytes.
+func TestFixtureOfContactAndRequest(t *testing.T) {
+	var stored contact
+	require.NoError(t, json.Unmarshal([]byte(`{"address":"kafka-1:9646","key":"key"}`), &stored))
+	require.Equal(t, "kafka-1:9646", stored.Address)
+	header, err := hex.DecodeString("7ea701257c37c193a51576897d1b2c2d4592e453fbe85f9871b3e4c4c0b6b2c10028")
+	require.NoError(t, err)
+	sent := append(header, `{"listener":"listen","client":"[::1]:5"}`...)
+	asked, err := decodeRequest(bytes.NewReader(sent), stored.Key, []byte("0123456789abcdef")[:nonceSize])
+	require.NoError(t, err)
+	require.Equal(t, "listen [::1]:5", asked.Listener+" "+asked.Client.String())
 }
 
 func FuzzRequest(f *testing.F) {

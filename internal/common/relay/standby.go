@@ -20,6 +20,12 @@ const (
 	followInterval = 100 * time.Millisecond
 	// closeGrace is how long responses still pass through a connection that is ending.
 	closeGrace = time.Second
+	// resetInterval is how often a standby checks that the active gateway has not dropped a client. It
+	// must exceed closeGrace.
+	resetInterval = 2 * time.Second
+	// maxUnconfirmed limits the clients of one port that wait for the active gateway, whose own limits cover
+	// the rest. Otherwise a frozen gateway's clients could use up the files that the takeover needs.
+	maxUnconfirmed = 16
 	// reportAfter is the failed attempt that is logged. A takeover causes a few.
 	reportAfter = 12
 )
@@ -102,11 +108,13 @@ func (r *Relay) relay(ctx context.Context, key string, to contact, opened func()
 	r.log.Info("relaying connections to the active gateway", zap.String("listener", key), zap.String("active", to.Address))
 	var accepting sync.WaitGroup
 	defer accepting.Wait()
+	permits := make(chan struct{}, maxUnconfirmed)
 	accepting.Go(func() {
-		acceptAll(ctx, socket, func(client *net.TCPConn) bool {
+		acceptAll(ctx, socket, permits, func(client *net.TCPConn) bool {
 			return r.tasks.Go(func(context.Context) {
 				defer client.Close()
 				server, err := to.dial(ctx, request{key, client.RemoteAddr().(*net.TCPAddr).AddrPort()})
+				<-permits
 				if err != nil {
 					_ = watch.Close() // refuse the next clients, until the active gateway responds again
 					return
@@ -130,6 +138,12 @@ func join(ctx context.Context, client, server *net.TCPConn) {
 	defer context.AfterFunc(ctx, func() {
 		_ = client.SetReadDeadline(time.Now())
 		endSoon()
+	})()
+	// If a client neither reads nor writes, both copies wait for it, and would never notice the other side.
+	defer tasks.Repeat(resetInterval, func() {
+		if disconnected(server) {
+			endSoon()
+		}
 	})()
 	var requests sync.WaitGroup
 	defer requests.Wait()
