@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
@@ -36,21 +38,23 @@ const (
 type creator struct {
 	topics backend.Topics
 	tasks  *tasks.Group
+	log    *zap.Logger
 
 	mu       sync.Mutex
 	attempts map[string]*attempt // the unfinished ones, by topic name
 }
 
-// attempt is the creation of one topic. Its result and panicked are valid once done is closed.
+// attempt is the creation of one topic. Its result and errors are valid once done is closed.
 type attempt struct {
 	deadline time.Time // no request waits for it longer
 	done     chan struct{}
 	result   entry
+	err      error // the backend's
 	panicked error
 }
 
-func newCreator(topics backend.Topics, background *tasks.Group) *creator {
-	return &creator{topics: topics, tasks: background, attempts: map[string]*attempt{}}
+func newCreator(topics backend.Topics, background *tasks.Group, log *zap.Logger) *creator {
+	return &creator{topics: topics, tasks: background, log: log, attempts: map[string]*attempt{}}
 }
 
 // start returns the unfinished attempt for a topic, or else charges the caller's quota for a new one. That
@@ -85,7 +89,7 @@ func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTop
 		defer cancel()
 		stop := context.AfterFunc(running, cancel)
 		defer stop()
-		a.result = c.create(work, call, n)
+		a.result, a.err = c.create(work, call, n)
 	})
 	if !started {
 		return nil, kerr.LeaderNotAvailable.Code
@@ -99,13 +103,17 @@ func (c *creator) finish(name string, a *attempt) {
 	if p := recover(); p != nil {
 		a.panicked = fmt.Errorf("%v\n%s", p, debug.Stack())
 	}
+	err := cmp.Or(a.panicked, a.err)
+	if err != nil && time.Now().After(a.deadline) {
+		c.log.Warn("the automatic creation of a topic has failed after the response; its client keeps trying", zap.String("topic", name), zap.Error(err))
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.attempts, name)
 	close(a.done)
 }
 
-func (c *creator) create(ctx context.Context, call handler.Call, n backend.NewTopic) entry {
+func (c *creator) create(ctx context.Context, call handler.Call, n backend.NewTopic) (entry, error) {
 	t, err := c.topics.CreateTopic(ctx, n)
 	topicadmin.AuditCreation(call, kmsg.Metadata, n.Name, errcode.ForTopics(err))
 	if errors.Is(err, backend.ErrTopicExists) { // a concurrent request created it first
@@ -113,11 +121,11 @@ func (c *creator) create(ctx context.Context, call handler.Call, n backend.NewTo
 	}
 	switch {
 	case err == nil:
-		return entryOf(&t)
+		return entryOf(&t), nil
 	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, backend.ErrNotController), ctx.Err() != nil:
-		return notReady(&n.Name)
+		return notReady(&n.Name), err
 	}
-	return entry{name: &n.Name, code: errcode.ForTopics(err)}
+	return entry{name: &n.Name, code: errcode.ForTopics(err)}, err
 }
 
 // await reports whether the attempt has finished by its deadline.

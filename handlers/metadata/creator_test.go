@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
@@ -25,11 +27,13 @@ type slowTopics struct {
 	held       atomic.Int32
 	background *tasks.Group
 	handler    handler.Handler
+	logs       *observer.ObservedLogs
 }
 
 func newSlowTopics(t *testing.T) *slowTopics {
-	s := &slowTopics{Topics: admintest.New(t), release: make(chan struct{}), background: tasks.New()}
-	s.handler = newHandler(s, cluster.New(s.Topics, admintest.Node()), defaults, nil, s.background)
+	core, logs := observer.New(zap.WarnLevel)
+	s := &slowTopics{logs: logs, Topics: admintest.New(t), release: make(chan struct{}), background: tasks.New()}
+	s.handler = newHandler(s, cluster.New(s.Topics, admintest.Node()), defaults, nil, newCreator(s, s.background, zap.New(core)))
 	t.Cleanup(s.background.Stop)
 	return s
 }
@@ -99,6 +103,18 @@ func TestShutdownEndsCreations(t *testing.T) {
 		require.Equal(t, []int16{5, 5}, s.codes(t, nil, "slow", "queued"))
 		s.background.Stop()
 		require.Equal(t, []int16{5, 5}, s.codes(t, nil, "slow", "queued"))
+	})
+}
+
+func TestFailureAfterTheResponseIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowTopics(t)
+		require.Equal(t, []int16{5, 5, 5}, s.codes(t, nil, "slow", "panics", "succeeds"))
+		time.Sleep(attemptTimeout)
+		lines := s.logs.All()
+		require.Len(t, lines, 2)
+		require.Contains(t, lines[0].ContextMap()["error"], "deadline exceeded")
+		require.Contains(t, lines[1].ContextMap()["error"], "a bug")
 	})
 }
 

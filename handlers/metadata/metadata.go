@@ -27,6 +27,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
@@ -42,11 +43,11 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
-	return newHandler(topics, c, cfg, nil, tasks.New())
+	return newHandler(topics, c, cfg, nil, newCreator(topics, tasks.New(), zap.NewNop()))
 }
 
-func newHandler(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics, pending *topiccreate.Pending, background *tasks.Group) handler.Handler {
-	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg, pending, newCreator(topics, background)}
+func newHandler(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics, pending *topiccreate.Pending, creator *creator) handler.Handler {
+	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg, pending, creator}
 	return handler.New(0, 13, guard.SchemaOf(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 

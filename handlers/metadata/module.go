@@ -1,7 +1,10 @@
 package metadata
 
 import (
+	"cmp"
+
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
@@ -15,7 +18,8 @@ import (
 var Module = fx.Module("metadata", fx.Provide(func(p params) handler.Out {
 	background := tasks.New()
 	p.Lifecycle.Append(fx.StopHook(background.Stop))
-	return handler.Out{Handler: newHandler(p.Backend, cluster.New(p.Backend, p.Node), p.Settings, p.Pending, background)}
+	creator := newCreator(p.Backend, background, cmp.Or(p.Log, zap.NewNop()))
+	return handler.Out{Handler: newHandler(p.Backend, cluster.New(p.Backend, p.Node), p.Settings, p.Pending, creator)}
 }))
 
 type params struct {
@@ -25,4 +29,5 @@ type params struct {
 	Node      *settings.Node
 	Settings  settings.Topics
 	Pending   *topiccreate.Pending `optional:"true"`
+	Log       *zap.Logger          `optional:"true"`
 }
