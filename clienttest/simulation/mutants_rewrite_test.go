@@ -6,6 +6,7 @@ const (
 	unreachedLog  = "rewrite: a base need not reach the log"
 	unsyncedBase  = "rewrite: a base is not synced"
 	missingPin    = "rewrite: no pin limits a late deletion"
+	unpinnedNode  = "rewrite: a deletion does not wait for a node without a pin"
 	staleFiles    = "rewrite: a new base keeps the files of a deleted one"
 	unemptiedBase = "rewrite: a base is deleted before it is empty"
 	uncheckedCopy = "rewrite: only an estimate guards the disk"
@@ -34,8 +35,13 @@ var rewriteMutants = []mutant{
 	},
 	{
 		missingPin, "store",
-		"err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, uint64(max(wanted.keep, 1)-1))", "err := ctx.Err()",
+		"err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, pin.Offset())", "err := ctx.Err()",
 		always, lostKeys,
+	},
+	{
+		unpinnedNode, "CheckNodes",
+		"if lacking != nil {", "if len(lacking) > 1 {",
+		lagsInOneLog, lostKeys,
 	},
 	{
 		staleFiles, "leavesFiles",

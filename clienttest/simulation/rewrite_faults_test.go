@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -93,6 +94,9 @@ var rewriteFaults = []rewriteFault{
 	{"little space", func(p rewritePlan) bool { return oneServer(p) && p.Skewed }, crampDisk},
 	{"frequent restarts", func(p rewritePlan) bool { return erases(p) && p.Lag > 0 }, restartOften},
 	{"no space for bases", anyPlan, refuseBases},
+	{"Iggy node lags in the partitions, and then leads", func(p rewritePlan) bool { return lagsInOneLog(p.plan) }, func(s strike) effect {
+		return s.during(func(t target) effect { return effect{heal: s.lagThenLead(t.random)} })
+	}},
 	{"Iggy node killed", func(p rewritePlan) bool { return p.Cluster }, func(s strike) effect {
 		return s.during(func(t target) effect { return t.node(iggytest.Node.Kill, iggytest.Node.Start) })
 	}},
@@ -244,7 +248,7 @@ func crampDisk(s strike) effect {
 
 // restartOften replaces the leader more often than the minimum lag, under steady writes, until the deadline is met.
 func restartOften(s strike) effect {
-	for deadline := time.Now().Add(rewriteTime); s.unerased() != ""; time.Sleep(s.choices.Lag / 4) {
+	for deadline := time.Now().Add(s.freeingTime()); s.unerased() != ""; time.Sleep(s.choices.Lag / 4) {
 		require.True(s.t, time.Now().Before(deadline), "not erased between restarts: %s", s.unerased())
 		s.target.Gateway = s.table.leader()
 		pick(s.target.random, crash, terminate)(s.target).heal()
@@ -252,4 +256,40 @@ func restartOften(s strike) effect {
 		s.table.put(false, &version{key: "steady", value: time.Now().String()})
 	}
 	return effect{heal: func() {}, struck: func() bool { return true }}
+}
+
+// lagsInOneLog reports whether a node can apply a deletion before the pin that precedes it.
+func lagsInOneLog(p plan) bool { return p.Cluster && p.Iggy != iggytest.V010 }
+
+// lagThenLead keeps the partitions' logs from a node that is no primary. lead lets it catch up, and elects it.
+func (s *rewriteScene) lagThenLead(random *rand.Rand) (lead func()) {
+	leader, size := s.leadingNode, len(s.Cluster.Nodes())
+	s.Cluster.Elect(leader)
+	s.leadingNode = (leader + 1 + random.IntN(size-1)) % size
+	catchUp := s.Cluster.LagInPartitions(s.leadingNode)
+	return func() {
+		catchUp()
+		s.Cluster.Elect(s.leadingNode)
+	}
+}
+
+// missFirstPin creates the table while a node lags. Should the gateway request a deletion meanwhile, that request
+// arrives after the next one, when new segments are sealed.
+func (s *rewriteScene) missFirstPin(create func()) {
+	s.log.Info("inject fault: an Iggy node misses the first pin, and then leads")
+	lead := s.lagThenLead(s.random)
+	late := s.Iggy.Inject(standintest.Fault{Code: deleteSegments, Kind: standintest.Delayed})
+	create()
+	s.table.update(s.random)
+	time.Sleep(2 * strike{rewriteScene: s}.dueTime())
+	if late.Hits() > 0 {
+		time.Sleep(s.freeingTime())
+	}
+	s.table.update(s.random)
+	late.Release()
+	time.Sleep(time.Millisecond) // for Iggy to execute it
+	lead()
+	s.table.put(false, &version{key: "elected", value: "the gateway finds the new primary"})
+	time.Sleep(2 * time.Second) // for the start of the log to be polled
+	s.table.verify()
 }

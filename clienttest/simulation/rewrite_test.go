@@ -24,6 +24,8 @@ const (
 	rewriteSegment = 1 << 20
 	// rewriteTime limits how long a healthy deployment may take to free the disk and erase a value. It pauses for a minute after a rejected copy.
 	rewriteTime = 100 * time.Second
+	// requestLifetime is how long a cluster gets no deletion after one that was not answered.
+	requestLifetime = 5 * time.Minute
 	// baseStreams begins the names of the streams that hold bases.
 	baseStreams = "kafka-gateway-bases-"
 )
@@ -89,6 +91,8 @@ type rewriteScene struct {
 	late []func()
 	// damaged is true once a fault has cut a log, which gateways report as errors.
 	damaged bool
+	// leadingNode is the node of Iggy that lagThenLead has last chosen.
+	leadingNode int
 }
 
 func newRewriteScene(t *testing.T, seed uint64) *rewriteScene {
@@ -108,7 +112,12 @@ func newRewriteScene(t *testing.T, seed uint64) *rewriteScene {
 	r := &run{Deployment: sim.Start(t, spec), t: t, plan: p.plan, random: rand.New(rand.NewPCG(seed, 1))}
 	r.log = r.Log.Named("simulator").Sugar()
 	s := &rewriteScene{run: r, choices: p}
-	s.table = newTable(r, p)
+	create := func() { s.table = newTable(r, p) }
+	if lagsInOneLog(p.plan) {
+		s.missFirstPin(create)
+	} else {
+		create()
+	}
 	r.Iggy.Sync()
 	return s
 }
@@ -199,10 +208,18 @@ func (s *rewriteScene) unerased() string {
 
 func erases(p rewritePlan) bool { return p.Erases && batchFormat(p.plan) }
 
+// freeingTime is rewriteTime after a fault that may have struck a deletion.
+func (s *rewriteScene) freeingTime() time.Duration {
+	if s.plan.Cluster {
+		return rewriteTime + requestLifetime
+	}
+	return rewriteTime
+}
+
 // awaitFreed requires the disk space that the manual promises, and that the values which were overwritten or deleted are gone.
 func (s *rewriteScene) awaitFreed() {
 	limit := 4*s.table.liveBytes() + 2*(rewriteSegment+largestBatch)
-	for deadline := time.Now().Add(rewriteTime); s.stored() > limit || s.unerased() != ""; time.Sleep(clientPause) {
+	for deadline := time.Now().Add(s.freeingTime()); s.stored() > limit || s.unerased() != ""; time.Sleep(clientPause) {
 		s.restart()
 		if s.damaged { // a gateway may have been slow to notice a loss
 			s.table.recover()

@@ -41,12 +41,17 @@ func defaultCompaction() Compaction {
 // rewritings are the values of iggy.compaction.rewrite. An empty value means the first.
 var rewritings = []string{string(catalog.RewriteAuto), string(catalog.RewriteAlways), string(catalog.RewriteNever)}
 
-// startCleanup runs compaction and retention until the store closes. Each has its own
+// startCleanup runs compaction, retention and the audit of log starts until the store closes. Each has its own
 // goroutine, because a compaction pass can take much longer than retention may wait.
 func (s *Store) startCleanup() {
 	c, e := s.newCleaner(), retention.New(s.opts.Now, s.log)
 	s.tasks.Repeat(cmp.Or(s.cfg.Compaction.Interval, defaultCompaction().Interval), func(ctx context.Context) { s.compact(ctx, c) })
 	s.tasks.Repeat(retention.Interval, func(ctx context.Context) { s.retain(ctx, e) })
+	s.tasks.Repeat(retention.Interval, func(ctx context.Context) {
+		if s.Healthy(ctx) == nil {
+			s.logs.AuditStarts(driver.WithCause(ctx, driver.CauseRetention))
+		}
+	})
 	s.tasks.Repeat(clock.Interval, func(ctx context.Context) { _ = s.clock.Sync(ctx) }) // after an error, the old estimate stays
 }
 

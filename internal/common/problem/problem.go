@@ -32,6 +32,7 @@ const (
 	RefusedConnections Kind = "refused_connections"
 	VolumeSaturated    Kind = "volume_saturated" // producers are slowed down, but nothing fails
 	SizeLimitUnmet     Kind = "size_limit_unmet" // nothing fails until the disk is full
+	DiskNotFreed       Kind = "disk_not_freed"   // a deletion is held back, because it would not be safe
 	// Unknown is a gateway whose problems could not be listed. Only ClusterProblems returns it.
 	Unknown Kind = "unknown"
 )
@@ -39,7 +40,7 @@ const (
 // Kinds are those that a gateway can have itself.
 var Kinds = []Kind{
 	DiskFull, StorageFailed, LostRecords, UnreadableRecords, NoLeader, GatewayDown, FailingWrites, FailingReads,
-	FailingRequests, RefusedConnections, VolumeSaturated, SizeLimitUnmet,
+	FailingRequests, RefusedConnections, VolumeSaturated, SizeLimitUnmet, DiskNotFreed,
 }
 
 // CannotJoin is the message of a GatewayDown whose process is known to run.

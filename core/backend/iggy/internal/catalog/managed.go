@@ -73,6 +73,9 @@ func (c *Reader) DeletableSegmentSize(t *Topic) int64 {
 	return signed(t.segmentSize)
 }
 
+// SegmentSize returns the size at which the server seals a segment, or 0 if it does not tell.
+func (l Listing) SegmentSize() int64 { return signed(l.segmentSize) }
+
 // Unlimited reports whether the server's cleaner leaves a topic alone.
 func Unlimited(r driver.Retention) bool { return sameRetention(r, driver.KeepAll) }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
@@ -21,7 +22,7 @@ type Sample struct {
 }
 
 // ErrBlocked means that the server has accepted a deletion, and not executed it.
-var ErrBlocked = errors.New("the Iggy server keeps segments that are no longer needed; a native consumer's stored offset may hold them")
+var ErrBlocked = logstart.ErrBlocked
 
 // segmentsPerRound keeps one partition from delaying the others for long.
 const segmentsPerRound = 16

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
 // Problem is why the compaction of a partition is stopped or behind.
@@ -22,6 +23,10 @@ const (
 	Backlog Problem = "backlog"
 	// Blocked means that the server does not delete segments.
 	Blocked Problem = "blocked"
+	// Unpinned means that no segment is deleted, because a node of a cluster may lack the pin.
+	Unpinned Problem = "unpinned"
+	// Unanswered means that none is deleted, because an earlier request may still arrive.
+	Unanswered Problem = "unanswered"
 	// Overdue means that an open transaction keeps a rewrite from meeting max.compaction.lag.ms.
 	Overdue Problem = "overdue"
 	// Failing stands for any other error.
@@ -53,6 +58,10 @@ func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, waited bool
 		problem, err = ListFull, errStateTooLarge
 	case now.Before(n.reclaim.blockedUntil), errors.Is(err, ErrBlocked):
 		problem, err = Blocked, ErrBlocked
+	case errors.Is(err, logstart.ErrUnpinned):
+		problem = Unpinned
+	case errors.Is(err, logstart.ErrUnanswered):
+		problem = Unanswered
 	case errors.Is(err, errOverdue):
 		problem = Overdue
 	case err != nil:

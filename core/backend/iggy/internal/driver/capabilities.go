@@ -6,6 +6,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
 // Capabilities describes what only some servers can do, and the faults that only some
@@ -175,6 +176,9 @@ type Segments interface {
 	Pin(ctx context.Context, t Topic, partition uint32, offset uint64) error
 	// Pinned returns that offset. A node of a cluster may show an earlier state.
 	Pinned(ctx context.Context, t Topic, partition uint32) (offset uint64, stored bool, err error)
+	// Pins returns that offset for each node of a cluster that stores the partition, and nothing for a
+	// single server. end is where the log ended when the offset was first stored.
+	Pins(ctx context.Context, t Topic, partition uint32, end uint64) ([]logstart.Replica, error)
 }
 
 // TornWrites is for a server that, after being killed during a write, acknowledges a

@@ -43,7 +43,7 @@ func (s *compactionSurvey) add(view journal.View, t topic, info driver.TopicInfo
 		if status.Problem != "" {
 			s.behind = append(s.behind, fmt.Sprintf("%s since %s: %s", name, status.Since.UTC().Format(time.RFC3339), status.Detail))
 		}
-		if status.RecentlyOverrun(time.Now()) {
+		if status.Missing.Any() || status.RecentlyOverrun(time.Now()) {
 			s.overrun = append(s.overrun, name)
 		}
 		if time.Since(status.Evicted) < evictionReported && !topicconfig.Rewrites(overrides) {
@@ -54,7 +54,7 @@ func (s *compactionSurvey) add(view journal.View, t topic, info driver.TopicInfo
 
 func (i Inspector) reportCompaction(ctx context.Context, s compactionSurvey) {
 	if s.overrun != nil {
-		i.warn("Iggy has deleted segments that were still needed, because a late request met a lost consumer offset; restore a backup, or produce the lost records again",
+		i.warn("Iggy has deleted segments that were still needed; restore a backup, or produce the lost records again",
 			list("overrun", s.overrun))
 	}
 	if s.behind != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -13,12 +14,12 @@ import (
 // Cleanup is what later leaders and operators need to know about the compaction of a partition and
 // the deletion of its segments.
 type Cleanup struct {
-	// Pinned is true once the partition may have a pin, which keeps the messages from Keep on.
-	Pinned bool             `json:"pinned,omitempty"`
-	Keep   message.Position `json:"keep,omitempty"`
+	logstart.Pin
+	// Missing is what the log has lost at its start, until an operator accepts that or the records are back.
+	Missing logstart.Missing `json:"missing,omitzero"`
 	// Measured is the last measurement that a rewrite had to wait with.
 	Measured Measured `json:"measured,omitzero"`
-	// Overrun is when messages were found deleted beyond the pin.
+	// Overrun is when messages that were still needed were last found deleted.
 	Overrun time.Time `json:"overrun,omitzero"`
 	// Evicted is about when retention.bytes last removed live keys, although it counted hidden records.
 	Evicted time.Time `json:"evicted,omitzero"`

@@ -102,6 +102,7 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 	var changes []journal.Change
 	var confirmations []func()
 	for p := range partitions {
+		p.auditor.advance(nil) // it is stored with the lineage
 		c := p.bounds.Checkpoint
 		end := endOf(c)
 		if end > c.Saved() {

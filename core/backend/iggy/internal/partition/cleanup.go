@@ -56,6 +56,10 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	if s.Loss != nil || s.Frozen {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
 	}
+	// A pass stores this start as the log start offset, which would make a loss before it look intended.
+	if err := p.auditor.check(ctx); err != nil {
+		return cleaner.Extent{}, err
+	}
 	size := int64(p.format.OffsetSize())
 	return cleaner.Extent{Start: b.Start, End: b.LastStable, Stored: s.Head.Offset, MeanSize: size, PerMessage: p.bounds.Sizes.MeanSize() / size}, nil
 }

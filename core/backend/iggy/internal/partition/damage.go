@@ -51,6 +51,9 @@ func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.L
 	if err != nil {
 		return backend.Loss{}, err
 	}
+	if found.Empty() {
+		return p.auditor.pending(ctx)
+	}
 	return p.loss.Preview(ctx, found), nil
 }
 
@@ -68,8 +71,11 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 	}
 	for {
 		p, found, err := l.findLoss(ctx, id, poll)
-		if err != nil || found.Empty() {
+		if err != nil {
 			return backend.Loss{}, err
+		}
+		if found.Empty() {
+			return p.auditor.accept(ctx, p.bounds.Checkpoint, principal)
 		}
 		accepted, err := p.loss.Accept(ctx, found, principal)
 		if recovery.Outdated(err) {

@@ -100,6 +100,7 @@ type topicStats struct {
 	bases     *base.Listing
 	envelopes writer.Envelopes
 	evicted   atomic.Int64 // see Topic.EvictedKeys
+	survey    survey
 }
 
 // Topic is a topic with its partitions. It is immutable; a change replaces it.

@@ -42,6 +42,7 @@ type transition struct {
 func (p *Partition) setTopic(t *catalog.Topic) {
 	wasMirror := p.source() != ""
 	p.SetTopic(t) // first, so that no import begins once a promotion is pending
+	p.auditor.configure(t)
 	switch isMirror := p.source() != ""; {
 	case isMirror && !wasMirror:
 		p.bounds.History.BeginImports()

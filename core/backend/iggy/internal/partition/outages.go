@@ -3,6 +3,8 @@ package partition
 import (
 	"fmt"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/internal/common/problem"
 )
@@ -12,11 +14,35 @@ var unsaved = problem.Cause{
 	Remedy: "free disk space and restart the Iggy server",
 }
 
-// Outages returns the partitions that cannot take or serve records, without a request.
+var missingStart = problem.Cause{
+	Kind: problem.LostRecords, Message: "has lost its first records: Iggy lacks them, although neither the topic's configs nor a Kafka request allowed their deletion",
+	Remedy: "restore Iggy's files, or stop the Iggy node that lacks them, or give the records up with topics accept-loss",
+}
+
+// undeleted has the problems of the cleaner for which the gateway holds a deletion back.
+var undeleted = map[cleaner.Problem]problem.Cause{
+	cleaner.Unpinned: {
+		Kind: problem.DiskNotFreed, Message: "frees no disk space, because an Iggy node that is down or behind could delete too much",
+		Remedy: "start or reconnect that node, which doctor and the gateway's log name",
+	},
+	cleaner.Unanswered: {
+		Kind: problem.DiskNotFreed, Message: "frees no disk space, because an unanswered request to delete segments may still reach Iggy",
+		Remedy: fmt.Sprintf("wait %.0f minutes for the next request; if this recurs, check the network and Iggy's load", logstart.RequestLifetime.Minutes()),
+	},
+}
+
+// Outages returns the partitions that cannot take or serve records, or free their disk space, without a request.
 func (l *Logs) Outages() (outages []problem.Outage) {
 	for p := range l.all() {
 		if found := p.loss.Known(); found.Cause != "" {
 			outages = append(outages, problem.Outage{Cause: causeOf(found), Partition: p.ID})
+		}
+		status := p.Cleanup()
+		if status.Missing.Any() {
+			outages = append(outages, problem.Outage{Cause: missingStart, Partition: p.ID})
+		}
+		if cause, ok := undeleted[cleaner.Problem(status.Problem)]; ok {
+			outages = append(outages, problem.Outage{Cause: cause, Partition: p.ID})
 		}
 		if l.env.Guard.Rejects(p.ID) {
 			outages = append(outages, problem.Outage{Cause: unsaved, Partition: p.ID})

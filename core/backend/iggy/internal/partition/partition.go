@@ -40,6 +40,7 @@ type Partition struct {
 	stats    *topicStats
 	segments *reclaim.Segments
 	bases    *base.Store
+	auditor  *auditor
 
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
 	deferred deferredMarkers
@@ -93,7 +94,11 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Partition: who, Server: env.Server, Caps: *caps, Bounds: b.Marks, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
 		Generation: env.Generation, Now: env.Now,
 	}
-	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.segments.ReportOverrun
+	p.auditor = &auditor{
+		who: who, env: env, bounds: b.View, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, loss: p.loss,
+		sparse: caps.SparseOffsets && !p.format.Conditional(), busy: part.NewMutex(),
+	}
+	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.auditor.reportOverrun
 	suspension := &recovery.Suspension{Partition: who, Holds: b.Holds, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		who: who, bounds: b.View, holds: b.Holds, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,

@@ -9,10 +9,12 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// These checks cover what the gateway relies on before it gives records up: see packages reclaim and rewrite.
+// These checks cover what the gateway relies on before it gives records up: see packages logstart and rewrite.
 
 // deletionTime is how long a server that ignores a limit gets to show that.
 const deletionTime = 300 * time.Millisecond
@@ -64,31 +66,45 @@ func checkSegments(ctx context.Context, s *scratch) error {
 	)
 }
 
-func checkPin(ctx context.Context, s *scratch) error {
+// pin stores the pin of a log with an end, and waits until every node has shown one that is not higher, as the gateway does.
+func (s *scratch) pin(ctx context.Context, keep message.Position, end uint64) error {
 	segments := s.server.Capabilities().Segments
-	pin := func(offset uint64) error {
-		if err := eventually(ctx, func() error { return segments.Pin(ctx, s.topic, 0, offset) }); err != nil {
+	var pin logstart.Pin
+	pin.Raise(keep)
+	if err := eventually(ctx, func() error { return segments.Pin(ctx, s.topic, 0, pin.Offset()) }); err != nil {
+		return err
+	}
+	return eventually(ctx, func() error {
+		stored, ok, err := segments.Pinned(ctx, s.topic, 0)
+		if err != nil {
 			return err
 		}
-		return eventually(ctx, func() error {
-			stored, ok, err := segments.Pinned(ctx, s.topic, 0)
-			if err == nil && (!ok || stored != offset) {
-				return notYet(fmt.Sprintf("the consumer offset %d is not read back", offset))
-			}
+		if !ok || stored != pin.Offset() {
+			return notYet(fmt.Sprintf("the consumer offset %d is not read back", pin.Offset()))
+		}
+		replicas, err := segments.Pins(ctx, s.topic, 0, end)
+		if err != nil {
 			return err
-		})
-	}
+		}
+		if err := pin.CheckNodes(replicas); err != nil {
+			return notYet(err.Error())
+		}
+		return nil
+	})
+}
+
+func checkPin(ctx context.Context, s *scratch) error {
 	return steps(
 		func() error { return s.fill(ctx) },
-		func() error { return pin(2) },
-		func() error { return pin(1) }, // as after an accepted loss
-		func() error { return s.deleteSegments(ctx, 2, 2, 3) },
+		func() error { return s.pin(ctx, 2, 4) },
+		func() error { return s.deleteSegments(ctx, 2, 2, 3) }, // one too many, like a late request
 		// Raising the pin may resume that deletion, and a backup in a cluster refuses one that has nothing to delete.
 		func() error { return s.send(ctx, 4, payloads(strings.Repeat("x", segmentSize))...) },
 		func() error { return s.send(ctx, 5, payloads("c")...) },
 		func() error { return s.awaitThreeSegments(ctx) },
-		func() error { return pin(4) },
+		func() error { return s.pin(ctx, 5, 6) },
 		func() error { return s.deleteSegments(ctx, 2, 5) },
+		func() error { return s.pin(ctx, 4, 6) }, // an accepted loss lowers it
 	)
 }
 

@@ -1,6 +1,6 @@
 // Package fakecluster imitates a cluster of Iggy 0.9 nodes. Each node is a proxy in front
 // of one server, which holds the committed state. The proxies add what a client can see
-// of replication: elections, refused writes, stale reads and late commits.
+// of replication: elections, refused writes, stale reads, late commits and deletions that overtake consumer offsets.
 //
 // Nodes of Iggy 0.10 hand their connections to the server instead, which applies those
 // rules to each partition.
@@ -28,6 +28,7 @@ const (
 type Cluster struct {
 	network  network.Network
 	storage  string
+	server   *standintest.Server
 	attached *standintest.Server // nil with server 0.9
 	nodes    []*Node
 	running  sync.WaitGroup
@@ -42,8 +43,8 @@ type Cluster struct {
 }
 
 // New creates a cluster whose nodes are not started. storage is the server's address.
-func New(on network.Network, storage string, size int) (*Cluster, error) {
-	c := &Cluster{network: on, storage: storage, history: newHistory()}
+func New(on network.Network, server *standintest.Server, storage string, size int) (*Cluster, error) {
+	c := &Cluster{network: on, server: server, storage: storage, history: newHistory()}
 	c.changed = sync.NewCond(&c.mu)
 	for range size {
 		port, err := porttest.ReserveOn(on)

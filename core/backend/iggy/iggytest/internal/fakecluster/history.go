@@ -31,8 +31,10 @@ func (v versions[T]) with(value T, by *Node) versions[T] {
 }
 
 // seenBy returns the latest value that a node has applied, and whether a later one exists.
-func (v versions[T]) seenBy(n *Node) (value T, stale bool) {
-	horizon := n.horizon()
+func (v versions[T]) seenBy(n *Node) (value T, stale bool) { return v.seenUntil(n, n.horizon()) }
+
+// seenUntil is seenBy for a node that has applied the commits of others up to a time.
+func (v versions[T]) seenUntil(n *Node, horizon time.Time) (value T, stale bool) {
 	for i, version := range slices.Backward(v) {
 		if version.by == n || !version.at.After(horizon) {
 			return version.value, i < len(v)-1
@@ -52,6 +54,8 @@ func (v versions[T]) latest() (value T) {
 type history struct {
 	// ends are log end offsets.
 	ends map[partition]versions[uint64]
+	// logs has the partitions that have had a consumer offset.
+	logs map[partition]deletable
 	// revisions counts metadata changes.
 	revisions versions[int]
 	// topics holds the revision that created each topic. Its keys have the id 0.
@@ -63,7 +67,12 @@ type history struct {
 }
 
 func newHistory() history {
-	return history{ends: map[partition]versions[uint64]{}, topics: map[partition]int{}, lists: map[string]map[int][]byte{}, secrets: map[string]int{}}
+	return history{ends: map[partition]versions[uint64]{}, logs: map[partition]deletable{}, topics: map[partition]int{}, lists: map[string]map[int][]byte{}, secrets: map[string]int{}}
+}
+
+// endAt returns the end of a log at a node, and whether a later one exists.
+func (h *history) endAt(n *Node, p partition) (end uint64, stale bool) {
+	return h.ends[p].seenUntil(n, n.partitionHorizon())
 }
 
 // hasTopic reports whether a node has applied the creation of a partition's topic.
@@ -119,17 +128,18 @@ func (h *history) forgetEmptied(request vsrtest.Request) {
 	case wiretest.PurgeStream, wiretest.UpdateStream:
 		stream = r.identifier()
 	}
-	maps.DeleteFunc(h.ends, func(p partition, _ versions[uint64]) bool {
-		return p.stream == stream && (topic == "" || p.topic == topic)
-	})
+	h.forget(stream, topic)
+}
+
+// forget drops the logs of a topic, or of all topics of a stream.
+func (h *history) forget(stream, topic string) {
+	matches := func(p partition) bool { return p.stream == stream && (topic == "" || p.topic == topic) }
+	maps.DeleteFunc(h.ends, func(p partition, _ versions[uint64]) bool { return matches(p) })
+	maps.DeleteFunc(h.logs, func(p partition, _ deletable) bool { return matches(p) })
 }
 
 // created records a new topic, whose logs are empty. Call it after adding the revision.
 func (h *history) created(stream, topic string) {
 	h.topics[partition{stream: stream, topic: topic}] = h.revisions.latest()
-	for p := range h.ends {
-		if p.stream == stream && p.topic == topic {
-			delete(h.ends, p)
-		}
-	}
+	h.forget(stream, topic)
 }

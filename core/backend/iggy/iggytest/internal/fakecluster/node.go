@@ -21,6 +21,8 @@ type Node struct {
 	leftAt time.Time
 	// laggingSince is zero unless Lag is in effect.
 	laggingSince time.Time
+	// partitionsSince is zero unless LagInPartitions is in effect.
+	partitionsSince time.Time
 	// wasLeader and wasPrimary are what a node that is cut off believes itself to be.
 	wasLeader, wasPrimary bool
 }
@@ -54,7 +56,11 @@ func (n *Node) change(apply func()) {
 	if n.connected() {
 		n.leftAt, n.wasLeader, n.wasPrimary = time.Now(), c.leader == n, c.primary == n
 	}
+	horizon := n.partitionHorizon()
 	apply()
+	if n.connected() {
+		n.applyDeletions(horizon)
+	}
 	c.changed.Broadcast()
 }
 

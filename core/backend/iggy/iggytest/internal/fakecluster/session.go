@@ -162,7 +162,11 @@ func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 		if ends := c.history.ends[p]; len(ends) > 0 {
 			c.history.ends[p] = ends.with(ends.latest(), n)
 		}
-		return s.forward(r)
+		reply := s.forward(r)
+		if reply != nil && reply.Status == 0 && reply.Evicted == 0 {
+			c.history.recordOffset(n, r)
+		}
+		return reply
 	}
 	if d := c.delayed; d != nil && d.topic == p.topic {
 		c.delayed, d.request, d.storage, s.storage = nil, r, s.storage, nil
@@ -204,6 +208,8 @@ func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 			leader = n
 		}
 		reply.Body = describeCluster(c.nodes, leader)
+	case vsrtest.GetConsumerOffset:
+		reply.Body = c.history.offsetAt(n, r, reply.Body)
 	case wiretest.GetMe:
 		s.entry = reply.Body
 	case wiretest.GetClients: // a real list proves nothing about writes in flight either
@@ -221,7 +227,9 @@ func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 			reply.Body = nil
 		}
 		limitStatistics(reply.Body, func(id uint32) (uint64, bool) {
-			return c.history.ends[partition{p.stream, p.topic, id}].seenBy(n)
+			return c.history.endAt(n, partition{p.stream, p.topic, id})
+		}, func(id uint32) uint64 {
+			return c.history.logs[partition{p.stream, p.topic, id}].starts[n]
 		})
 	}
 	return reply
@@ -230,8 +238,8 @@ func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 // poll reads the part of a log that the node has applied, in the session of request r.
 func (s *session) poll(r vsrtest.Request, p partition, body []byte) *vsrtest.Reply {
 	r.Code, r.Body = wiretest.PollMessages, body
-	reply := s.forward(r)
-	if end, stale := s.node.cluster.history.ends[p].seenBy(s.node); stale && reply != nil && reply.Status == 0 {
+	reply := s.skipDeleted(r, p, s.forward(r))
+	if end, stale := s.node.cluster.history.endAt(s.node, p); stale && reply != nil && reply.Status == 0 {
 		reply.Body = limitPoll(reply.Body, end)
 	}
 	return reply

@@ -37,7 +37,7 @@ func target(request vsrtest.Request) partition {
 	switch request.Code {
 	case wiretest.SendMessages:
 		r.u32() // length
-	case wiretest.PollMessages, vsrtest.StoreConsumerOffset, vsrtest.DeleteConsumerOffset:
+	case wiretest.PollMessages, vsrtest.GetConsumerOffset, vsrtest.StoreConsumerOffset, vsrtest.DeleteConsumerOffset:
 		r.take(1) // kind of consumer
 		r.identifier()
 	}
@@ -82,8 +82,8 @@ func limitPoll(polled []byte, end uint64) []byte {
 	return limited
 }
 
-// limitStatistics rewrites the partitions of a GetTopic response for which end is stale.
-func limitStatistics(topic []byte, end func(partition uint32) (end uint64, stale bool)) {
+// limitStatistics rewrites the partitions of a GetTopic response for which end is stale, or that a node has cut to a start.
+func limitStatistics(topic []byte, end func(partition uint32) (end uint64, stale bool), start func(partition uint32) uint64) {
 	const countAt, entrySize, currentAt, messagesAt = 12, 40, 16, 32
 	if len(topic) == 0 {
 		return
@@ -93,6 +93,8 @@ func limitStatistics(topic []byte, end func(partition uint32) (end uint64, stale
 			le.PutUint64(entries[currentAt:], max(end, 1)-1)
 			le.PutUint64(entries[messagesAt:], min(end, le.Uint64(entries[messagesAt:])))
 		}
+		next := le.Uint64(entries[currentAt:]) + 1
+		le.PutUint64(entries[messagesAt:], min(next-min(next, start(le.Uint32(entries))), le.Uint64(entries[messagesAt:])))
 	}
 }
 

@@ -2,11 +2,13 @@ package vsr
 
 import (
 	"context"
+	"slices"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
 // pinConsumer is the Iggy consumer whose offset limits deletions of segments.
@@ -27,11 +29,67 @@ func (d *Driver) Pinned(ctx context.Context, t driver.Topic, id uint32) (uint64,
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return 0, false, err
 	}
-	get := codec.GetConsumerOffset(pinConsumer, t.Stream, t.Name, id)
-	body, err := d.exchange(ctx, partition{t, id}, node.Request{Request: get, Lane: pool.Admin, Name: pool.NameGetOffset})
+	p := partition{t, id}
+	body, err := d.exchange(ctx, p, pinRequest(p))
+	return d.decodePin(id, body, err)
+}
+
+func pinRequest(p partition) node.Request {
+	return node.Request{Request: codec.GetConsumerOffset(pinConsumer, p.topic.Stream, p.topic.Name, p.id), Lane: pool.Admin, Name: pool.NameGetOffset}
+}
+
+func (d *Driver) decodePin(id uint32, body []byte, err error) (uint64, bool, error) {
 	if err != nil || len(body) == 0 {
 		return 0, false, err
 	}
 	offset, err := decoded(d, body, nil, func(body []byte) (uint64, error) { return codec.DecodeOffset(body, id) }, nil)
 	return offset, err == nil, err
+}
+
+// Pins implements driver.Segments. Each node of server 0.9 answers from the offsets that limit its own deletions.
+func (d *Driver) Pins(ctx context.Context, t driver.Topic, id uint32, _ uint64) (replicas []logstart.Replica, _ error) {
+	if err := checkNames(t.Stream, t.Name); err != nil || !d.nodes.Replicated() {
+		return nil, err
+	}
+	p := partition{t, id}
+	for _, n := range d.nodes.Nodes() {
+		r := logstart.Replica{Node: n.Address()}
+		if n.Reachable() {
+			body, err := d.attempt(ctx, n, p, pinRequest(p))
+			r.Offset, r.Stored, err = d.decodePin(id, body, err)
+			r.Known = err == nil
+		}
+		replicas = append(replicas, r)
+	}
+	return replicas, ctx.Err()
+}
+
+// Pins implements driver.Segments. Only the primary of server 0.10 shows consumer offsets. Another node counts
+// as having the same pin once it has all the messages that precede the pin in the partition's log. That finds a
+// node that is down or behind, but not one that was cut off after the last of those messages.
+func (d server010) Pins(ctx context.Context, t driver.Topic, id uint32, end uint64) (replicas []logstart.Replica, _ error) {
+	if !d.nodes.Replicated() {
+		return nil, nil
+	}
+	offset, stored, err := d.Pinned(ctx, t, id)
+	if err != nil {
+		return nil, err
+	}
+	topic, err := d.describe(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range d.nodes.Nodes() {
+		r := logstart.Replica{Node: n.Address(), Stored: stored, Offset: offset}
+		if n.Reachable() {
+			size, err := d.sizeAt(ctx, n, partition{t, id})
+			r.Known = err == nil && size != logSize{} && size.current+1 >= end
+		}
+		replicas = append(replicas, r)
+	}
+	known := slices.DeleteFunc(slices.Clone(replicas), func(r logstart.Replica) bool { return !r.Known })
+	if d.onSomeNodes(topic) && len(known) >= int(topic.Storage.Replicas) { // the others do not store the partition
+		return known, nil
+	}
+	return replicas, ctx.Err()
 }

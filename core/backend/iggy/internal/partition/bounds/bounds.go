@@ -4,7 +4,7 @@
 // the changes that others make.
 //
 // It reads no message: that belongs in package stored. It records a loss, but package loss
-// decides what is one.
+// decides what is one. The rules for the start of the log are in package logstart.
 package bounds
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -26,11 +27,6 @@ const (
 	endTTL = 10 * time.Millisecond
 	// LossTTL is how long a log that has lost records is not checked again.
 	LossTTL = time.Second
-	// A log start offset is trusted for startTTL, plus a second for each startRate bytes of the
-	// first message. The response that shows the start contains that whole message. After
-	// that, it is trusted while the server's statistics confirm it.
-	startTTL  = time.Second
-	startRate = 8 << 20
 	// PastEnd is an offset or a position past the end of every log.
 	PastEnd = math.MaxInt64
 )
@@ -48,6 +44,7 @@ type Tracker struct {
 	Losses     Losses
 	Checkpoint *Checkpoint
 
+	Audits   *Audits
 	Hidden   *Hidden
 	History  *History
 	Skew     *Skew
@@ -65,11 +62,12 @@ type shared struct {
 	hidden     *Hidden
 	history    *History
 	sizes      Sizes
+	audits     Audits
 	watchers   watch.List
 	checkpoint Checkpoint
 	stats      *Stats
 
-	// The lock order is that of recovery.Loss, the mutex of txn.Index, mu, History.mu.
+	// The lock order is that of recovery.Loss, the mutex of txn.Index, Audits.mu, mu, History.mu.
 	mu    sync.Mutex
 	state State
 	// lineage is stored in the journal. latest, the last message that is known, is not.
@@ -85,7 +83,8 @@ type shared struct {
 
 // New loads a partition's state from the journal. epoch returns its current leader epoch.
 func New(who *part.Identity, numbering Numbering, stats *Stats, term *fence.Term, epoch func() int32) *Tracker {
-	b := &shared{who: who, numbering: numbering, hidden: loadHidden(who, term), history: loadHistory(who, epoch), stats: stats, lineage: loadLineage(who)}
+	b := &shared{who: who, numbering: numbering, hidden: loadHidden(who, term), history: loadHistory(who, epoch), stats: stats}
+	b.lineage, b.audits.audit = loadLineage(who)
 	b.sizes.of, b.checkpoint.shared = b, b
 	b.loadTail()
 	if b.hidden.Compacted.Load().Base().Native { // no pass reads those messages again
@@ -96,42 +95,28 @@ func New(who *part.Identity, numbering Numbering, stats *Stats, term *fence.Term
 	v := View{b}
 	return &Tracker{
 		View: v, Polls: Polls{v}, Marks: Marks{v}, Sends: Sends{v}, Holds: Holds{b}, Reads: Reads{v}, Losses: Losses{v}, Checkpoint: &b.checkpoint,
-		Hidden: b.hidden, History: b.history, Skew: &Skew{who: who}, Sizes: &b.sizes, Watchers: &b.watchers,
+		Audits: &b.audits, Hidden: b.hidden, History: b.history, Skew: &Skew{who: who}, Sizes: &b.sizes, Watchers: &b.watchers,
 	}
 }
 
 // Extent is the positions of a log in Iggy, from Start up to, but excluding, End.
 type Extent struct{ Start, End message.Position }
 
-// FirstMessage is what the poll for the start of a log has shown, so that nobody has to repeat it.
-type FirstMessage struct {
-	Size int64
-	// Appended is the server's time in µs. It is 0, like the marks, if the message may be a late write.
-	Appended uint64
-	// Before and After are the marks around it, if it is a batch that counts.
-	Before, After message.Mark
-}
-
 // State is where a log starts and ends.
 type State struct {
-	// Start and End are the bounds in Iggy, as of StartAt and endAt. A zero time means unknown.
-	Start, End     message.Position
-	StartAt, endAt time.Time
-	startTTL       time.Duration
-	// First is the message at Start, and the zero value if that poll has returned none.
-	First FirstMessage
-	// comparedAt is when the last poll began that has shown the first message to be the known one.
-	comparedAt time.Time
+	logstart.Seen
+	// End is the end in Iggy as of endAt. A zero time means unknown.
+	End   message.Position
+	endAt time.Time
 	// watchedAt is when a consumer last stopped waiting at the end.
 	watchedAt time.Time
-	// Head and Tail are the marks at Start and at Shown, if Numbered is true. Otherwise they are the
-	// last ones that were known.
-	Head, Tail message.Mark
+	// Tail is the mark at Shown if Numbered is true, and otherwise the last one that was known.
+	Tail message.Mark
 	// loadedTail is the position of the stored checkpoint that Tail began with, or 0.
 	loadedTail message.Position
-	// A bound is marked when the server's statistics suggest that it has changed. It then needs
+	// The end is marked when the server's statistics suggest that it has changed. It then needs
 	// a poll that begins after that time.
-	startMarkedAt, endMarkedAt time.Time
+	endMarkedAt time.Time
 
 	// floor is the position below which the log cannot end without having lost records.
 	floor       message.Position
@@ -188,7 +173,8 @@ func (b View) Snapshot() State {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := b.state
-	s.Head, s.Tail = b.numbering.mark(s.Start, s.Head), b.numbering.mark(s.Shown(), s.Tail)
+	s.Number(b.numbering.mark(s.Start, s.Head))
+	s.Tail = b.numbering.mark(s.Shown(), s.Tail)
 	return s
 }
 
@@ -217,7 +203,7 @@ func (b View) Lineage() Lineage {
 
 // StartConfirmedAt returns when the start of a snapshot was last known to be right.
 func (b View) StartConfirmedAt(s State) time.Time {
-	at, _ := b.stats.confirmedAt(s.StartAt, s.startMarkedAt)
+	at, _ := b.stats.confirmedAt(s.StartAt, s.DoubtedAt())
 	return at
 }
 

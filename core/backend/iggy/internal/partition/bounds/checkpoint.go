@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"sync/atomic"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -33,8 +34,13 @@ func (c *Checkpoint) MarkSaved(end message.Position) { c.saved.Store(int64(end))
 // Observe raises Seen.
 func (c *Checkpoint) Observe(end message.Position) { raise(&c.seen, int64(end)) }
 
-// Rewind lowers the end after an accepted truncation.
+// Rewind lowers the end after an accepted truncation, and begins the audit again.
 func (c *Checkpoint) Rewind(end message.Position) {
+	c.audits.Change((*logstart.Audit).Restart)
+	c.rewindEnd(end)
+}
+
+func (c *Checkpoint) rewindEnd(end message.Position) {
 	c.seen.Store(int64(end))
 	c.previous.Store(int64(end))
 }
@@ -84,7 +90,11 @@ func (c *Checkpoint) TailChanges(at message.Mark) []journal.Change {
 func (c *Checkpoint) LineageChange(l Lineage) journal.Change {
 	change := journal.Change{Key: metastore.LineageKey(c.who.ID)}
 	if l != (Lineage{}) {
-		change.Value, _ = json.Marshal(l) // all fields encode
+		stored := storedLineage{Lineage: l}
+		if audit := c.audits.Get(); audit.Begun {
+			stored.Audit = &audit
+		}
+		change.Value, _ = json.Marshal(stored) // all fields encode
 	}
 	return change
 }

@@ -25,8 +25,8 @@ func (b Reads) Freshness(offset int64, asked time.Time) (visible backend.Bounds,
 		return visible, false, false, s.Loss
 	}
 	current := b.stats.current.Load()
-	startAt, unmarked := b.stats.confirmedAt(s.StartAt, s.startMarkedAt)
-	startOK = s.Loss == nil && !startAt.IsZero() && s.Head.Position == s.Start && (unmarked && current || asked.Sub(startAt) < s.startTTL)
+	startAt, unmarked := b.stats.confirmedAt(s.StartAt, s.DoubtedAt())
+	startOK = s.Loss == nil && s.KnowsHead() && (unmarked && current || asked.Sub(startAt) < s.TTL())
 	endAt, unmarked := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
 	if b.stats.StaleReads {
 		endAt = s.endAt // the statistics may be from a node that lags behind
@@ -44,7 +44,7 @@ func (b Reads) Freshness(offset int64, asked time.Time) (visible backend.Bounds,
 // check: a fetch counts all its partitions, and its reads check the few that it has room for.
 func (b Reads) CountedAt(offset int64) time.Time {
 	s := b.Snapshot()
-	if v := b.VisibleAt(s); v.Start <= offset && offset < v.End && s.Known() && !s.StartAt.Before(s.startMarkedAt) && !b.stats.failed.Load() {
+	if v := b.VisibleAt(s); v.Start <= offset && offset < v.End && s.Known() && !s.Doubted() && !b.stats.failed.Load() {
 		return s.StartAt
 	}
 	return time.Now()
@@ -55,7 +55,7 @@ func (b Reads) CountedAt(offset int64) time.Time {
 func (b Reads) Confirm(ctx context.Context, offset int64, asked time.Time) {
 	s, t := b.Snapshot(), b.stats
 	_, startOK, endOK, _ := b.Freshness(offset, asked)
-	polledAt, markedAt, needed := s.StartAt, s.startMarkedAt, asked.Add(-s.startTTL)
+	polledAt, markedAt, needed := s.StartAt, s.DoubtedAt(), asked.Add(-s.TTL())
 	if startOK {
 		polledAt, markedAt, needed = s.endAt, s.endMarkedAt, asked.Add(-endTTL)
 	}
@@ -91,7 +91,7 @@ func (b Reads) Unwatch(w watch.Watcher) {
 // StartDoubted reports whether the start has been marked since a time, and its poll is due.
 func (b Reads) StartDoubted(since time.Time) bool {
 	s := b.Snapshot()
-	return !s.startMarkedAt.Before(since) && since.Sub(s.StartAt) >= s.startTTL
+	return !s.DoubtedAt().Before(since) && s.Expired(since)
 }
 
 // startIsOld reports whether statistics have stood in for a poll of the start for long enough. That
@@ -106,7 +106,7 @@ func (b *shared) markIfOld(now time.Time) {
 	defer b.mu.Unlock()
 	switch s := &b.state; {
 	case s.startIsOld(now):
-		s.startMarkedAt = now
+		s.Doubt(now)
 	case now.Sub(s.endAt) >= sweepAge:
 		s.endMarkedAt = now
 	}
@@ -132,7 +132,8 @@ func (b *shared) noteChange(previous, r report) (native bool) {
 	replaced := r.end == previous.end && r.removed == previous.removed && r.bytes != previous.bytes
 	if replaced || r.removed != previous.removed && r.removed != b.state.Start {
 		now := time.Now()
-		b.state.startMarkedAt, b.state.endMarkedAt = now, now
+		b.state.Doubt(now)
+		b.state.endMarkedAt = now
 	}
 	native = r.end > max(previous.end, b.state.End) && b.state.Sending == nil
 	b.mu.Unlock()
@@ -145,23 +146,20 @@ func (b *shared) noteChange(previous, r report) (native bool) {
 func (b *shared) reconcile(r report, now time.Time) (settled bool) {
 	b.mu.Lock()
 	// Marking a bound again for the same report would only outdate the poll that is in flight.
-	mark := func(markedAt *time.Time, polledAt time.Time) {
-		if r.changed || r.unexplained || !polledAt.Before(*markedAt) {
-			*markedAt = now
-		}
-	}
-	if r.end > b.state.End || r.unexplained {
-		mark(&b.state.endMarkedAt, b.state.endAt)
+	news := r.changed || r.unexplained
+	if (r.end > b.state.End || r.unexplained) && (news || !b.state.endAt.Before(b.state.endMarkedAt)) {
+		b.state.endMarkedAt = now
 	}
 	// Only the first message tells whether native messages continue the log, or have refilled it.
-	if r.unexplained || r.end > b.state.End && b.state.Sending == nil && now.Sub(b.state.StartAt) >= b.state.startTTL {
-		mark(&b.state.startMarkedAt, b.state.StartAt)
+	mayBeRefilled := r.end > b.state.End && b.state.Sending == nil && b.state.Expired(now)
+	if (r.unexplained || mayBeRefilled) && (news || !b.state.Doubted()) {
+		b.state.Doubt(now)
 	}
 	known := !b.state.endAt.IsZero()
 	endDue := r.end > b.state.End || r.unexplained || known && b.state.endAt.Before(b.state.endMarkedAt)
-	startDue := !b.state.StartAt.IsZero() && b.state.StartAt.Before(b.state.startMarkedAt)
+	startDue := !b.state.StartAt.IsZero() && b.state.Doubted()
 	// The writer wakes the watchers itself when its send is complete.
-	wake := endDue && b.state.Sending == nil || startDue && now.Sub(b.state.StartAt) >= b.state.startTTL
+	wake := endDue && b.state.Sending == nil || startDue && b.state.Expired(now)
 	b.mu.Unlock()
 	if wake {
 		b.watchers.Wake()

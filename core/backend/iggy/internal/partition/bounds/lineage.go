@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -78,20 +79,25 @@ func (l Lineage) Witness() Landmark {
 func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Last} }
 
 // ReadLineage returns a partition's stored lineage, or the zero value.
-func ReadLineage(view journal.View, p backend.Partition) (l Lineage, _ error) {
-	key := metastore.LineageKey(p)
-	if b, ok := view.Get(key); ok && (json.Unmarshal(b, &l) != nil || l.From < 0) {
-		return Lineage{}, metastore.Corrupt(key)
-	}
-	return l, nil
+func ReadLineage(view journal.View, p backend.Partition) (Lineage, error) {
+	l, _, err := readLineage(view, p)
+	return l, err
 }
 
-func loadLineage(who *part.Identity) Lineage {
-	l, err := ReadLineage(who.Meta, who.ID)
+func readLineage(view journal.View, p backend.Partition) (_ Lineage, audit logstart.Audit, _ error) {
+	key, l := metastore.LineageKey(p), storedLineage{Audit: &audit}
+	if b, ok := view.Get(key); ok && (json.Unmarshal(b, &l) != nil || l.From < 0) {
+		return Lineage{}, logstart.Audit{}, metastore.Corrupt(key)
+	}
+	return l.Lineage, audit, nil
+}
+
+func loadLineage(who *part.Identity) (Lineage, logstart.Audit) {
+	l, audit, err := readLineage(who.Meta, who.ID)
 	if err != nil {
 		who.Log.Error("ignoring what is stored to recognize the log of a partition; a purge may go unnoticed", zap.Error(err))
 	}
-	return l
+	return l, audit
 }
 
 // Truncated returns the lineage of a log that continues at an offset.

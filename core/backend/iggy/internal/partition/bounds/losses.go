@@ -86,11 +86,13 @@ func (b Losses) Truncate(at message.Mark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	end := at.Position
-	b.state.End, b.state.floor, b.state.StartAt, b.state.endAt, b.state.Loss = end, end, time.Time{}, time.Time{}, nil
-	b.checkpoint.Rewind(end) // again, because another poll may have raised it
+	b.state.Truncate()
+	b.state.End, b.state.floor = end, end
+	b.state.endAt, b.state.Loss = time.Time{}, nil
+	b.checkpoint.rewindEnd(end) // again, because another poll may have raised it
 	b.state.Truncations++
 	b.lineage, b.latest = b.lineage.Truncated(end), Landmark{}
-	b.state.Head, b.state.Tail, b.required, b.native, b.previousTail = message.Mark{}, at, 0, 0, metastore.BatchEnd{}
+	b.state.Tail, b.required, b.native, b.previousTail = at, 0, 0, metastore.BatchEnd{}
 	b.history.enter(at.Offset)
 }
 

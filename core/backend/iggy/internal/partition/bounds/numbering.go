@@ -93,7 +93,7 @@ func (b Marks) ObserveHead(truncations int, head message.Mark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.state.Truncations == truncations {
-		b.state.Head = head
+		b.state.Number(head)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -33,7 +34,7 @@ const (
 	MinPollInterval = 10 * time.Millisecond
 	// maxPollInterval limits Poller.Interval, and applies with SoleWriter. The
 	// server's cleaner moves log start offsets in any case.
-	maxPollInterval = startTTL
+	maxPollInterval = logstart.MinTTL
 	// pauseFactor is the least ratio of a shortened interval to the duration of a round.
 	pauseFactor = 20
 	// Linger is how long a topic without watchers is followed after its last read.

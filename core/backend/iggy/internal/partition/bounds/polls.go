@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -66,7 +67,7 @@ func (b Polls) ObserveEnd(before PollStart, end message.Position, certain bool) 
 func (b Polls) NoteCompared(before PollStart) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.state.comparedAt = before.Began
+	b.state.Compare(before.Began)
 }
 
 // CheckContinuity marks the start if a response that lacks the log's first message may be from a log that was
@@ -80,25 +81,23 @@ func (b Polls) CheckContinuity(end message.Position, first Landmark, c *clock.Cl
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s, now := &b.state, time.Now()
-	if b.watchers.Len() > 0 || now.Sub(s.watchedAt) < startTTL {
+	if b.watchers.Len() > 0 || now.Sub(s.watchedAt) < logstart.MinTTL {
 		return
 	}
 	longer := end > s.End && s.Sending == nil
 	// Each node of a cluster has its own clock.
-	unproven := first.Known() && first.Position < s.End && (b.stats.StaleReads || !c.Precedes(first.Appended, s.comparedAt))
+	unproven := first.Known() && first.Position < s.End && (b.stats.StaleReads || !c.Precedes(first.Appended, s.ComparedAt()))
 	if longer || unproven {
-		s.startMarkedAt = now
+		s.Doubt(now)
 	}
 }
 
 // ObserveStart records the start that a poll has shown. It is limited to the end, in case
 // the log was truncated meanwhile.
-func (b Polls) ObserveStart(start message.Position, first FirstMessage, polledAt time.Time) Extent {
+func (b Polls) ObserveStart(start message.Position, first logstart.FirstMessage, polledAt time.Time) Extent {
 	b.mu.Lock()
 	bounds := Extent{Start: min(start, b.state.End), End: b.state.End}
-	moved := bounds.Start != b.state.Start
-	b.state.Start, b.state.StartAt, b.state.First = bounds.Start, polledAt, first
-	b.state.startTTL = startTTL + time.Duration(first.Size)*time.Second/startRate
+	moved := b.state.Observe(bounds.Start, first, polledAt)
 	b.mu.Unlock()
 	if moved {
 		b.watchers.Wake()

@@ -1,8 +1,6 @@
 package bounds
 
 import (
-	"time"
-
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -47,7 +45,7 @@ func (b Sends) ObserveMessages(truncations int, first, last Landmark) {
 func (b Sends) ForgetStart() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.state.StartAt = time.Time{}
+	b.state.Forget()
 }
 
 // Holds keeps the end from advancing over messages that may not stay in the log.

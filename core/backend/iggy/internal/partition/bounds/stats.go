@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -27,7 +28,7 @@ const (
 	maxSwept   = 10
 	// A sweep marks a bound from the age of sweepAge. The start gets that again for each sweepBytes
 	// of the first message.
-	sweepAge   = 10 * startTTL
+	sweepAge   = 10 * logstart.MinTTL
 	sweepBytes = 1 << 10
 	// descriptionBytes is about the size of a partition's description.
 	descriptionBytes = 40
@@ -104,9 +105,9 @@ func (t *Stats) AssumeEmpty() {
 	}
 	for _, p := range t.partitions() {
 		if before := p.Polls.BeginPoll(); before.Floor == 0 {
-			before.Began = before.Began.Add(-2 * startTTL)
+			before.Began = before.Began.Add(-2 * logstart.MinTTL)
 			p.Polls.ObserveEnd(before, 0, true)
-			p.Polls.ObserveStart(0, FirstMessage{}, before.Began)
+			p.Polls.ObserveStart(0, logstart.FirstMessage{}, before.Began)
 		}
 	}
 }

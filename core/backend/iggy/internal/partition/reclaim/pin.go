@@ -1,29 +1,34 @@
 package reclaim
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
-	"go.uber.org/zap"
-
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-func always() bool { return true }
-
-func (s *Segments) status() metastore.Cleanup {
-	return metastore.ReadCleanup(s.Partition.Meta, s.Partition.ID)
+// pin returns what the journal has.
+func (s *Segments) pin() logstart.Pin {
+	return metastore.ReadCleanup(s.Partition.Meta, s.Partition.ID).Pin
 }
 
-// raise lets the server delete the messages before a position, if valid still returns true. The
-// journal learns of a pin first, so that no leader overlooks one.
-func (s *Segments) raise(ctx context.Context, keep message.Position, valid func() bool) error {
-	err := s.Partition.Meta.ChangeCleanup(ctx, s.Partition.ID, func(c *metastore.Cleanup) {
+// changePin changes it in the journal, if valid still returns true.
+func (s *Segments) changePin(ctx context.Context, valid func() bool, change func(*logstart.Pin)) error {
+	return s.Partition.Meta.ChangeCleanup(ctx, s.Partition.ID, func(c *metastore.Cleanup) {
 		if valid() {
-			c.Pinned, c.Keep = true, max(c.Keep, keep)
+			change(&c.Pin)
 		}
 	})
-	if err != nil {
+}
+
+// raise lets the server delete the messages before a position.
+func (s *Segments) raise(ctx context.Context, keep message.Position, valid func() bool) error {
+	if err := s.changePin(ctx, valid, func(p *logstart.Pin) { p.Raise(keep) }); err != nil {
 		return err
 	}
 	return s.store(ctx, valid)
@@ -31,44 +36,73 @@ func (s *Segments) raise(ctx context.Context, keep message.Position, valid func(
 
 // store gives the server the pin that the journal has.
 func (s *Segments) store(ctx context.Context, valid func() bool) error {
-	s.confirmed = pin{}
+	s.confirmed = confirmation{}
 	return s.request(ctx, valid, func() error {
-		wanted := pin{s.status().Keep, s.Generation()}
-		err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, uint64(max(wanted.keep, 1)-1))
+		pin, generation := s.pin(), s.Generation()
+		err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, pin.Offset())
 		if err == nil {
-			s.confirmed = wanted
+			end := s.Bounds.Stored().End
+			s.confirmed = confirmation{pin.Keep, generation}
+			s.pinnedAt = min(cmp.Or(s.pinnedAt, end), end)
 		}
 		return err
 	})
 }
 
+// replicas asks the nodes of a cluster for their pins. If the pin is the partition's first, it gives the nodes
+// that respond some time to apply it.
+func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica, error) {
+	for checks := 1; ; checks++ {
+		replicas, err := s.Caps.Segments.Pins(ctx, s.Partition.At, s.Partition.Index, uint64(s.pinnedAt)) // #nosec G115 -- not negative
+		lags := slices.ContainsFunc(replicas, func(r logstart.Replica) bool { return r.Known && !r.Stored })
+		if err != nil || !first || !lags || checks == deletionChecks {
+			return replicas, err
+		}
+		if err := backoff.Sleep(ctx, deletionInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// announce stores that a cluster is about to get a request, or returns why it must not get one.
+func (s *Segments) announce(ctx context.Context, first message.Position, replicas []logstart.Replica, valid func() bool) error {
+	if len(replicas) == 0 { // a single server has one log, and the driver waits until its requests have settled
+		return nil
+	}
+	before := s.pin()
+	after := before
+	if err := after.Begin(first, replicas, s.Now()); err != nil {
+		return err
+	}
+	err := s.changePin(ctx, valid, func(p *logstart.Pin) {
+		if *p == before {
+			*p = after
+		}
+	})
+	if err == nil && s.pin() != after {
+		return cleaner.ErrStale
+	}
+	return err
+}
+
 // Tend keeps the pin of a partition that has one: it restores a lost pin, lowers it after an accepted
 // loss, and keeps it out of the way of Iggy's own retention. It usually sends no request.
 func (s *Segments) Tend(ctx context.Context) error {
-	status := s.status()
-	if !status.Pinned || s.Caps.Segments == nil || s.Bounds.Snapshot().Loss != nil {
+	pin := s.pin()
+	if !pin.Pinned || s.Caps.Segments == nil || s.Bounds.Snapshot().Loss != nil {
 		return nil
 	}
-	if s.confirmed != (pin{status.Keep, s.Generation()}) {
-		if err := s.restore(ctx, status.Keep); err != nil {
+	if s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
+		if err := s.restore(ctx); err != nil {
 			return err
 		}
 	}
-	state := s.Bounds.Snapshot()
-	start := s.Bounds.VisibleAt(state).Start
-	if !s.limited() || !state.Known() || start <= state.Head.Offset {
-		return nil
-	}
-	at, err := s.Offsets.Locate(ctx, start)
-	if err != nil || at.Position <= status.Keep {
-		return err
-	}
-	return s.raise(ctx, at.Position, func() bool { return s.Bounds.TruncationCount() == state.Truncations })
+	return s.followRetention(ctx)
 }
 
-// restore stores the pin again, and finds out whether the server has deleted too much without it.
-func (s *Segments) restore(ctx context.Context, keep message.Position) error {
-	_, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.At, s.Partition.Index)
+// restore stores the pin again, because the server may have restarted without it, or have another one.
+func (s *Segments) restore(ctx context.Context) error {
+	offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.At, s.Partition.Index)
 	if err != nil {
 		return err
 	}
@@ -76,21 +110,25 @@ func (s *Segments) restore(ctx context.Context, keep message.Position) error {
 	if err != nil || now.End == 0 { // an empty log takes no pin
 		return err
 	}
-	// A rewritten partition knows better: its base has to reach the log.
-	if t := s.Partition.Topic(); !present && now.Start > keep && !s.limited() && t != nil && !t.Info.Config.Rewrite {
-		s.ReportOverrun(ctx)
+	valid := func() bool { return s.Bounds.Stored().Start >= now.Start }
+	if present {
+		if err := s.changePin(ctx, valid, func(p *logstart.Pin) { p.Recover(offset, now.Start) }); err != nil {
+			return err
+		}
 	}
-	// A power failure can take the latest pin out of the journal.
-	return s.raise(ctx, now.Start, func() bool { return s.Bounds.Stored().Start >= now.Start })
+	return s.store(ctx, valid)
 }
 
-// ReportOverrun tells operators that the server has deleted messages which were still needed.
-func (s *Segments) ReportOverrun(ctx context.Context) {
-	now := s.Now()
-	if s.status().RecentlyOverrun(now) {
-		return
+// followRetention raises the pin to the log start offset, if Iggy itself deletes segments of the topic.
+func (s *Segments) followRetention(ctx context.Context) error {
+	state := s.Bounds.Snapshot()
+	start := s.Bounds.VisibleAt(state).Start
+	if !s.limited() || !state.Known() || start <= state.Head.Offset {
+		return nil
 	}
-	err := s.Partition.Meta.ChangeCleanup(ctx, s.Partition.ID, func(c *metastore.Cleanup) { c.Overrun = now })
-	s.Partition.Log.Error("Iggy has deleted segments that the gateway's consumer offset should have kept, so records may be lost; that offset was lost or removed. Restore a backup",
-		zap.Int64("first_position", int64(s.Bounds.Stored().Start)), zap.Error(err))
+	at, err := s.Offsets.Locate(ctx, start)
+	if err != nil || at.Position <= s.pin().Keep {
+		return err
+	}
+	return s.raise(ctx, at.Position, func() bool { return s.Bounds.TruncationCount() == state.Truncations })
 }

@@ -1,18 +1,5 @@
 // Package reclaim deletes a partition's leading segments, so that no late request can delete more.
-//
-// Iggy deletes segments by count, from whichever is first when the request arrives. It remembers the
-// highest offset that any request has reached, and deletes up to there in the background. It never
-// deletes a segment that ends after a stored consumer offset. The gateway's own offset, the pin, is
-// therefore a second limit.
-//
-// Invariants:
-//
-//  1. Every request has a count that is right without the pin, for the first position that a poll
-//     has just shown. A power failure can empty the pin's file, and Iggy then executes what it has
-//     remembered. So records are lost only if a request was late and the pin is lost too.
-//  2. The pin is stored before the request, and nothing before it is needed.
-//  3. The pin is never removed, because that would execute a late request. It is lowered only by an
-//     accepted loss, and follows the log start offset if Iggy itself deletes segments of the topic.
+// It does the I/O for logstart.Pin, whose package has the rules and the invariants.
 package reclaim
 
 import (
@@ -29,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -54,7 +42,7 @@ var (
 	errUnsettled = fmt.Errorf("%w: the partition's segments are changing", backend.ErrUnavailable)
 )
 
-// Segments are those of one partition. Only the cleaner's goroutine uses them, except for ReportOverrun.
+// Segments are those of one partition. Only the cleaner's goroutine uses them.
 type Segments struct {
 	Partition *part.Identity
 	Server    driver.Storage
@@ -68,11 +56,13 @@ type Segments struct {
 	Generation func() uint64
 	Now        func() time.Time
 
-	confirmed pin
+	confirmed confirmation
+	// pinnedAt is where the log ended when this leader first stored a pin.
+	pinnedAt message.Position
 }
 
-// pin is a pin that the server was known to have. It may have restarted in any later generation.
-type pin struct {
+// confirmation is a pin that the server was known to have. It may have restarted in any later generation.
+type confirmation struct {
 	keep       message.Position
 	generation uint64
 }
@@ -82,10 +72,6 @@ func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
 	before, err := s.probe(ctx)
 	if err != nil || before.End == 0 {
 		return cleaner.Sample{}, err
-	}
-	if s.Caps.StaleReads && !s.status().Pinned {
-		// A node that lags may apply a deletion before the pin that precedes it, but has an earlier pin.
-		return cleaner.Sample{}, errors.Join(s.raise(ctx, before.Start, always), errUnsettled)
 	}
 	details, err := s.Server.Topic(ctx, s.Partition.At)
 	if err != nil {
@@ -119,7 +105,12 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	if now, err := s.probe(ctx); err != nil || now.End < sample.End {
 		return cmp.Or(err, cleaner.ErrStale)
 	}
+	firstPin := !s.pin().Pinned
 	if err := s.raise(ctx, sample.End, valid); err != nil {
+		return err
+	}
+	replicas, err := s.replicas(ctx, firstPin)
+	if err != nil {
 		return err
 	}
 	now, err := s.Sample(ctx) // after the pin, which may have released an earlier request
@@ -136,14 +127,34 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	if s.limited() { // Iggy's cleaner could change what the count means
 		return errLimited
 	}
-	err = s.request(ctx, valid, func() error { return s.Caps.Segments.DeleteSegments(ctx, s.Partition.At, s.Partition.Index, count) })
-	if err != nil && driver.AsUnanswered(err) == nil {
+	if err := s.announce(ctx, now.First, replicas, valid); err != nil {
 		return err
 	}
-	if waiting := s.await(ctx, now.First, count); waiting != nil {
+	return s.send(ctx, now.First, count, valid)
+}
+
+// send requests a deletion, waits for its effect, and records what else has become of it.
+func (s *Segments) send(ctx context.Context, first message.Position, count uint32, valid func() bool) error {
+	exists := func() bool { return !s.Partition.Deleted() }
+	sent := false
+	err := s.request(ctx, valid, func() error {
+		sent = true
+		return s.Caps.Segments.DeleteSegments(ctx, s.Partition.At, s.Partition.Index, count)
+	})
+	if err != nil && driver.AsUnanswered(err) == nil {
+		if sent && (ctx.Err() != nil || errors.Is(err, backend.ErrOutcomeUnknown)) {
+			return err
+		}
+		return cmp.Or(s.changePin(ctx, exists, (*logstart.Pin).Withdraw), err)
+	}
+	switch waiting := s.await(ctx, first, count); {
+	case waiting == nil:
+		return nil
+	case err == nil && errors.Is(waiting, cleaner.ErrBlocked):
+		return cmp.Or(s.changePin(ctx, exists, (*logstart.Pin).Block), waiting)
+	default:
 		return cmp.Or(err, waiting) // a request that may not have arrived is not blocked
 	}
-	return nil
 }
 
 // await returns when the server has had the time to delete some segments, from a first position on.

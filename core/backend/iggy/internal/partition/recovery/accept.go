@@ -110,7 +110,7 @@ func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, princip
 	changes := slices.Concat(r.Hidden.Truncate(at, found.Shortfall.End), r.Txns.LossChanges(found.Loss), r.Checkpoint.TailChanges(at),
 		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)),
 		// A past request to delete segments still applies, and the records that are left are shown again.
-		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Keep = min(c.Keep, end, r.Bounds.Stored().Start) }))
+		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Lower(min(end, r.Bounds.Stored().Start)) }))
 	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
 }
 

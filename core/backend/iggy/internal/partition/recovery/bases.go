@@ -51,7 +51,7 @@ func (r *Loss) CheckBase(ctx context.Context) error {
 	if t := r.Partition.Topic(); t == nil || !topicconfig.Rewrites(t.Info.Overrides) && !r.Hidden.Compacted.Load().Base().Exists() {
 		return nil
 	}
-	if s := r.Bounds.Snapshot(); r.base.refusal.Load() == nil && knowsHead(s) {
+	if s := r.Bounds.Snapshot(); r.base.refusal.Load() == nil && s.KnowsHead() {
 		if f, _ := r.recall(s); f.Listed && f.Reaches() && (!f.Base.Exists() || r.Bases.IsOpen(f.Base.Name)) {
 			return nil
 		}
@@ -115,8 +115,6 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 	}
 }
 
-func knowsHead(s bounds.State) bool { return !s.StartAt.IsZero() && s.Head.Position == s.Start }
-
 // recall returns the facts that need no request, and the state that they are from. It reads that after the
 // bounds, because the commit of a base precedes the deletion of segments.
 func (r *Loss) recall(s bounds.State) (loss.Bases, *cleaner.State) {
@@ -130,7 +128,7 @@ func (r *Loss) recall(s bounds.State) (loss.Bases, *cleaner.State) {
 
 // gather is recall, but polls what is not known.
 func (r *Loss) gather(ctx context.Context) (f loss.Bases, state *cleaner.State, err error) {
-	if s := r.Bounds.Snapshot(); !knowsHead(s) || !s.Numbered() || r.base.refusal.Load() != nil {
+	if s := r.Bounds.Snapshot(); !s.KnowsHead() || !s.Numbered() || r.base.refusal.Load() != nil {
 		if err := r.pollHead(ctx); err != nil {
 			return f, nil, err
 		}
@@ -160,7 +158,7 @@ func (r *Loss) PollBounds(ctx context.Context) error {
 
 // pollHead is PollBounds, but ignores a hole that hides only the end.
 func (r *Loss) pollHead(ctx context.Context) error {
-	if err := r.PollBounds(ctx); !stored.AtHole(err) || !knowsHead(r.Bounds.Snapshot()) {
+	if err := r.PollBounds(ctx); !stored.AtHole(err) || !r.Bounds.Snapshot().KnowsHead() {
 		return err
 	}
 	return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -243,7 +244,7 @@ func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 		if err != nil {
 			return bounds.Extent{}, err
 		}
-		return l.Bounds.ObserveStart(start, bounds.FirstMessage{}, began), nil
+		return l.Bounds.ObserveStart(start, logstart.FirstMessage{}, began), nil
 	}
 	if err != nil {
 		return bounds.Extent{}, err
@@ -251,15 +252,15 @@ func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 	if len(polled.Messages) == 0 {
 		// It starts where it ended then. By now it may be longer.
 		end, _ := endOf(polled, floor)
-		return l.Bounds.ObserveStart(end, bounds.FirstMessage{}, began), nil
+		return l.Bounds.ObserveStart(end, logstart.FirstMessage{}, began), nil
 	}
 	first := &polled.Messages[0]
 	l.Sizes.SampleFirst(first)
 	return l.Bounds.ObserveStart(message.PositionOf(first), l.summarize(first), began), nil
 }
 
-func (l *Log) summarize(m *message.Message) bounds.FirstMessage {
-	first := bounds.FirstMessage{Size: message.Size(m)}
+func (l *Log) summarize(m *message.Message) logstart.FirstMessage {
+	first := logstart.FirstMessage{Size: message.Size(m)}
 	// Beyond the known end, the fence that voids it may still be to come.
 	if message.PositionOf(m) >= l.Bounds.Stored().End || l.Hidden.FenceList().Voids(m) {
 		return first

@@ -41,6 +41,9 @@ type Node struct {
 	warning      sync.Once
 }
 
+// Address returns the node's host and port.
+func (n *Node) Address() string { return n.address }
+
 // LastSeen returns when the node last responded to the monitor, or when the monitor started.
 func (n *Node) LastSeen() time.Time { return n.report.Load().at }
 

@@ -1,0 +1,113 @@
+package fakecluster
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+// Deletions of segments travel in the metadata log, and consumer offsets in a partition's log. The server behind
+// the nodes applies both in order. A node that lags in the partitions' logs, or returns after an absence,
+// applies the deletions against the offsets that it had before. Its log can then begin later than the server's.
+
+// consumerOffsets are those of one partition, by the consumer's name.
+type consumerOffsets map[string]uint64
+
+// LagInPartitions keeps from the node what others commit to partitions from now on. It still applies the metadata.
+func (n *Node) LagInPartitions() (catchUp func()) {
+	n.change(func() { n.partitionsSince = time.Now() })
+	return func() { n.change(func() { n.partitionsSince = time.Time{} }) }
+}
+
+// partitionHorizon is horizon for the partitions' logs.
+func (n *Node) partitionHorizon() time.Time {
+	horizon := n.horizon()
+	if !n.connected() && n.leftAt.Before(horizon) {
+		horizon = n.leftAt
+	}
+	if !n.partitionsSince.IsZero() && n.partitionsSince.Before(horizon) {
+		horizon = n.partitionsSince
+	}
+	return horizon
+}
+
+// applyDeletions executes all deletions so far against the offsets that the node had at a time.
+func (n *Node) applyDeletions(horizon time.Time) {
+	c := n.cluster
+	for p, log := range c.history.logs {
+		offsets, stale := log.offsets.seenUntil(n, horizon)
+		if !stale {
+			continue
+		}
+		lowest := uint64(math.MaxUint64)
+		for _, offset := range offsets {
+			lowest = min(lowest, offset)
+		}
+		log.starts[n] = max(log.starts[n], c.server.StartWith(p.stream, p.topic, p.id, lowest))
+	}
+}
+
+// deletable is what the nodes' deletions in one partition depend on, and their results.
+type deletable struct {
+	offsets versions[consumerOffsets]
+	starts  map[*Node]uint64
+}
+
+func consumerOf(request vsrtest.Request) string {
+	r := reader(request.Body)
+	r.take(1) // its kind
+	return r.identifier()
+}
+
+// recordOffset adds a consumer offset that a node has stored or deleted.
+func (h *history) recordOffset(n *Node, r vsrtest.Request) {
+	const offsetFromEnd = 9 // the kind of acknowledgement follows it
+	log, ok := h.logs[target(r)]
+	if !ok {
+		log.starts = map[*Node]uint64{}
+	}
+	offsets := consumerOffsets{}
+	maps.Copy(offsets, log.offsets.latest())
+	delete(offsets, consumerOf(r))
+	if r.Code == vsrtest.StoreConsumerOffset {
+		offsets[consumerOf(r)] = le.Uint64(r.Body[len(r.Body)-offsetFromEnd:])
+	}
+	log.offsets = log.offsets.with(offsets, n)
+	h.logs[target(r)] = log
+}
+
+// offsetAt returns the response to GetConsumerOffset at a node, given the current one.
+func (h *history) offsetAt(n *Node, r vsrtest.Request, current []byte) []byte {
+	p := target(r)
+	offsets, stale := h.logs[p].offsets.seenUntil(n, n.partitionHorizon())
+	if !stale {
+		return current
+	}
+	offset, stored := offsets[consumerOf(r)]
+	if !stored {
+		return nil
+	}
+	end, _ := h.endAt(n, p)
+	return le.AppendUint64(le.AppendUint64(le.AppendUint32(nil, p.id), max(end, 1)-1), offset)
+}
+
+// skipDeleted repeats a poll from the start of the node's own log, if its response begins before that.
+func (s *session) skipDeleted(r vsrtest.Request, p partition, reply *vsrtest.Reply) *vsrtest.Reply {
+	const strategyFromEnd = 14 // its kind and value, the count, and whether to commit
+	start := s.node.cluster.history.logs[p].starts[s.node]
+	if start == 0 || reply == nil || reply.Status != 0 || len(reply.Body) < pollPrefix {
+		return reply
+	}
+	if messages, _ := vsrtest.ParseBatches(reply.Body[pollPrefix:]); len(messages) == 0 || messages[0].Offset >= start {
+		return reply
+	}
+	r.Body = slices.Clone(r.Body)
+	strategy := r.Body[len(r.Body)-strategyFromEnd:]
+	strategy[0] = wiretest.ByOffset
+	le.PutUint64(strategy[1:], start)
+	return s.forward(r)
+}

@@ -1,0 +1,35 @@
+// Package logstart owns the start of a partition's log in Iggy: where it is, how far the gateway lets it
+// move, and whether it has moved too far. It does no I/O, takes no lock and reads no clock. Its three values
+// change only through their methods:
+//
+//	[Seen]   where the log starts, and for how long that can be trusted   package bounds holds it
+//	[Pin]    whether a request to delete segments may be sent             package reclaim sends it
+//	[Audit]  whether Iggy was allowed to delete what it lacks             package partition reports a loss
+//
+// # How Iggy deletes
+//
+// A request names a number of segments, which the server counts from whichever is first when the request
+// arrives. It remembers the highest position that any request has reached, and deletes up to there in the
+// background. So a request that arrives after another one reaches too far, and for good. But the server never
+// deletes a segment that ends after a stored consumer offset. The gateway's own offset, the pin, is therefore
+// a second limit.
+//
+// In a cluster, deletions travel in the metadata log, and pins in the partition's log. Each node applies a
+// deletion against the pin that it has at that moment. A node that returns after an absence can catch up with
+// the metadata first. An earlier pin then only makes it keep more. Without any pin, it deletes as far as the
+// requests have reached, and consumers miss those records once that node leads.
+//
+// # Invariants
+//
+//  1. Every request has a count that is right without the pin, for the start that a poll has just shown. A
+//     power failure can empty the pin's file. So records are lost only if a request was late and a pin is lost too.
+//  2. No message before Pin.Keep is needed. The journal has a pin before the server does, and the server
+//     before the request.
+//  3. The pin is never removed, because that would execute a late request. Only an accepted loss lowers it.
+//  4. A cluster gets no request until every node has shown a pin that is not above Pin.Keep.
+//  5. A cluster gets no request while an earlier one may still arrive, whichever gateway has sent that.
+//  6. The audit passes a missing record only if its deletion may have been allowed, or its loss is stored.
+//
+// Asking for the current pin on every node would be simpler than invariant 4, but no disk space would then be
+// freed while any node is down.
+package logstart

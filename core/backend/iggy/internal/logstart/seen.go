@@ -1,0 +1,82 @@
+package logstart
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// A start is trusted for MinTTL, plus a second for each ttlRate bytes of the first message, because the
+// response that shows the start contains that whole message. After that, it is trusted while the server's
+// statistics confirm it.
+const (
+	MinTTL  = time.Second
+	ttlRate = 8 << 20
+)
+
+// FirstMessage is what the poll for the start of a log has shown, so that nobody has to repeat it.
+type FirstMessage struct {
+	Size int64
+	// Appended is the server's time in µs. It is 0, like the marks, if the message may be a late write.
+	Appended uint64
+	// Before and After are the marks around it, if it is a batch that counts.
+	Before, After message.Mark
+}
+
+// Seen is where polls have shown a log to start. That can move back, because each node of a cluster deletes
+// by itself. The zero value is an unknown start.
+type Seen struct {
+	// Start is the first position in Iggy as of StartAt. A zero time means unknown.
+	Start   message.Position
+	StartAt time.Time
+	// First is the message at Start, and the zero value if that poll has returned none.
+	First FirstMessage
+	// Head is the mark at Start if KnowsHead is true, and otherwise the last one that was known.
+	Head message.Mark
+
+	doubtedAt, comparedAt time.Time
+}
+
+// Observe records the result of a poll that began at a time.
+func (s *Seen) Observe(start message.Position, first FirstMessage, began time.Time) (moved bool) {
+	moved = start != s.Start
+	s.Start, s.StartAt = start, began
+	s.First = first
+	return moved
+}
+
+// Number records the mark that a format has found at the start.
+func (s *Seen) Number(head message.Mark) { s.Head = head }
+
+// KnowsHead reports whether both the position and the offset of the start are known.
+func (s Seen) KnowsHead() bool { return !s.StartAt.IsZero() && s.Head.Position == s.Start }
+
+// TTL returns how long the poll is trusted by itself.
+func (s Seen) TTL() time.Duration { return MinTTL + time.Duration(s.First.Size)*time.Second/ttlRate }
+
+// Expired reports whether that time has passed.
+func (s Seen) Expired(now time.Time) bool { return now.Sub(s.StartAt) >= s.TTL() }
+
+// Doubt records a sign that the start has moved. Only a poll that begins later ends the doubt.
+func (s *Seen) Doubt(now time.Time) { s.doubtedAt = now }
+
+// DoubtedAt returns the time of the last Doubt.
+func (s Seen) DoubtedAt() time.Time { return s.doubtedAt }
+
+// Doubted reports whether no poll has begun since then.
+func (s Seen) Doubted() bool { return s.StartAt.Before(s.doubtedAt) }
+
+// Compare records that a poll which began at a time has shown the log to be the known one.
+func (s *Seen) Compare(began time.Time) { s.comparedAt = began }
+
+// ComparedAt returns the time of the last Compare.
+func (s Seen) ComparedAt() time.Time { return s.comparedAt }
+
+// Forget makes the start unknown until the next poll.
+func (s *Seen) Forget() { s.StartAt = time.Time{} }
+
+// Truncate also forgets the offset, which other records may get after an accepted loss.
+func (s *Seen) Truncate() {
+	s.Forget()
+	s.Head = message.Mark{}
+}

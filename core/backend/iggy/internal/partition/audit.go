@@ -1,0 +1,246 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+)
+
+const (
+	// maxSegmentBytes is the largest segment size that Iggy allows. A segment exceeds its size by the send
+	// that fills it, which has at most maxSendBytes.
+	maxSegmentBytes = 1 << 30
+	maxSendBytes    = 64 << 20
+)
+
+// auditor does the I/O for the logstart.Audit of one partition. A partition that has lost its first records is
+// still served, because no offset is used twice, and refusing the others would bring nothing back.
+type auditor struct {
+	who    *part.Identity
+	env    *shared
+	bounds bounds.View
+	hidden *bounds.Hidden
+	sizes  *bounds.Sizes
+	audits *bounds.Audits
+	loss   *recovery.Loss
+	sparse bool
+
+	busy part.Mutex // held while a loss is examined or accepted
+}
+
+// configure follows the limits that Iggy has for the topic.
+func (a *auditor) configure(t *catalog.Topic) {
+	var limits logstart.Limits
+	if ms := catalog.RetentionMs(t.Retention); ms >= 0 {
+		limits.Ms = max(ms, 1)
+	}
+	if bytes := catalog.RetentionBytes(t.Retention, t.Info.Partitions); bytes >= 0 {
+		limits.Bytes = max(bytes-bytes/10, 1) // server 0.8 deletes down to 90%
+	}
+	a.audits.Change(func(audit *logstart.Audit) { audit.Configure(limits, time.Now()) })
+}
+
+// facts returns those that need no request, unless the log is not known well enough.
+func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
+	s, t := a.bounds.Snapshot(), a.who.Topic()
+	if t == nil || !s.Known() || !s.Numbered() {
+		return logstart.Facts{}, false
+	}
+	// What allows a deletion is read after the bounds, because it precedes the deletion.
+	state, now := a.hidden.Compacted.Load(), a.env.Now()
+	f := logstart.Facts{
+		Seen: s.Seen, Now: now, Sparse: a.sparse, End: s.Tail.Offset, EndAt: now.Add(-time.Since(a.bounds.EndConfirmedAt(s))),
+	}
+	first := a.bounds.Lineage().First
+	f.HasFirst = s.First.Size > 0 || first.Known() && first.Position == s.Start
+	if clock := a.env.cfg.Clock; clock.Reliable() {
+		f.OldestMs = clock.LocalMs(cmp.Or(s.First.Appended, t.CreatedAt()))
+	}
+	if s.Start <= audit.Position {
+		return f, true
+	}
+	f.Pin = a.status().Pin
+	f.Needed = state.NextVisible(max(audit.Offset, a.hidden.Trimmed.Load(), state.Start()))
+	// A gap has no records, and package loss judges whether a base reaches the log.
+	if readable, _ := a.hidden.Gaps.After(audit.Position); readable >= s.Start || state.Base() != (rewrite.Base{}) {
+		f.Needed = s.Head.Offset
+	}
+	return f, true
+}
+
+func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Meta, a.who.ID) }
+
+// advance lets the audit pass the known start, or returns the offsets that keep it from doing so. more may add
+// facts. It sends no request.
+func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing) {
+	a.audits.Change(func(audit *logstart.Audit) {
+		f, ok := a.facts(audit)
+		if !ok {
+			return
+		}
+		if more != nil {
+			more(&f)
+		}
+		missing = audit.Judge(f)
+		if !missing.Any() {
+			audit.Pass(f)
+		}
+	})
+	return missing
+}
+
+// check stores a loss at the known start of the log, or that its records are back. It usually sends no request.
+func (a *auditor) check(ctx context.Context) error {
+	if !a.advance(nil).Any() && !a.restored() {
+		return nil
+	}
+	if err := a.busy.Lock(ctx); err != nil {
+		return err
+	}
+	defer a.busy.Unlock()
+	if !a.restored() {
+		return a.examine(ctx)
+	}
+	a.audits.Change((*logstart.Audit).Restart)
+	a.advance(nil)
+	return a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
+}
+
+// restored reports whether the log has the missing records again, from a backup or on another node.
+func (a *auditor) restored() bool {
+	s, missing := a.bounds.Snapshot(), a.status().Missing
+	return missing.Any() && s.KnowsHead() && s.Head.Offset <= missing.From
+}
+
+// examine asks the server for whatever else can explain missing records, and otherwise stores their loss.
+func (a *auditor) examine(ctx context.Context) error {
+	// A native client may have lowered the limits, and the journal may have lost the commit of a base.
+	if err := cmp.Or(a.loss.Confirm(ctx), a.loss.CheckBase(ctx), a.loss.PollBounds(ctx)); err != nil {
+		return err
+	}
+	bytes, err := a.sizeBefore(ctx)
+	if err != nil {
+		return err
+	}
+	offset, pinned, err := a.serverPin(ctx)
+	if err != nil {
+		return err
+	}
+	missing := a.advance(func(f *logstart.Facts) {
+		f.Bytes = bytes
+		if pinned {
+			f.Pin.Recover(offset, f.Start)
+		}
+	})
+	if !missing.Any() {
+		return nil
+	}
+	return a.report(ctx, missing)
+}
+
+func (a *auditor) serverPin(ctx context.Context) (offset uint64, stored bool, err error) {
+	if a.env.caps.Segments == nil {
+		return 0, false, nil
+	}
+	return a.env.caps.Segments.Pinned(ctx, a.who.At, a.who.Index)
+}
+
+// sizeBefore returns logstart.Facts.Bytes.
+func (a *auditor) sizeBefore(ctx context.Context) (int64, error) {
+	t := a.who.Topic()
+	switch {
+	case t == nil, a.audits.Get().Limits.Bytes == 0:
+		return 0, nil
+	case a.env.caps.RetentionFaults && t.Info.Partitions > 1: // the limit is for all partitions, whose past sizes are unknown
+		return math.MaxInt64, nil
+	}
+	details, err := a.env.Server.Topic(ctx, a.who.At)
+	if err != nil {
+		return 0, err
+	}
+	for _, d := range details.Partitions {
+		if d.Id == a.who.Index {
+			end, size := int64(d.CurrentOffset)+1, int64(d.SizeBytes) // #nosec G115 -- no log is that large
+			// The statistics may be from a node that lags.
+			size += max(int64(a.bounds.Stored().End)-end, 0) * a.sizes.MeanSize()
+			return size + cmp.Or(t.SegmentSize(), maxSegmentBytes) + maxSendBytes, nil
+		}
+	}
+	return 0, backend.ErrUnknownPartition
+}
+
+// report stores a loss, and then lets the audit pass it.
+func (a *auditor) report(ctx context.Context, missing logstart.Missing) error {
+	now := a.env.Now()
+	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) {
+		if !a.who.Deleted() {
+			c.Missing, c.Overrun = c.Missing.With(missing), now
+		}
+	})
+	if err != nil {
+		return err
+	}
+	a.who.Log.Error("Iggy has lost the first records of a partition: neither the topic's configs nor a Kafka request allowed their deletion; "+missingStart.Remedy,
+		zap.Int64("first", missing.From), zap.Int64("last", missing.To-1))
+	a.advance(func(f *logstart.Facts) { f.Needed = max(f.Needed, missing.To) })
+	return nil
+}
+
+// reportOverrun warns operators of the loss for which package loss refuses a rewritten partition.
+func (a *auditor) reportOverrun(ctx context.Context) {
+	now := a.env.Now()
+	if a.status().RecentlyOverrun(now) {
+		return
+	}
+	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Overrun = now })
+	a.who.Log.Error("Iggy has deleted segments that the gateway's consumer offset should have kept, so records may be lost; that offset was lost or removed. Restore a backup",
+		zap.Int64("first_position", int64(a.bounds.Stored().Start)), zap.Error(err))
+}
+
+// pending returns the loss that nobody has accepted.
+func (a *auditor) pending(ctx context.Context) (backend.Loss, error) {
+	err := a.check(ctx)
+	return lossOf(a.status().Missing), err
+}
+
+func lossOf(m logstart.Missing) backend.Loss {
+	return backend.Loss{From: m.From, To: m.To, Unreadable: m.Any()}
+}
+
+// accept ends the report of that loss. It stores the audit too, or the next leader would find the loss again.
+func (a *auditor) accept(ctx context.Context, checkpoint *bounds.Checkpoint, principal string) (none backend.Loss, _ error) {
+	if err := a.check(ctx); err != nil {
+		return none, err
+	}
+	if err := a.busy.Lock(ctx); err != nil {
+		return none, err
+	}
+	defer a.busy.Unlock()
+	missing := a.status().Missing
+	if !missing.Any() {
+		return none, nil
+	}
+	err := a.env.checkpointing.Exclusively(ctx, func() error { return a.who.Meta.CommitAll(ctx, checkpoint.UnsavedLineage()) })
+	if err != nil {
+		return none, err
+	}
+	err = a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing, c.Overrun = logstart.Missing{}, time.Time{} })
+	if err != nil {
+		return none, err
+	}
+	a.who.Log.Warn("an operator has accepted the loss of the first records of a partition",
+		zap.Int64("first", missing.From), zap.Int64("last", missing.To-1), zap.String("principal", principal))
+	return lossOf(missing), nil
+}

@@ -1,0 +1,67 @@
+package partition
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// surveyInterval is the time between two descriptions of a topic that grows. New messages can conceal in its
+// totals that others are gone.
+const surveyInterval = 30 * time.Second
+
+// survey is what AuditStarts remembers of a topic's statistics. They show that the start of a log has moved, even
+// if nobody reads it.
+type survey struct {
+	at       time.Time
+	messages int64
+	// removed has the number of positions without a message, for each partition that has been polled because of it.
+	removed map[uint32]uint64
+}
+
+// AuditStarts looks for records that are lost at the start of a log. It sends no request for an idle topic. After an
+// error, the next call tries again. Calls must not overlap.
+func (l *Logs) AuditStarts(ctx context.Context) {
+	for t := range l.Topics() {
+		l.pollMoved(ctx, t)
+		for _, p := range t.Partitions {
+			if !p.Maintainable() {
+				continue
+			}
+			if audit := p.bounds.Audits.Get(); audit.Begun && audit.Outdated(time.Now()) {
+				_ = p.loss.PollBounds(ctx)
+			}
+			_ = p.auditor.check(ctx)
+		}
+	}
+}
+
+// pollMoved polls the partitions of a topic whose statistics show that messages have been removed.
+func (l *Logs) pollMoved(ctx context.Context, t *Topic) {
+	last := &t.stats.survey
+	if last.removed == nil {
+		*last = survey{at: time.Now(), messages: -1, removed: map[uint32]uint64{}}
+	}
+	messages, _ := t.Totals()
+	audited := func(p *Partition) bool { return p != nil && p.Maintainable() && p.bounds.Audits.Get().Begun }
+	if messages == last.messages || time.Since(last.at) < surveyInterval || !slices.ContainsFunc(t.Partitions, audited) {
+		return
+	}
+	last.at = time.Now()
+	details, err := l.env.Server.Topic(ctx, t.At)
+	if err != nil {
+		return
+	}
+	last.messages = messages
+	for _, d := range details.Partitions {
+		p, removed := find(t.Partitions, int64(d.Id)), d.CurrentOffset+1-d.MessagesCount
+		if !audited(p) || d.CurrentOffset == 0 || removed == last.removed[d.Id] {
+			continue
+		}
+		if p.loss.PollBounds(ctx) != nil {
+			last.messages = -1
+			continue
+		}
+		last.removed[d.Id] = removed
+	}
+}
