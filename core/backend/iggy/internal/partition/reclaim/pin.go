@@ -31,6 +31,13 @@ func (s *Segments) raise(ctx context.Context, keep message.Position, valid func(
 	if err := s.changePin(ctx, valid, func(p *logstart.Pin) { p.Raise(keep) }); err != nil {
 		return err
 	}
+	// A deletion that waits for a node comes here in every round. More writes would leave that node further behind.
+	if pin := s.pin(); s.confirmed == (confirmation{pin.Keep, s.Generation()}) {
+		offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.At, s.Partition.Index)
+		if err != nil || present && offset == pin.Offset() {
+			return err
+		}
+	}
 	return s.store(ctx, valid)
 }
 
