@@ -261,12 +261,15 @@ func restartOften(s strike) effect {
 // lagsInOneLog reports whether a node can apply a deletion before the pin that precedes it.
 func lagsInOneLog(p plan) bool { return p.Cluster && p.Iggy != iggytest.V010 }
 
+// laggingNode is a node of the fake cluster of Iggy 0.9.
+type laggingNode interface{ LagInPartitions() (catchUp func()) }
+
 // lagThenLead keeps the partitions' logs from a node that is no primary. lead lets it catch up, and elects it.
 func (s *rewriteScene) lagThenLead(random *rand.Rand) (lead func()) {
 	leader, size := s.leadingNode, len(s.Cluster.Nodes())
 	s.Cluster.Elect(leader)
 	s.leadingNode = (leader + 1 + random.IntN(size-1)) % size
-	catchUp := s.Cluster.LagInPartitions(s.leadingNode)
+	catchUp := s.Cluster.Nodes()[s.leadingNode].(laggingNode).LagInPartitions()
 	return func() {
 		catchUp()
 		s.Cluster.Elect(s.leadingNode)

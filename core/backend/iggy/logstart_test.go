@@ -62,11 +62,14 @@ func TestFirstDeletionWaitsForEveryNode(t *testing.T) {
 	t.Run("fake 0.10", func(t *testing.T) { test(t, iggytest.FakeClusterAt(t, iggytest.V010)) })
 }
 
+// laggingNode is a node of the fake cluster of Iggy 0.9.
+type laggingNode interface{ LagInPartitions() (catchUp func()) }
+
 func TestNodeThatMissedThePin(t *testing.T) {
 	t.Parallel()
 	c := iggytest.FakeCluster(t)
 	r := onCluster(t, c).createTrimmable()
-	catchUp := c.LagInPartitions(1)
+	catchUp := c.Nodes()[1].(laggingNode).LagInPartitions()
 	r.trim(7)
 	r.awaitHeldBack(logstart.ErrUnpinned)
 

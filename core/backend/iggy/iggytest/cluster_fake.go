@@ -36,7 +36,7 @@ func FakeClusterWith(t testing.TB, opts ...Option) *FakeNodes {
 	t.Helper()
 	storage := StandIn(t, append(opts, func(o *options) { o.clustered = true })...)
 	v := storage.options.version
-	cluster, err := fakecluster.New(storage.options.network, storage.Server, storage.Address(), clusterSize)
+	cluster, err := fakecluster.New(storage.options.network, storage.Address(), clusterSize)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,12 +91,6 @@ func (f *FakeNodes) KeepMovingPrimaries(interval time.Duration) {
 // Lag makes a node show nothing that other nodes commit from now on, until it commits
 // something itself or catchUp is called.
 func (f *FakeNodes) Lag(node int) (catchUp func()) { return f.cluster.Nodes()[node].Lag() }
-
-// LagInPartitions is Lag for messages and consumer offsets only, with server 0.9. The node applies deletions of
-// segments against the consumer offsets that it has, before it catches up.
-func (f *FakeNodes) LagInPartitions(node int) (catchUp func()) {
-	return f.cluster.Nodes()[node].LagInPartitions()
-}
 
 // DelaySend takes the next send to a topic and closes its connection. The channel is closed
 // at that moment. commit stores the send, and delivers its confirmation to all clients of

@@ -45,6 +45,7 @@ func (s *Server) handlers09() map[uint32]handler {
 	delete(all, wiretest.LoginWithToken)
 	maps.Copy(all, map[uint32]handler{
 		vsrtest.DescribeOptions:      {false, s.catalog.describeOptions},
+		vsrtest.StartWith:            {true, s.logs.startWith},
 		vsrtest.DeleteSegments:       {false, s.logs.deleteSegments},
 		vsrtest.DeleteConsumerOffset: s.logs.consumerOffset09(vsrtest.DeleteConsumerOffset),
 		vsrtest.StoreConsumerOffset:  s.logs.consumerOffset09(vsrtest.StoreConsumerOffset),

@@ -62,15 +62,20 @@ func (l *logs) consumerOffset09(code uint32) handler {
 	}}
 }
 
-// StartWith returns where the requests so far would make a log begin on a node whose lowest consumer offset
+// startWith returns where the requests so far would make a log begin on a node whose lowest consumer offset
 // is another one. It returns 0 unless that node would delete more than this server has.
-func (d *disk) StartWith(streamName, topicName string, id uint32, offset uint64) (start uint64) {
-	_ = d.change(streamName, topicName, id, func(p *partition) { // a missing partition has nothing to delete
-		for _, next := range p.segments[1:] {
-			if p.deleteUpTo > 0 && next.start-1 <= min(p.deleteUpTo, offset) {
-				start = next.start
-			}
+func (l *logs) startWith(c *conn, body *reader) (uint32, []byte) {
+	_, _, p, status := l.disk.findPartition(c, body.identifier(), body.identifier(), body.u32())
+	if status != 0 {
+		return status, nil
+	}
+	offset, start := body.u64(), uint64(0)
+	for _, next := range p.segments[1:] {
+		if p.deleteUpTo > 0 && next.start-1 <= min(p.deleteUpTo, offset) {
+			start = next.start
 		}
-	})
-	return start
+	}
+	var w writer
+	w.u64(start)
+	return 0, w
 }

@@ -67,7 +67,8 @@ func TestWhatExplainsMissingRecords(t *testing.T) {
 }
 
 func TestSkippedOffsetsAreNoLoss(t *testing.T) {
-	a, empty, resumed := Audit{Begun: true}, logAt(5, 5, epoch), logAt(1000, 1001, epoch)
+	a := Audit{Begun: true}
+	empty, resumed := logAt(5, 5, epoch), logAt(1000, 1001, epoch)
 	empty.Sparse, resumed.Sparse = true, true
 	resumed.Pin.Raise(5)
 	a.Pass(empty)

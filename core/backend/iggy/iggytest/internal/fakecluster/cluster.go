@@ -28,7 +28,6 @@ const (
 type Cluster struct {
 	network  network.Network
 	storage  string
-	server   *standintest.Server
 	attached *standintest.Server // nil with server 0.9
 	nodes    []*Node
 	running  sync.WaitGroup
@@ -43,8 +42,8 @@ type Cluster struct {
 }
 
 // New creates a cluster whose nodes are not started. storage is the server's address.
-func New(on network.Network, server *standintest.Server, storage string, size int) (*Cluster, error) {
-	c := &Cluster{network: on, server: server, storage: storage, history: newHistory()}
+func New(on network.Network, storage string, size int) (*Cluster, error) {
+	c := &Cluster{network: on, storage: storage, history: newHistory()}
 	c.changed = sync.NewCond(&c.mu)
 	for range size {
 		port, err := porttest.ReserveOn(on)

@@ -1,13 +1,16 @@
 package fakecluster
 
 import (
+	"context"
 	"maps"
 	"math"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Deletions of segments travel in the metadata log, and consumer offsets in a partition's log. The server behind
@@ -40,15 +43,31 @@ func (n *Node) applyDeletions(horizon time.Time) {
 	c := n.cluster
 	for p, log := range c.history.logs {
 		offsets, stale := log.offsets.seenUntil(n, horizon)
-		if !stale {
+		if !stale || !c.history.deletes {
 			continue
 		}
 		lowest := uint64(math.MaxUint64)
 		for _, offset := range offsets {
 			lowest = min(lowest, offset)
 		}
-		log.starts[n] = max(log.starts[n], c.server.StartWith(p.stream, p.topic, p.id, lowest))
+		log.starts[n] = max(log.starts[n], c.startWith(p, lowest))
 	}
+}
+
+// startWith asks the server where a log would begin with another lowest consumer offset. It returns 0 if no more
+// would be deleted, or if the server or the partition is gone.
+func (c *Cluster) startWith(p partition, offset uint64) uint64 {
+	socket, err := network.Dial(context.Background(), c.network, new(net.Dialer), c.storage)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = socket.Close() }()
+	body := le.AppendUint32(wiretest.Name(wiretest.Name(nil, p.stream), p.topic), p.id)
+	reply, err := vsrtest.NewConn(socket).Call(vsrtest.StartWith, le.AppendUint64(body, offset))
+	if err != nil || reply.Status != 0 {
+		return 0
+	}
+	return le.Uint64(reply.Body)
 }
 
 // deletable is what the nodes' deletions in one partition depend on, and their results.

@@ -56,6 +56,8 @@ type history struct {
 	ends map[partition]versions[uint64]
 	// logs has the partitions that have had a consumer offset.
 	logs map[partition]deletable
+	// deletes is true once a deletion of segments has been requested.
+	deletes bool
 	// revisions counts metadata changes.
 	revisions versions[int]
 	// topics holds the revision that created each topic. Its keys have the id 0.

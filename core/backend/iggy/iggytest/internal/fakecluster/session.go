@@ -124,6 +124,7 @@ func (s *session) writeMetadata(r vsrtest.Request) *vsrtest.Reply {
 		return refusal
 	}
 	h.revisions = h.revisions.with(h.revisions.latest()+1, n)
+	h.deletes = h.deletes || r.Code == vsrtest.DeleteSegments
 	if r.Code == wiretest.DeleteToken {
 		return &vsrtest.Reply{Status: resourceNotFound, Committed: true} // the fake server keeps all tokens
 	}

@@ -41,6 +41,9 @@ const (
 	Fetch          = 109
 )
 
+// StartWith is a request that only the fake server knows. The nodes of the fake cluster send it.
+const StartWith = 1 << 30
+
 // Protocol versions.
 const (
 	Protocol    = 11 << 10   // 0.11.0, of server 0.9
