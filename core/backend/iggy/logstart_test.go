@@ -175,6 +175,7 @@ func TestStartMovesWhileNoGatewayRuns(t *testing.T) {
 				b.compact()
 				b.awaitStart(p, 2)
 				require.Equal(t, s.lost, b.problems() != nil)
+				require.Equal(t, []int64{2, 3}, b.visible(p), "no pass makes a loss final")
 			})
 		}
 	}

@@ -61,3 +61,22 @@ func TestProblemsOfGateways(t *testing.T) {
 		require.Empty(t, b.clusterProblems())
 	})
 }
+
+func TestLostStartIsFoundWithoutAReader(t *testing.T) {
+	eachSite(t, purgingVersions, func(t *testing.T, s *site) {
+		s.populate()
+		time.Sleep(time.Minute)
+		require.Empty(t, s.controller.clusterProblems())
+		require.NoError(t, s.Iggy.Expire("kafka", "t", 1, 2))
+		time.Sleep(time.Minute)
+		require.Regexp(t, `^\[lost_records at \d: t/1\]$`, fmt.Sprint(s.controller.clusterProblems()))
+		out, err := s.command(t.Context(), "cluster health", s.controller)
+		require.Error(t, err)
+		require.Contains(t, out, "FAIL partitions t/1: has lost its first records")
+
+		s.accept()
+		s.restart(func() {})
+		time.Sleep(time.Minute)
+		require.Empty(t, s.controller.clusterProblems())
+	})
+}

@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -116,6 +117,18 @@ func (a *auditor) check(ctx context.Context) error {
 	a.audits.Change((*logstart.Audit).Restart)
 	a.advance(nil)
 	return a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
+}
+
+var errMissing = errors.New("compaction waits until the partition's first records are restored, or given up with topics accept-loss")
+
+// admitCleaner returns an error if the log must not be compacted from its known start. A pass stores that as the log
+// start offset, which would make a loss look intended, and hide the records if they come back.
+func (a *auditor) admitCleaner(ctx context.Context) error {
+	err := a.check(ctx)
+	if t := a.who.Topic(); err == nil && t != nil && t.Info.Config.Compact && a.status().Missing.Any() {
+		return errMissing
+	}
+	return err
 }
 
 // restored reports whether the log has the missing records again, from a backup or on another node.

@@ -56,8 +56,7 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	if s.Loss != nil || s.Frozen {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
 	}
-	// A pass stores this start as the log start offset, which would make a loss before it look intended.
-	if err := p.auditor.check(ctx); err != nil {
+	if err := p.auditor.admitCleaner(ctx); err != nil {
 		return cleaner.Extent{}, err
 	}
 	size := int64(p.format.OffsetSize())
