@@ -31,7 +31,7 @@ func (s *Segments) raise(ctx context.Context, keep message.Position, valid func(
 	if err := s.changePin(ctx, valid, func(p *logstart.Pin) { p.Raise(keep) }); err != nil {
 		return err
 	}
-	// A deletion that waits for a node comes here in every round. More writes would leave that node further behind.
+	// A deletion that has to wait comes here in every round. More writes would leave a node that lags further behind.
 	if pin := s.pin(); s.confirmed == (confirmation{pin.Keep, s.Generation()}) {
 		offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.At, s.Partition.Index)
 		if err != nil || present && offset == pin.Offset() {
@@ -69,6 +69,21 @@ func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica
 			return nil, err
 		}
 	}
+}
+
+// stillUnpinned returns logstart.ErrUnpinned while some nodes have the pin, and others hold a deletion back. It sends
+// no poll, which on a node that lags leads to a barrier. That is a write, and a write during the election that
+// follows the node's return can stop the partition on server 0.9.
+func (s *Segments) stillUnpinned(ctx context.Context, keep message.Position) error {
+	pin := s.pin()
+	if !pin.Pinned || pin.Keep < keep || s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
+		return nil
+	}
+	replicas, err := s.replicas(ctx, false)
+	if err != nil || !slices.ContainsFunc(replicas, func(r logstart.Replica) bool { return r.Stored }) {
+		return err
+	}
+	return pin.CheckNodes(replicas)
 }
 
 // announce stores that a cluster is about to get a request, or returns why it must not get one.

@@ -102,6 +102,9 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	if s.Bounds.NativeMessages() > 0 {
 		return ErrNativeMessages
 	}
+	if err := s.stillUnpinned(ctx, sample.End); err != nil {
+		return err
+	}
 	if now, err := s.probe(ctx); err != nil || now.End < sample.End {
 		return cmp.Or(err, cleaner.ErrStale)
 	}
