@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
@@ -179,4 +181,63 @@ func TestStartMovesWhileNoGatewayRuns(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A node with all records that are still needed ends the report, although its start has moved too. The next
+// gateway must find the loss again on the other node, even if this one crashes at once.
+func TestLossFollowsTheNodeThatLeads(t *testing.T) {
+	t.Parallel()
+	c := iggytest.FakeCluster(t)
+	r := onCluster(t, c).createTrimmable()
+	catchUp := c.Nodes()[1].(laggingNode).LagInPartitions()
+	r.trim(7)
+	r.awaitHeldBack(logstart.ErrUnpinned)
+	r.deleteLate(6)
+	catchUp()
+	c.Elect(1)
+	r.reopen()
+	r.awaitStart(r.p, 12)
+	require.Contains(t, r.problems(), problem.LostRecords)
+
+	c.Elect(0)
+	r.checkpointInterval = time.Hour
+	r.reopen()
+	r.awaitStart(r.p, 7)
+	r.trim(9)
+	require.NoError(t, r.store.server.Capabilities().Segments.Pin(t.Context(), r.at, 0, 7))
+	require.Eventually(t, func() bool { return r.first() == 8 }, soon, 10*time.Millisecond)
+	r.reopen()
+	r.awaitStart(r.p, 9)
+	require.NotContains(t, r.problems(), problem.LostRecords)
+
+	r.drop()
+	c.Elect(1)
+	r.open()
+	r.awaitStart(r.p, 12)
+	require.Contains(t, r.problems(), problem.LostRecords)
+}
+
+// After a restart, server 0.8 takes a native client's request for its default size as a limit of 0.
+func TestDefaultSizeLimitExplainsNoLoss(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
+	b := newBox(t, server)
+	at := driver.Topic{Stream: b.cfg.Stream, Name: "t"}
+	_, err := b.store.server.EnsureStream(t.Context(), at.Stream)
+	require.NoError(t, err)
+	stream, err := iggcon.NewIdentifier(at.Stream)
+	require.NoError(t, err)
+	_, err = b.admin().CreateTopic(stream, at.Name, 1, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, 0, nil)
+	require.NoError(t, err)
+	b.killBoth()
+	p, _ := b.lookUp(at.Name)
+	require.Zero(t, b.listed(p).Retention.MaxSize)
+	for range 3 {
+		b.put(p, []byte("v"), "k")
+	}
+	b.awaitStart(p, 0)
+	require.Empty(t, b.problems())
+	require.NoError(t, server.Expire(at.Stream, at.Name, 0, 2))
+	b.awaitStart(p, 2)
+	require.Equal(t, []problem.Kind{problem.LostRecords}, b.problems())
 }

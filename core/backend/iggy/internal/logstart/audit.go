@@ -55,6 +55,12 @@ func (m Missing) With(more Missing) Missing {
 	return Missing{From: min(m.From, more.From), To: max(m.To, more.To)}
 }
 
+// Restored reports whether a log that begins at the offset head has the records again. It may lack those before
+// needed, which retention or a request has removed in the meantime.
+func (m Missing) Restored(head, needed int64) bool {
+	return m.Any() && head < m.To && head <= max(m.From, needed)
+}
+
 // Audit follows the start of a log, and tells a loss from a deletion that was allowed. Iggy does not say why
 // segments are gone, and nothing tells the age of a deleted record, so the audit takes notes beforehand. The zero
 // value has not begun. It takes the first start that it sees on trust, because earlier configs are unknown.
@@ -110,15 +116,20 @@ func (a Audit) Outdated(at time.Time) bool {
 
 // Judge returns the offsets that Iggy lacks, although nothing has allowed that.
 func (a Audit) Judge(f Facts) Missing {
-	switch {
-	case f.Start <= max(a.Position, f.Pin.Keep), f.Head.Offset <= f.Needed:
-	case !a.Begun && !a.heldByPin(f):
-	case a.Limits.Bytes > 0 && f.Bytes >= a.Limits.Bytes:
-	case a.Limits.Ms > 0 && !slices.ContainsFunc(a.Witnesses, func(w Witness) bool { return w.Offset < f.Head.Offset && a.retains(w, f.Now) }):
-	default:
-		return Missing{From: f.Needed, To: f.Head.Offset}
+	accounted := f.Start <= a.Position
+	givenUp := f.Start <= f.Pin.Keep || f.Head.Offset <= f.Needed
+	unknownPast := !a.Begun && !a.heldByPin(f)
+	tooLarge := a.Limits.Bytes > 0 && f.Bytes >= a.Limits.Bytes
+	if accounted || givenUp || unknownPast || tooLarge || a.mayHaveExpired(f) {
+		return Missing{}
 	}
-	return Missing{}
+	return Missing{From: f.Needed, To: f.Head.Offset}
+}
+
+// mayHaveExpired reports whether records expire, and no witness shows that a missing one was too young for that.
+func (a Audit) mayHaveExpired(f Facts) bool {
+	goneEarly := func(w Witness) bool { return w.Offset < f.Head.Offset && a.retains(w, f.Now) }
+	return a.Limits.Ms > 0 && !slices.ContainsFunc(a.Witnesses, goneEarly)
 }
 
 // heldByPin reports whether a log that the audit has never seen must begin at its pin, which has held back

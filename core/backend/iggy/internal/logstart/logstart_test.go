@@ -66,6 +66,14 @@ func TestWhatExplainsMissingRecords(t *testing.T) {
 	}
 }
 
+func TestWhenMissingRecordsAreRestored(t *testing.T) {
+	m := Missing{From: 20, To: 40}
+	require.True(t, m.Restored(20, 0))
+	require.True(t, m.Restored(30, 30), "the others were deleted on request")
+	require.False(t, m.Restored(30, 29))
+	require.False(t, m.Restored(40, 50), "none has come back")
+}
+
 func TestSkippedOffsetsAreNoLoss(t *testing.T) {
 	a := Audit{Begun: true}
 	empty, resumed := logAt(5, 5, epoch), logAt(1000, 1001, epoch)

@@ -35,6 +35,7 @@ type auditor struct {
 	hidden *bounds.Hidden
 	sizes  *bounds.Sizes
 	audits *bounds.Audits
+	saved  *bounds.Checkpoint
 	loss   *recovery.Loss
 	sparse bool
 
@@ -47,7 +48,8 @@ func (a *auditor) configure(t *catalog.Topic) {
 	if ms := catalog.RetentionMs(t.Retention); ms >= 0 {
 		limits.Ms = max(ms, 1)
 	}
-	if bytes := catalog.RetentionBytes(t.Retention, t.Info.Partitions); bytes >= 0 {
+	// A size of 0 asks for the server's default. Server 0.8 then deletes every sealed segment, which nobody has allowed.
+	if bytes := catalog.RetentionBytes(t.Retention, t.Info.Partitions); bytes >= 0 && t.Retention.MaxSize != 0 {
 		limits.Bytes = max(bytes-bytes/10, 1) // server 0.8 deletes down to 90%
 	}
 	a.audits.Change(func(audit *logstart.Audit) { audit.Configure(limits, time.Now()) })
@@ -116,7 +118,15 @@ func (a *auditor) check(ctx context.Context) error {
 	}
 	a.audits.Change((*logstart.Audit).Restart)
 	a.advance(nil)
+	if err := a.save(ctx); err != nil { // or the next leader would pass the same loss on the node that still has it
+		return err
+	}
 	return a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
+}
+
+// save stores the audit without waiting for the next checkpoint.
+func (a *auditor) save(ctx context.Context) error {
+	return a.env.checkpointing.Exclusively(ctx, func() error { return a.who.Meta.CommitAll(ctx, a.saved.UnsavedLineage()) })
 }
 
 var errMissing = errors.New("compaction waits until the partition's first records are restored, or given up with topics accept-loss")
@@ -134,7 +144,7 @@ func (a *auditor) admitCleaner(ctx context.Context) error {
 // restored reports whether the log has the missing records again, from a backup or on another node.
 func (a *auditor) restored() bool {
 	s, missing := a.bounds.Snapshot(), a.status().Missing
-	return missing.Any() && s.KnowsHead() && s.Head.Offset <= missing.From
+	return s.KnowsHead() && missing.Restored(s.Head.Offset, a.hidden.Trimmed.Load())
 }
 
 // examine asks the server for whatever else can explain missing records, and otherwise stores their loss.
@@ -233,7 +243,7 @@ func lossOf(m logstart.Missing) backend.Loss {
 }
 
 // accept ends the report of that loss. It stores the audit too, or the next leader would find the loss again.
-func (a *auditor) accept(ctx context.Context, checkpoint *bounds.Checkpoint, principal string) (none backend.Loss, _ error) {
+func (a *auditor) accept(ctx context.Context, principal string) (none backend.Loss, _ error) {
 	if err := a.check(ctx); err != nil {
 		return none, err
 	}
@@ -245,11 +255,10 @@ func (a *auditor) accept(ctx context.Context, checkpoint *bounds.Checkpoint, pri
 	if !missing.Any() {
 		return none, nil
 	}
-	err := a.env.checkpointing.Exclusively(ctx, func() error { return a.who.Meta.CommitAll(ctx, checkpoint.UnsavedLineage()) })
-	if err != nil {
+	if err := a.save(ctx); err != nil {
 		return none, err
 	}
-	err = a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing, c.Overrun = logstart.Missing{}, time.Time{} })
+	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing, c.Overrun = logstart.Missing{}, time.Time{} })
 	if err != nil {
 		return none, err
 	}

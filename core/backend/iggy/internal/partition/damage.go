@@ -75,7 +75,7 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 			return backend.Loss{}, err
 		}
 		if found.Empty() {
-			return p.auditor.accept(ctx, p.bounds.Checkpoint, principal)
+			return p.auditor.accept(ctx, principal)
 		}
 		accepted, err := p.loss.Accept(ctx, found, principal)
 		if recovery.Outdated(err) {

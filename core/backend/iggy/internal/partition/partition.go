@@ -95,7 +95,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Generation: env.Generation, Now: env.Now,
 	}
 	p.auditor = &auditor{
-		who: who, env: env, bounds: b.View, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, loss: p.loss,
+		who: who, env: env, bounds: b.View, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,
 		sparse: caps.SparseOffsets && !p.format.Conditional(), busy: part.NewMutex(),
 	}
 	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.auditor.reportOverrun
