@@ -72,6 +72,19 @@ func TestHelmEmbeddedStore(t *testing.T) {
 	require.YAMLEq(t, "2", renderedField(t, mustRender(t, helmIggy), "Deployment/kafka", "spec.replicas"))
 }
 
+func TestHelmRefusesPodVariablesAfterScaleOut(t *testing.T) {
+	t.Parallel()
+	for _, config := range []string{
+		"config: {advertise: $(POD_NAME).example.com}",
+		"config: {listeners.external: {listen: ':9094', advertise: 'kafka-$(POD_INDEX).example.com'}}",
+	} {
+		mustRender(t, helmScaleOut+config, "--is-upgrade")
+		output, err := helmTemplate(t, helmIggy+config, "--is-upgrade")
+		require.Error(t, err)
+		require.Contains(t, string(output), "only with scaleOut")
+	}
+}
+
 func TestHelmReplica(t *testing.T) {
 	t.Parallel()
 	objects := renderObjects(t, helmEmbedded, manualValues(t, "tasks/kubernetes-data.md", "replica.yaml"))

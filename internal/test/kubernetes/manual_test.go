@@ -42,6 +42,9 @@ func TestEmbeddedStore(t *testing.T) {
 	o.startClient()
 	o.rehearse(secured+asAdmin, func() {
 		o.refused(o.step(upgrade)+",config.tls.key=/run/secrets/mistyped", "tls.key")
+		for _, mistake := range []string{"fullnameOverride=other", "nameOverride=other", "embedded.existingClaim=mistyped,embedded.size=,embedded.storageClassName="} {
+			o.fails(o.step(upgrade)+","+mistake, "would leave the claim kafka")
+		}
 		o.refused(o.step(upgrade)+"-missing"+impatient, "")
 		o.declareAlice()
 		o.run(o.step(upgrade) + ",embedded.size=2Gi")

@@ -48,3 +48,25 @@ sees no claim, so its users must always say so.
   {{- if .Values.embedded.createStore }}true{{ end }}
 {{- end }}
 {{- end }}
+
+{{/*
+Refuses an upgrade that would move the gateway from its claim to one that does not exist. The pod that checks
+an upgrade cannot find this, because it mounts no claim.
+*/}}
+{{- define "gateway.checkClaim" -}}
+{{- $claim := include "gateway.claim" . }}
+{{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) }}
+  {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+    {{- $labels := .metadata.labels | default dict }}
+    {{- $ours := list $.Chart.Name $.Values.nameOverride | compact | has (get $labels "app.kubernetes.io/name") }}
+    {{- if and $ours (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
+      {{- range .spec.template.spec.volumes }}
+        {{- $current := and (eq .name "data") (.persistentVolumeClaim).claimName }}
+        {{- if and $current (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $current) }}
+          {{- fail (printf "the gateway would leave the claim %s for %s, which does not exist: correct embedded.existingClaim, nameOverride or fullnameOverride, or set checkBeforeUpgrade=false if you mean that" $current $claim) }}
+        {{- end }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}

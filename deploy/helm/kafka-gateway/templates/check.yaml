@@ -1,5 +1,9 @@
 {{- /* Before an upgrade changes anything, the new image checks the new configuration and its Secrets. */}}
 {{- if and (ne (toString .Values.checkBeforeUpgrade) "false") (ne (include "gateway.replicas" .) "0") .Release.IsUpgrade }}
+{{- if include "gateway.embedded" . }}{{ include "gateway.checkClaim" . }}{{ end }}
+{{- with and (not (include "gateway.scaleOut" .)) (include "gateway.config" . | regexFind `advertise: .*\$\(POD_.*`) }}
+  {{- fail (printf "config has %q, but variables are replaced only with scaleOut; set an address that all pods share" .) }}
+{{- end }}
 {{- $name := printf "%s-check" (include "gateway.name" .) }}
 apiVersion: v1
 kind: Pod
