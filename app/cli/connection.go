@@ -238,7 +238,7 @@ func readFile(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	content, err := smallfile.ReadStream(path, maxFileSize)
+	content, err := rereadStream(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", name, err)
 	}
