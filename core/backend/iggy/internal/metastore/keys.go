@@ -24,7 +24,7 @@ const (
 	KeyUnsaved   = "unsaved"   // → the byte 1; the controller has found that Iggy failed to save a topic change
 	KeyProbe     = "probe"     // never set; its deletion is a write that changes nothing
 	KeyRevision  = "revision"  // → number of the commits that the controller has made for members
-	KeyRelay     = "relay"     // → id of a holder of the journal, and its relay.Relay.Contact; only a hint
+	KeyRelay     = "relay"     // → version, id of a holder of the journal, and its relay.Relay.Contact; only a hint
 	KeyTopic     = "t/"        // stream, 0, topic id in Iggy → TopicEntry
 	KeyPending   = "p/"        // stream, 0, name in Iggy → configs of a topic that is being created
 	KeyOffset    = "o/"        // group, topic, partition → committed offset
