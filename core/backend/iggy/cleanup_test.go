@@ -11,6 +11,7 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
@@ -281,13 +282,11 @@ func TestRetentionWithoutIggysCleaner(t *testing.T) {
 			}
 			want[p] = max(int64(2*(i+1))-3, 0)
 		}
-		require.Eventually(t, func() bool {
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			for p, start := range want {
-				if stored, _ := b.store.meta.Number(metastore.PartitionKey(metastore.KeyStart, p)); stored != start {
-					return false
-				}
+				stored, _ := b.store.meta.Number(metastore.PartitionKey(metastore.KeyStart, p))
+				assert.Equal(t, start, stored, "partition %d, limited by age: %t", p.Index, p == aged)
 			}
-			return true
 		}, time.Minute, 10*time.Millisecond)
 	}, iggytest.Env("IGGY_SYSTEM_SHARDING_CPU_ALLOCATION", "2"))
 }
