@@ -18,10 +18,18 @@ import (
 // name is a top-level declaration. A method counts as a part of its type.
 type name struct{ dir, identifier string }
 
+// mention is a declaration that has another one's identifier.
+type mention struct {
+	by     name
+	inTest bool
+}
+
 // graph holds which declarations of a module mention which others.
 type graph struct {
-	users map[name][]name
-	tests map[name]bool
+	users map[name][]mention
+	// testOnly says for each declaration whether only test files have it.
+	testOnly map[name]bool
+	tests    map[name]bool
 	// tagged are the declarations in files whose build constraint has the tag.
 	tagged []name
 	// packages are by directory.
@@ -33,7 +41,7 @@ var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 func load(root, tag string) (*graph, error) {
 	ctx := build.Default
 	ctx.CgoEnabled, ctx.BuildTags = true, []string{"synctests", tag}
-	g := &graph{users: map[name][]name{}, tests: map[name]bool{}, packages: map[string]*pkg{}}
+	g := &graph{users: map[name][]mention{}, testOnly: map[name]bool{}, tests: map[name]bool{}, packages: map[string]*pkg{}}
 	constraint := regexp.MustCompile(`(?m)^//go:build .*\b` + tag + `\b`)
 	return g, fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || file == "." {
@@ -66,12 +74,16 @@ func (g *graph) add(file string, source []byte, tagged bool) error {
 		g.packages[dir] = &pkg{}
 	}
 	g.packages[dir].add(file, parsed)
+	inTest := strings.HasSuffix(file, "_test.go")
 	for identifier, node := range declarations(parsed) {
 		user := name{dir, identifier}
+		if _, known := g.testOnly[user]; !known || !inTest {
+			g.testOnly[user] = inTest
+		}
 		if tagged {
 			g.tagged = append(g.tagged, user)
 		}
-		if strings.HasSuffix(file, "_test.go") && testName.MatchString(identifier) && identifier != "TestMain" {
+		if inTest && testName.MatchString(identifier) && identifier != "TestMain" {
 			g.tests[user] = true
 		}
 		var visit func(ast.Node) bool
@@ -88,7 +100,7 @@ func (g *graph) add(file string, source []byte, tagged bool) error {
 			default:
 				return true
 			}
-			g.users[used] = append(g.users[used], user)
+			g.users[used] = append(g.users[used], mention{user, inTest})
 			return false
 		}
 		ast.Inspect(node, visit)
@@ -155,10 +167,18 @@ func owner(f *ast.FuncDecl) string {
 func (g *graph) testsThatUse(declarations []name) (tests []name) {
 	seen := map[name]bool{}
 	for queue := slices.Clone(declarations); len(queue) > 0; queue = queue[1:] {
-		if next := queue[0]; !seen[next] {
-			seen[next], queue = true, append(queue, g.users[next]...)
-			if g.tests[next] {
-				tests = append(tests, next)
+		next := queue[0]
+		if seen[next] {
+			continue
+		}
+		seen[next] = true
+		if g.tests[next] {
+			tests = append(tests, next)
+		}
+		for _, m := range g.users[next] {
+			// Other files cannot see a test's helper, so there its name is that of a method or a variable.
+			if m.inTest || !g.testOnly[next] {
+				queue = append(queue, m.by)
 			}
 		}
 	}

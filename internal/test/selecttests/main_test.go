@@ -20,7 +20,8 @@ func TestSelection(t *testing.T) {
 			type Scene[T any] struct{}
 			func (*Scene[T]) Start() { servers.Real() }
 			func New() *Scene[int] { return nil }
-			func Fake() { servers.StandIn() }`,
+			func Fake() { each := servers.StandIn; each() }`,
+		"helper/helper_test.go": "package helper\nfunc each() { New() }",
 		"a/a_test.go": `package a_test
 			import "` + module + `/helper"
 			var cases = []func(){func() { helper.New().Start() }}
