@@ -63,7 +63,7 @@ func TestProblemsOfGateways(t *testing.T) {
 }
 
 func TestLostStartIsFoundWithoutAReader(t *testing.T) {
-	eachSite(t, purgingVersions, func(t *testing.T, s *site) {
+	eachFakeSite(t, purgingVersions, func(t *testing.T, s *site) {
 		s.populate()
 		time.Sleep(time.Minute)
 		require.Empty(t, s.controller.clusterProblems())

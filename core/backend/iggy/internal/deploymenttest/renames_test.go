@@ -33,17 +33,31 @@ func eachSite(t *testing.T, versions []iggytest.Version, test func(*testing.T, *
 	t.Helper()
 	for _, mode := range []sim.Mode{sim.Single, sim.Active} {
 		t.Run(string(mode), func(t *testing.T) {
-			eachOf(t, versions, func(t *testing.T, c *cluster) {
-				s := &site{cluster: c, native: c.Native(), controller: c.add()}
-				s.leader, s.p = s.controller, s.controller.create("t", 2, "max.message.bytes", "5000")[1]
-				if mode == sim.Active {
-					s.leader = c.add()
-					s.leader.take(s.p)
-				}
-				test(t, s)
-			}, func(s *sim.Spec) { s.Mode = mode })
+			eachOf(t, versions, func(t *testing.T, c *cluster) { test(t, newSite(c, mode)) }, func(s *sim.Spec) { s.Mode = mode })
 		})
 	}
+}
+
+// eachFakeSite is eachSite for a test that controls the fake server.
+func eachFakeSite(t *testing.T, versions []iggytest.Version, test func(*testing.T, *site)) {
+	t.Helper()
+	for _, mode := range []sim.Mode{sim.Single, sim.Active} {
+		for _, version := range versions {
+			t.Run(string(mode)+"/"+string(version), func(t *testing.T) {
+				simulate(t, func(t *testing.T, c *cluster) { test(t, newSite(c, mode)) }, on(version), func(s *sim.Spec) { s.Mode = mode })
+			})
+		}
+	}
+}
+
+func newSite(c *cluster, mode sim.Mode) *site {
+	s := &site{cluster: c, native: c.Native(), controller: c.add()}
+	s.leader, s.p = s.controller, s.controller.create("t", 2, "max.message.bytes", "5000")[1]
+	if mode == sim.Active {
+		s.leader = c.add()
+		s.leader.take(s.p)
+	}
+	return s
 }
 
 var (
