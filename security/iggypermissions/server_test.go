@@ -1,6 +1,7 @@
 package iggypermissions
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -142,7 +143,7 @@ func TestTheServerDecidesTheSame(t *testing.T) {
 			stream, topic = int(place.Stream), int(place.Topic)
 		}
 	}
-	root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, s)
+	root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, fixedPlaces{s, at})
 	n := 0
 	for name, permissions := range permissionsOf(stream, topic) {
 		n++
@@ -160,6 +161,15 @@ func TestTheServerDecidesTheSame(t *testing.T) {
 		}
 	}
 }
+
+// fixedPlaces keeps the places that a store has reported once. A list of topics that the store
+// reads in the middle of mayDelete lacks that topic, and is cached for a second.
+type fixedPlaces struct {
+	*iggy.Store
+	at iggy.Places
+}
+
+func (s fixedPlaces) Places(context.Context) (iggy.Places, error) { return s.at, nil }
 
 // native is a user that makes requests with Iggy's own protocol.
 type native struct {
