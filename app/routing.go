@@ -14,23 +14,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/internal/common/pod"
 	"github.com/iggykafka/gateway/internal/common/relay"
+	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // withRouting adds what leads the clients of a shared address to a gateway that serves: a pod's notice
 // before it shuts down, and a standby's relay. Call stop after the gateway has stopped.
 func withRouting(ctx context.Context, p program, c Config, log *zap.Logger) (routed program, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	podIP := pod.IP(p.environ)
+	podIP := config.Getenv(p.environ, pod.IPVariable)
 	if podIP != "" {
 		departure := new(pod.Departure)
 		p.signals = departure.Delay(ctx, p.signals)
 		p.modules = []fx.Option{fx.Options(p.modules...), fx.Supply(departure)}
 	}
-	config := relayConfig(c, podIP)
-	if len(config.Listeners) == 0 {
+	relayed := relayConfig(c, podIP)
+	if len(relayed.Listeners) == 0 {
 		return p, cancel
 	}
-	r, err := relay.Open(ctx, config, log.Named("relay"))
+	r, err := relay.Open(ctx, relayed, log.Named("relay"))
 	if err != nil {
 		log.Warn("standbys will refuse connections, because the port for relaying them is not available", zap.Error(err))
 		return p, cancel

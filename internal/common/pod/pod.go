@@ -5,30 +5,19 @@ import (
 	"context"
 	"net/http"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// ipVariable is set by the chart. It is no configuration key, because the chart also runs the
+	// IPVariable is set by the chart, to the pod's address. It is no configuration key, because the chart also runs the
 	// images of earlier releases, which refuse a key that they do not know.
-	ipVariable = "GATEWAY_POD_IP"
+	IPVariable = "GATEWAY_POD_IP"
 	// RelayPort is where standbys reach the active gateway. The chart's NetworkPolicy opens it.
 	RelayPort = "9646"
 	// Notice is the time for three of the chart's readiness probes, and for the nodes to update their routes.
 	Notice = 6 * time.Second
 )
-
-// IP returns the pod's address, or "" if the chart has not started the gateway.
-func IP(environ []string) string {
-	for _, variable := range environ {
-		if ip, ok := strings.CutPrefix(variable, ipVariable+"="); ok {
-			return ip
-		}
-	}
-	return ""
-}
 
 // Departure takes a pod out of its Services before the gateway shuts down.
 //
