@@ -40,6 +40,7 @@ type Driver struct {
 	emptyLogs  emptyLogs
 	checks     sessionBudget // of passwords
 	settler    pool.Settler
+	stalls     *stallReporter
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
 	// surprises limits the log lines about responses that the driver cannot interpret.
@@ -58,6 +59,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics}
 	d.prober = newProber(cfg.Connections.Poll)
 	d.settler = pool.Settler{Timeout: 2 * cfg.RequestTimeout, Log: d.log}
+	d.stalls = newStallReporter(d.log, electionTimeouts*cfg.RequestTimeout)
 	d.logs.topics, d.routes.topics = map[driver.Topic]replicatedTopic{}, map[driver.Topic]*topicRoutes{}
 	d.lists.streams, d.emptyLogs.topics = map[string][]iggcon.Topic{}, map[driver.Topic]map[uint32]emptyLog{}
 	d.dialect, d.version = codec.V09, server09{d}

@@ -96,14 +96,17 @@ func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([
 
 // attempt sends a request to one node.
 func (d *Driver) attempt(ctx context.Context, n *cluster.Node, target partition, r node.Request) ([]byte, error) {
+	var payload []byte
 	response, err := n.Do(ctx, r)
-	if err != nil {
-		if lost, ok := errors.AsType[*pool.LostError](err); ok {
-			return nil, d.unanswered(target, lost)
-		}
-		return nil, err
+	if err == nil {
+		payload, err = d.interpret(target, r, response)
+	} else if lost, ok := errors.AsType[*pool.LostError](err); ok {
+		err = d.unanswered(target, lost)
 	}
-	return d.interpret(target, r, response)
+	if d.nodes.Replicated() && target != metadata && r.Command.Operation != frame.Read {
+		d.stalls.observe(target, &d.logs.get(target).stall, n.Address(), err)
+	}
+	return payload, err
 }
 
 // interpret returns the payload of a response, or its error as package driver describes it.

@@ -14,6 +14,7 @@ type replicatedLog struct {
 	// readable is the generation in which a send was last read back, or the topic was created.
 	readable atomic.Uint64
 	route    cluster.Route
+	stall    stall
 	// barrier holds a token while a barrier is in progress.
 	barrier chan struct{}
 	// created is when this driver created the topic, or zero.

@@ -1,0 +1,97 @@
+package vsr
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+)
+
+// A partition of a cluster can stop committing while all nodes respond. In 0.9.0-edge.5, the primary
+// passes a write to the next node, which passes it on. A node that returns after being cut off drops
+// the write, and forces an election. The backups then adopt the write's number without its data, and
+// drop every retransmission as out of order.
+//
+// No client can foresee that election or start another one, so an operator has to restart the
+// partition's primary. That need not be the metadata leader, and Iggy does not name it. The driver can,
+// because only the primary accepts writes.
+
+// stallLogInterval is the least time between two log lines about one node.
+const stallLogInterval = time.Minute
+
+// stall is a partition's writes since its last commit that one node has left uncommitted.
+type stall struct {
+	mu    sync.Mutex
+	node  string
+	since time.Time
+}
+
+// extend records such a write, and returns the time since the first.
+func (s *stall) extend(node string, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.node != node {
+		s.node, s.since = node, now
+	}
+	return now.Sub(s.since)
+}
+
+// end records a commit.
+func (s *stall) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.node = ""
+}
+
+// stallReporter logs the nodes whose stalls outlast an election. It is safe for concurrent use.
+type stallReporter struct {
+	log      *zap.Logger
+	election time.Duration
+
+	mu       sync.Mutex
+	loggedAt map[string]time.Time // by node
+}
+
+func newStallReporter(log *zap.Logger, election time.Duration) *stallReporter {
+	return &stallReporter{log: log, election: election, loggedAt: map[string]time.Time{}}
+}
+
+// observe takes the result of a write that a node has got for a partition.
+func (r *stallReporter) observe(p partition, s *stall, node string, result error) {
+	if result == nil {
+		s.end()
+		return
+	}
+	if !isUncommitted(result) {
+		return
+	}
+	now := time.Now()
+	lasted := s.extend(node, now)
+	if lasted < r.election || !r.allow(node, now) {
+		return
+	}
+	r.log.Error("an Iggy node accepts a partition's writes, but does not commit them; see \"Restart a stalled Iggy node\" in docs/troubleshooting/recovery.md",
+		zap.String("address", node), zap.String("stream", p.topic.Stream), zap.String("topic", p.topic.Name), zap.Uint32("partition", p.id),
+		zap.Duration("for", lasted.Round(time.Second)))
+}
+
+// allow limits the log lines about a node, which can have thousands of stalled partitions.
+func (r *stallReporter) allow(node string, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.loggedAt[node]) < stallLogInterval {
+		return false
+	}
+	r.loggedAt[node] = now
+	return true
+}
+
+// isUncommitted reports whether the driver or the node has given up waiting for the commit of a write.
+func isUncommitted(err error) bool {
+	u := driver.AsUnanswered(err)
+	return u != nil && (errors.Is(u.Cause, driver.ErrTimeout) || driver.Code(u.Cause) == codec.NotCommitted)
+}
