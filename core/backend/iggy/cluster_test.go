@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -17,6 +18,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/backendtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/test/tier"
 )
@@ -144,12 +147,15 @@ type clustered struct {
 	metrics *prometheus.Registry
 }
 
-func newClustered(t *testing.T) clustered {
+func newClustered(t *testing.T, change ...func(*Config)) clustered {
 	t.Parallel()
 	core, logs := observer.New(zap.WarnLevel)
 	c := clustered{t: t, cluster: iggytest.FakeCluster(t), logs: logs, metrics: prometheus.NewRegistry()}
 	cfg := configFor(seeds{address: c.cluster.Address()})
 	cfg.CacheBytes, cfg.MaxBackoff = 0, 50*time.Millisecond
+	for _, f := range change {
+		f(&cfg)
+	}
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(t, err)
 	c.Store = New(cfg, catalog, Options{Log: zap.New(core), Metrics: c.metrics, skipChecks: true, commitTimeout: soon})
@@ -217,6 +223,26 @@ kafka_gateway_iggy_cluster_leader_changes_total 1
 	require.ErrorIs(t, appendWithin(t, c.Store, c.p, by(1, 3, "d"), soon).Err, backend.ErrUnavailable)
 	c.cluster.Nodes()[2].Start()
 	c.produce(3, "d")
+}
+
+func TestStoreIsUnhealthyWhileAClusterDoesNotRenewItsLease(t *testing.T) {
+	const notCommitted = 57
+	c := newClustered(t, func(cfg *Config) { cfg.LeaseTime = minLeaseTime })
+	c.produce(0, "a")
+
+	stall := c.cluster.Storage.Inject(standintest.Fault{
+		Code: wiretest.SendMessages, Stream: c.cfg.InternalStream, Times: -1, Kind: standintest.Refuse, Status: notCommitted,
+	})
+	<-stall.Struck()
+	require.EventuallyWithT(t, func(check *assert.CollectT) {
+		require.ErrorContains(check, c.Healthy(t.Context()), "the lease cannot be renewed")
+	}, soon, 10*time.Millisecond)
+	require.ErrorIs(t, appendWithin(t, c.Store, c.p, by(1, 1, "b"), soon).Err, backend.ErrUnavailable)
+
+	stall.Release()
+	require.Eventually(t, func() bool { return c.Healthy(t.Context()) == nil }, soon, 10*time.Millisecond)
+	c.produce(1, "b")
+	require.Equal(t, []string{"a", "b"}, c.values())
 }
 
 func TestShrunkLogInAClusterIsReported(t *testing.T) {

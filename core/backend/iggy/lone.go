@@ -101,6 +101,22 @@ func (l *lone) failure() error {
 	return nil
 }
 
+// ready fails while a timed lease cannot be renewed, because every send and poll is refused then. Only
+// a gateway with standbys gives such a lease up. A server that is down is left to Store.Healthy.
+func (l *lone) ready() error {
+	if !l.acquiredJournal() || l.timedLease() == 0 || !l.server.Up() {
+		return nil
+	}
+	own, ok := l.journal.(*journal.Journal)
+	if !ok {
+		return nil
+	}
+	if err := own.Lapsed(); err != nil {
+		return fmt.Errorf("the lease cannot be renewed: %w", err)
+	}
+	return nil
+}
+
 func (l *lone) acquiredJournal() bool { return l.lost.Load() != nil }
 
 func (l *lone) holdsJournal() bool { return l.lost.Load() != nil && !l.leaseLost() }
@@ -114,7 +130,6 @@ func (l *lone) close() error {
 
 // There is no other gateway to wait for, or to give partitions to.
 
-func (*lone) ready() error                                                { return nil }
 func (*lone) Sync(context.Context) error                                  { return nil }
 func (*lone) reassign(context.Context, map[backend.Partition]int32) error { return nil }
 

@@ -40,7 +40,7 @@ type mode interface {
 	open(context.Context) (parts, error)
 	// failure returns why an open gateway may not serve any more, or nil. It is cheap.
 	failure() error
-	// ready returns why a gateway that serves gets no clients or partitions, or nil.
+	// ready returns why an open gateway is of no use to clients for now, or nil.
 	ready() error
 	// Sync returns when the parts show every change that the journal had at the time of the call.
 	Sync(context.Context) error

@@ -31,6 +31,15 @@ func (j *Journal) Confirmed() bool { return j.holder.held.Confirmed() && j.Err()
 // Awaitable reports whether Current would return nil or wait for a renewal.
 func (j *Journal) Awaitable() bool { return j.holder.held.Awaitable() && j.Err() == nil }
 
+// Lapsed returns an error while the lease has run out, and its renewal waits for the server. Current
+// then fails at once. Lapsed sends no request.
+func (j *Journal) Lapsed() error {
+	if j.holder.held.Lasts() {
+		return nil
+	}
+	return j.queue.stall()
+}
+
 // expired reports whether an open journal with Options.Standby has outlived its lease, and
 // ends the journal then. An owner that cannot reach the server cannot learn of its successor,
 // so it has to assume one.

@@ -189,6 +189,16 @@ func (q *commitQueue) unwatch() {
 	q.refusal = nil
 }
 
+// stall returns the error with which a stalled queue rejects commits, or nil.
+func (q *commitQueue) stall() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.stalled {
+		return nil
+	}
+	return q.stallError()
+}
+
 // noteRefusal takes the cause of a stall that may follow.
 func (q *commitQueue) noteRefusal(err error) {
 	q.mu.Lock()

@@ -100,6 +100,29 @@ func TestLeaseOutlastsACutOnASlowDisk(t *testing.T) {
 	})
 }
 
+func TestLeaseLapsesOnAHangingDiskButNotOnASlowOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		j, disk := openOnDisk(t, newFakeServer(), withGrace, func(o *Options) { o.Standby = false })
+		disk.delay.Store(int64(slowWriteTime))
+		for range 1000 {
+			time.Sleep(slowWriteTime / 10)
+			require.NoError(t, j.Lapsed())
+		}
+
+		disk.delay.Store(int64(time.Hour))
+		time.Sleep(time.Hour / 2)
+		require.ErrorIs(t, j.Lapsed(), errStalled)
+		require.ErrorIs(t, j.Current(t.Context()), errStalled)
+
+		disk.delay.Store(0)
+		time.Sleep(time.Hour / 2)
+		time.Sleep(testLease)
+		require.NoError(t, j.Lapsed())
+		require.NoError(t, j.Close())
+	})
+}
+
 // stagingDisk takes five writes for a creation.
 type stagingDisk struct{ *slowDisk }
 
