@@ -26,7 +26,7 @@ import (
 // the driver then waits on one of the four permanent connections for polls. The other servers do the work
 // during the request, which occupies one of the two admin connections that there are by default.
 func permitsFor(caps driver.Capabilities) int64 {
-	if caps.Protocol == driver.Protocol09 {
+	if caps.BackgroundPartitions {
 		return 3
 	}
 	return 1

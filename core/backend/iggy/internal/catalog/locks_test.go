@@ -49,7 +49,7 @@ func (s heldServer) DeleteStream(context.Context, string) error { return <-s.res
 func (f *fakes) holdChanges(protocol driver.Protocol) (results chan<- error) {
 	server := heldServer{f.deps.Server, make(chan error)}
 	f.deps.Server = server
-	f.caps.Protocol = protocol
+	f.caps.BackgroundPartitions = protocol == driver.Protocol09
 	f.permits = semaphore.NewWeighted(permitsFor(f.caps))
 	return server.results
 }

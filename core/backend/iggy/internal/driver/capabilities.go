@@ -45,6 +45,8 @@ type Capabilities struct {
 	RetentionFaults bool
 	// StagedCreation is true if CreateTopic takes several writes, and a temporary name (see IsStaged).
 	StagedCreation bool
+	// BackgroundPartitions is true if the server builds and removes partitions after it has responded.
+	BackgroundPartitions bool
 
 	Cluster      Cluster
 	Barrier      Barrier

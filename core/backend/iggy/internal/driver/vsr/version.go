@@ -33,6 +33,7 @@ type server09 struct{ *Driver }
 
 func (d server09) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TestedVersions = driver.Protocol09, []string{"0.9.0-edge.5"}
+	caps.BackgroundPartitions = true
 	if !d.nodes.Replicated() { // each node of a cluster lists only its own clients
 		caps.Peers = peers{d.nodes.Nodes()[0], d}
 	}
