@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
@@ -96,6 +97,19 @@ func TestRefusedRepetitionProvesNothingOn09(t *testing.T) {
 		require.Equal(t, 1, refusal.Hits())
 		refusal.Release()
 	}
+}
+
+// The server defers a metadata write while it commits another, such as a login.
+func TestDeferredBarrierConfirmsTheLeaderOn09(t *testing.T) {
+	f, server := fake(t, iggytest.V09)
+	confirmAfterDeferral := func(result ierror.Code) error {
+		server.Inject(standintest.Fault{Code: wiretest.DeleteToken, Kind: standintest.Refuse, Status: uint32(codec.NotCommitted)})
+		server.Inject(standintest.Fault{Code: wiretest.DeleteToken, Kind: standintest.Refuse, Status: uint32(result)})
+		_, err := f.confirmLeader(t.Context())
+		return err
+	}
+	require.NoError(t, confirmAfterDeferral(ierror.ResourceNotFoundCode))
+	require.ErrorIs(t, confirmAfterDeferral(codec.NotAccepted), backend.ErrUnavailable, "a node that no longer leads confirms nothing")
 }
 
 func TestDurability(t *testing.T) {

@@ -143,6 +143,12 @@ func (r Response) finality(dialect codec.Dialect) error {
 	return nil
 }
 
+// notFound reports whether a write was rejected because its object does not exist.
+func (r Response) notFound() bool {
+	_, err := r.Result()
+	return driver.Code(err) == ierror.ResourceNotFoundCode
+}
+
 // ErrPending means that the server may still complete a metadata write. Server 0.9 says so while it
 // commits another, and server 0.10 to every deletion, which waits for the affected partitions.
 var ErrPending = errors.New("the Iggy server has not completed the request yet")
@@ -183,6 +189,8 @@ func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, 
 		switch err := Response(response).finality(p.dialect); {
 		case errors.Is(err, ErrPending):
 			return pool.Pending, err
+		case r.Name == NameBarrier && Response(response).notFound(): // the expected result, which follows a commit
+			return pool.Answered, nil
 		case err != nil && response.Repeated: // the refusal of a repetition does not undo the first request
 			return pool.Undecided, err
 		}
