@@ -25,6 +25,7 @@ type Node struct {
 	partitionsSince time.Time
 	// wasLeader and wasPrimary are what a node that is cut off believes itself to be.
 	wasLeader, wasPrimary bool
+	uncommitted           uncommitted
 }
 
 // Address is host:port.
@@ -60,6 +61,11 @@ func (n *Node) change(apply func()) {
 	apply()
 	if n.connected() {
 		n.applyDeletions(horizon)
+	}
+	for _, other := range c.nodes {
+		if other.listener == nil || other.connected() && c.hasQuorum() {
+			clear(other.uncommitted)
+		}
 	}
 	c.changed.Broadcast()
 }

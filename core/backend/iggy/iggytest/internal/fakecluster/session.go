@@ -157,6 +157,9 @@ func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 		}
 	}
 	if refusal, ok := s.admit(c.primary, n.wasPrimary); !ok {
+		if refusal == nil && r.Code == wiretest.SendMessages {
+			n.uncommitted.add(r)
+		}
 		return refusal
 	}
 	if r.Code != wiretest.SendMessages {
@@ -196,7 +199,11 @@ func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 		if !c.history.hasTopic(n, target(r)) {
 			return &vsrtest.Reply{Status: topicNotFound}
 		}
-		return s.poll(r, target(r), r.Body)
+		reply := s.poll(r, target(r), r.Body)
+		if reply != nil && reply.Status == 0 {
+			reply.Body = n.uncommitted.show(r, reply.Body)
+		}
+		return reply
 	}
 	reply := s.forward(r)
 	if reply == nil || reply.Status != 0 {

@@ -40,7 +40,7 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 	log := d.logs.get(p)
 	for synced := false; ; synced = true {
 		known := log.knownEnd()
-		polled, err := d.pollChecked(ctx, p, from, count)
+		polled, err := d.version.pollCommitted(ctx, p, from, count)
 		switch {
 		case isMissingPartition(err):
 			// The node may not have applied the creation yet.
@@ -179,14 +179,19 @@ func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint
 
 // polledEnd returns the log end offset that a poll at one node shows, or 0 if it shows no message.
 func (d *Driver) polledEnd(ctx context.Context, n *cluster.Node, p partition, in frame.Context, from uint64) (uint64, error) {
-	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(from), 1)
-	poll.Command.Context = in
-	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
-	polled, err := decoded(d, body, err, func(body []byte) (driver.Polled, error) { return d.dialect.DecodePolled(nil, body) }, nil)
+	polled, err := d.pollAt(ctx, n, p, in, iggcon.OffsetPollingStrategy(from), 1)
 	if err != nil || polled.Current == 0 && len(polled.Messages) == 0 {
 		return 0, err
 	}
 	return polled.Current + 1, nil
+}
+
+// pollAt polls one node, and checks nothing.
+func (d *Driver) pollAt(ctx context.Context, n *cluster.Node, p partition, in frame.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count)
+	poll.Command.Context = in
+	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.pollLane(p.topic, from), Name: pool.NamePoll})
+	return decoded(d, body, err, func(body []byte) (driver.Polled, error) { return d.dialect.DecodePolled(nil, body) }, nil)
 }
 
 // sizeAt returns one node's statistics of a log. They are zero if it lacks the partition.

@@ -51,6 +51,7 @@
 //     which the primary shows all earlier writes.
 //   - A poll: It must reach the highest offset that the gateway knows. Otherwise the gateway sends a barrier
 //     and polls again.
+//   - The only message of a partition, on Iggy 0.9: The statistics of the same node must count it.
 //   - An empty partition, on Iggy 0.9: It has no barrier, so all nodes must report it empty. A lost node stops
 //     counting after four times iggy.request_timeout, if enough are left for an election.
 //   - A missing topic or user, a changed list of topics, or a password: It is read from a node that has just

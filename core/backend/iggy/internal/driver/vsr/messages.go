@@ -99,7 +99,7 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
-	case driver.Unreadable(err), driver.Code(err) == ierror.CannotReadMessageCode: // readers would skip it, but this server has no torn writes
+	case isUnreadable(err): // readers would skip it, but this server has no torn writes
 		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
 		return driver.Polled{}, err
@@ -108,6 +108,10 @@ func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.Polli
 	}
 	d.emptyLogs.observe(p, polled)
 	return polled, nil
+}
+
+func isUnreadable(err error) bool {
+	return driver.Unreadable(err) || driver.Code(err) == ierror.CannotReadMessageCode
 }
 
 func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {

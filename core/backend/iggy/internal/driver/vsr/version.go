@@ -3,6 +3,8 @@ package vsr
 import (
 	"context"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
@@ -15,6 +17,8 @@ type version interface {
 	capabilities(*driver.Capabilities)
 	// exchangeWith is Driver.exchange for a partition.
 	exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error)
+	// pollCommitted is Driver.pollChecked for a cluster. It may be stale, but has no message that an election can drop.
+	pollCommitted(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
 	// committedEnd sends a barrier to a partition, and returns its log end offset.
 	committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error)
 	// recoverChange returns the result of a metadata write whose connection broke, if the
