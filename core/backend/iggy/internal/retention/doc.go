@@ -11,7 +11,8 @@
 // records beyond a limit. It stores that offset in the journal, and uses the higher of its own and Iggy's.
 // retention.bytes may keep a sixteenth of the limit and one record more. A log is not polled for its age while
 // its topic, or the first message that a poll has shown, is younger than the limit. After a start or a change,
-// oversized partitions are measured at 128 MiB every 2 s.
+// oversized partitions are measured at 128 MiB every 2 s. Iggy does not read a partition's counters atomically, so
+// in rare cases retention.bytes is off by one send, in either direction.
 //
 // # Iggy's cleaner
 //
