@@ -239,6 +239,17 @@ func TestStoreIsUnhealthyWhileAClusterDoesNotRenewItsLease(t *testing.T) {
 	}, soon, 10*time.Millisecond)
 	require.ErrorIs(t, appendWithin(t, c.Store, c.p, by(1, 1, "b"), soon).Err, backend.ErrUnavailable)
 
+	majority := c.cluster.Nodes()[:2] // with the primary, which would otherwise hold a write for the request timeout
+	for _, n := range majority {
+		n.Kill()
+	}
+	require.EventuallyWithT(t, func(check *assert.CollectT) {
+		require.ErrorContains(check, c.Healthy(t.Context()), "no connection to a quorum", "that reason is more precise")
+	}, soon, 10*time.Millisecond)
+
+	for _, n := range majority {
+		n.Start()
+	}
 	stall.Release()
 	require.Eventually(t, func() bool { return c.Healthy(t.Context()) == nil }, soon, 10*time.Millisecond)
 	c.produce(1, "b")

@@ -20,23 +20,29 @@ import (
 // partition's primary. That need not be the metadata leader, and Iggy does not name it. The driver can,
 // because only the primary accepts writes.
 
-// stallLogInterval is the least time between two log lines about one node.
-const stallLogInterval = time.Minute
+const (
+	// stallLogInterval is the least time between two log lines about one node.
+	stallLogInterval = time.Minute
+	// stallExpiry is the pause between two writes after which the second begins a new stall. Callers
+	// keep retrying during one, so another gateway has led the partition, or it was idle.
+	stallExpiry = 15 * time.Minute
+)
 
 // stall is a partition's writes since its last commit that one node has left uncommitted.
 type stall struct {
-	mu    sync.Mutex
-	node  string
-	since time.Time
+	mu            sync.Mutex
+	node          string
+	since, latest time.Time
 }
 
 // extend records such a write, and returns the time since the first.
 func (s *stall) extend(node string, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.node != node {
+	if s.node != node || now.Sub(s.latest) >= stallExpiry {
 		s.node, s.since = node, now
 	}
+	s.latest = now
 	return now.Sub(s.since)
 }
 

@@ -47,6 +47,7 @@ func TestWhichStallsAreLogged(t *testing.T) {
 		"the backups refuse":        {[]write{{0, "b", refused}, {election, "a", timeout}}, []string{"a"}},
 		"another node commits":      {[]write{{0, "b", nil}, {election, "a", timeout}}, nil},
 		"the primary has moved":     {[]write{{election, "b", timeout}}, nil},
+		"two separate timeouts":     {[]write{{stallExpiry, "a", timeout}}, nil},
 		"the node is down":          {[]write{{election, "a", closed}, {election, "a", unsent}}, nil},
 		"one line a minute":         {[]write{{election, "a", timeout}, {time.Minute - 1, "a", timeout}, {1, "a", timeout}}, []string{"a", "a"}},
 		"the next node stalls, too": {[]write{{election, "a", timeout}, {0, "b", timeout}, {election, "b", timeout}}, []string{"a", "b"}},
