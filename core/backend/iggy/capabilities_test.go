@@ -9,6 +9,8 @@ import (
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 )
 
+//go:generate go test -run ^TestDriverCapabilitiesInEffect -update .
+
 // inEffect names the flags and optional interfaces that the store's driver has.
 func (b *box) inEffect() string {
 	var names []string

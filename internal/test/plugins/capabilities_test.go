@@ -28,6 +28,8 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
+//go:generate go test -run ^TestCapabilitiesInEffect -update .
+
 // wiring is the parts of a gateway that have optional capabilities.
 type wiring struct {
 	fx.In
