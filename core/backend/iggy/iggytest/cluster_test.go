@@ -1,7 +1,7 @@
 package iggytest
 
 import (
-	"fmt"
+	"errors"
 	"testing"
 	"time"
 
@@ -29,7 +29,7 @@ func TestClusterReplacesItsLeader(t *testing.T) {
 
 // awaitReplicated creates a stream, waits until every node has it, and returns the leader. The 0.9
 // prerelease stops committing if its leader fails while only one other node has the last write.
-// Closing a connection is a write too, so these stay open.
+// Closing a connection is a write too, so these stay open, and Cluster.Leader, which closes its own, is not called.
 func awaitReplicated(t *testing.T, c Cluster, stream string) (leader int) {
 	var conns []*vsrtest.Conn
 	for _, n := range c.Nodes() {
@@ -43,14 +43,16 @@ func awaitReplicated(t *testing.T, c Cluster, stream string) (leader int) {
 	}
 	// On a busy machine, an election can begin at any time.
 	roster{t: t}.await("accepts no write", func() error {
-		leader = c.Leader()
-		reply, err := conns[leader].Call(wiretest.CreateStream, wiretest.String8(nil, stream))
-		require.NoError(t, err)
-		if reply.Status == notAccepted {
-			return fmt.Errorf("node %d does not lead", leader)
+		for i, conn := range conns {
+			reply, err := conn.Call(wiretest.CreateStream, wiretest.String8(nil, stream))
+			require.NoError(t, err)
+			if reply.Status != notAccepted {
+				require.Zero(t, reply.Status)
+				leader = i
+				return nil
+			}
 		}
-		require.Zero(t, reply.Status)
-		return nil
+		return errors.New("no node leads")
 	})
 	for i, conn := range conns {
 		require.Eventually(t, func() bool {
