@@ -29,8 +29,8 @@ func testFullDisk(t *testing.T, iggy iggytest.DiskServer) {
 				return err != nil && strings.Contains(out, `"subject": "`+once+`/0"`)
 			})
 		}
-		iggy.FreeDisk()
 		iggy.Kill()
+		iggy.FreeDisk()
 		if real, ok := iggy.(*iggytest.Process); ok {
 			out, err := exec.Command("../../scripts/repair-iggy-0.9.sh", real.Data()).CombinedOutput()
 			require.NoError(t, err, "%s", out)

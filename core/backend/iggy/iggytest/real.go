@@ -3,6 +3,7 @@ package iggytest
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -144,7 +145,20 @@ func (p *Process) Pid() int {
 	return p.run.process.Pid
 }
 
-func (p *Process) Kill()   { p.t.Helper(); p.must(p.kill()) }
+// Kill fails the test if the server has ended by itself, unless its disk is full. The 0.9 prerelease
+// panics then, after which it usually hangs, and sometimes dies.
+func (p *Process) Kill() {
+	p.t.Helper()
+	_, err := os.Stat(p.filler())
+	diskFull := err == nil
+	err = p.kill()
+	if diskFull && errors.Is(err, os.ErrProcessDone) {
+		p.t.Log(err)
+		return
+	}
+	p.must(err)
+}
+
 func (p *Process) Stop()   { p.t.Helper(); p.must(p.stop()) }
 func (p *Process) Start()  { p.t.Helper(); p.must(p.start()) }
 func (p *Process) Pause()  { p.t.Helper(); p.must(p.pause()) }
