@@ -31,14 +31,14 @@ func (d *Driver) Pinned(ctx context.Context, t driver.Topic, id uint32) (uint64,
 	}
 	p := partition{t, id}
 	body, err := d.exchange(ctx, p, pinRequest(p))
-	return d.decodePin(id, body, err)
+	return decodePin(d, id, body, err)
 }
 
 func pinRequest(p partition) node.Request {
 	return node.Request{Request: codec.GetConsumerOffset(pinConsumer, p.topic.Stream, p.topic.Name, p.id), Lane: pool.Admin, Name: pool.NameGetOffset}
 }
 
-func (d *Driver) decodePin(id uint32, body []byte, err error) (uint64, bool, error) {
+func decodePin(d *Driver, id uint32, body []byte, err error) (uint64, bool, error) {
 	if err != nil || len(body) == 0 {
 		return 0, false, err
 	}
@@ -56,7 +56,7 @@ func (d *Driver) Pins(ctx context.Context, t driver.Topic, id uint32, _ uint64) 
 		r := logstart.Replica{Node: n.Address()}
 		if n.Reachable() {
 			body, err := d.attempt(ctx, n, p, pinRequest(p))
-			r.Offset, r.Stored, err = d.decodePin(id, body, err)
+			r.Offset, r.Stored, err = decodePin(d, id, body, err)
 			r.Known = err == nil
 		}
 		replicas = append(replicas, r)
