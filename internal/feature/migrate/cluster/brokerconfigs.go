@@ -17,19 +17,23 @@ type BrokerConfigs struct {
 	Description
 }
 
-// DescribeBrokers returns the named configs of some brokers, in the order of their IDs. Each broker knows only
-// its own, so it asks all at once. It retries, and its error is fatal.
+// DescribeBrokers returns the named configs of a cluster's brokers, in the order of their IDs. Each broker knows only
+// its own, so it asks all at once. It retries as [Cluster.RetryBrokers] does, and its error is fatal.
 func (c *Cluster) DescribeBrokers(ctx context.Context, ids []int32, names []string) ([]BrokerConfigs, error) {
-	all := make([]BrokerConfigs, len(ids))
-	err := c.Retry(ctx, func() (err error) {
+	var all []BrokerConfigs
+	last := map[int32]BrokerConfigs{}
+	err := c.RetryBrokers(ctx, ids, func(ids []int32) (err error) {
+		all = make([]BrokerConfigs, len(ids))
 		var asking sync.WaitGroup
 		for i, id := range slices.Sorted(slices.Values(ids)) {
+			all[i] = last[id]
 			if all[i].Configs == nil {
 				asking.Go(func() { all[i] = BrokerConfigs{id, c.describeBroker(ctx, id, names)} })
 			}
 		}
 		asking.Wait()
 		for _, b := range all {
+			last[b.ID] = b
 			err = cmp.Or(err, b.Err)
 		}
 		return err

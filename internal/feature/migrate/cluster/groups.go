@@ -19,17 +19,9 @@ import (
 // ListGroups returns the groups that some brokers coordinate. With an error, it returns those of
 // the brokers that have responded. It retries.
 func (c *Cluster) ListGroups(ctx context.Context, m Metadata) (listed kadm.ListedGroups, err error) {
-	first := true
-	err = c.Retry(ctx, func() (failed error) {
-		if !first { // a broker may have left
-			now, err := c.metadata(ctx, []string{})
-			if err != nil {
-				return err
-			}
-			m = now
-		}
-		first, listed = false, kadm.ListedGroups{}
-		for _, id := range m.Brokers {
+	err = c.RetryBrokers(ctx, m.Brokers, func(ids []int32) (failed error) {
+		listed = kadm.ListedGroups{}
+		for _, id := range ids {
 			resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.broker(id))
 			if err == nil {
 				err = kerr.ErrorForCode(resp.ErrorCode)

@@ -109,6 +109,9 @@ func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 		if err := c.Tolerate(&outage, err); err != nil {
 			return err
 		}
+		// The client forgets a controller or a coordinator when a dial fails, but not when the address of a
+		// broker that has left still accepts connections, as a proxy does. This does not wait.
+		c.Client.ForceMetadataRefresh()
 		switch {
 		case c.limit == 0 || errors.Is(err, ErrThrottled):
 		case !c.reachable(ctx):
@@ -125,6 +128,23 @@ func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 func (c *Cluster) reachable(ctx context.Context) bool {
 	_, err := c.metadata(ctx, []string{})
 	return err == nil
+}
+
+// RetryBrokers is Retry for requests to particular brokers. The first attempt gets ids. Each later one gets
+// the brokers that the cluster lists by then, at least one, because a broker may have left for good.
+func (c *Cluster) RetryBrokers(ctx context.Context, ids []int32, try func(ids []int32) error) error {
+	first := true
+	return c.Retry(ctx, func() error {
+		if first {
+			first = false
+			return try(ids)
+		}
+		now, err := c.metadata(ctx, []string{})
+		if err != nil {
+			return err
+		}
+		return try(now.Brokers)
+	})
 }
 
 // RetryTopic is Retry for a request about a topic. It ends if the topic has been deleted.

@@ -41,7 +41,8 @@ func (t Target) Profile(ctx context.Context, target cluster.Metadata, f *assess.
 		target: t.Pair.Target, probe: o.StateTopic + "-probe", replication: o.ReplicationFactor, refusals: map[[2]string]error{},
 	}
 	for _, ask := range []func(context.Context, int32) error{p.readBroker, p.readStorage, p.readDefaults} {
-		if err := p.target.Retry(ctx, func() error { return ask(ctx, target.Brokers[0]) }); cluster.Fatal(ctx, err) {
+		err := p.target.RetryBrokers(ctx, target.Brokers, func(ids []int32) error { return ask(ctx, ids[0]) })
+		if cluster.Fatal(ctx, err) {
 			return nil, err
 		}
 	}
