@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
@@ -116,7 +115,6 @@ func (h *history) offsetAt(n *Node, r vsrtest.Request, current []byte) []byte {
 
 // skipDeleted repeats a poll from the start of the node's own log, if its response begins before that.
 func (s *session) skipDeleted(r vsrtest.Request, p partition, reply *vsrtest.Reply) *vsrtest.Reply {
-	const strategyFromEnd = 14 // its kind and value, the count, and whether to commit
 	start := s.node.cluster.history.logs[p].starts[s.node]
 	if start == 0 || reply == nil || reply.Status != 0 || len(reply.Body) < pollPrefix {
 		return reply
@@ -124,9 +122,6 @@ func (s *session) skipDeleted(r vsrtest.Request, p partition, reply *vsrtest.Rep
 	if messages, _ := vsrtest.ParseBatches(reply.Body[pollPrefix:]); len(messages) == 0 || messages[0].Offset >= start {
 		return reply
 	}
-	r.Body = slices.Clone(r.Body)
-	strategy := r.Body[len(r.Body)-strategyFromEnd:]
-	strategy[0] = wiretest.ByOffset
-	le.PutUint64(strategy[1:], start)
+	r.Body = pollFrom(r.Body, start)
 	return s.forward(r)
 }

@@ -246,8 +246,12 @@ func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 // poll reads the part of a log that the node has applied, in the session of request r.
 func (s *session) poll(r vsrtest.Request, p partition, body []byte) *vsrtest.Reply {
 	r.Code, r.Body = wiretest.PollMessages, body
+	end, stale := s.node.cluster.history.endAt(s.node, p)
+	if kind, _, count := strategyOf(body); stale && kind == wiretest.FromLast {
+		r.Body = pollFrom(body, end-min(end, count)) // a node counts back from its own end
+	}
 	reply := s.skipDeleted(r, p, s.forward(r))
-	if end, stale := s.node.cluster.history.endAt(s.node, p); stale && reply != nil && reply.Status == 0 {
+	if stale && reply != nil && reply.Status == 0 {
 		reply.Body = limitPoll(reply.Body, end)
 	}
 	return reply

@@ -41,8 +41,6 @@ func (u uncommitted) show(poll vsrtest.Request, polled []byte) []byte {
 
 // asksForFirst reports whether a poll returns the message of a log that has only one.
 func asksForFirst(poll []byte) bool {
-	const tailSize = 14 // the strategy's kind and value, the count, and auto-commit
-	tail := poll[len(poll)-tailSize:]
-	value, count := le.Uint64(tail[1:]), le.Uint32(tail[9:])
+	_, value, count := strategyOf(poll)
 	return value == 0 && count > 0
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
@@ -67,6 +68,27 @@ func endAfterSend(request, confirmation []byte) (end uint64, ok bool) {
 }
 
 func isEmptyLog(polled []byte) bool { return len(polled) == pollPrefix && le.Uint64(polled[4:]) == 0 }
+
+// strategyFromEnd is the size of a poll's last fields: the strategy's kind and value, the count, and auto-commit.
+const strategyFromEnd = 14
+
+// strategyOf returns what a poll asks for, or zeros if it is too short.
+func strategyOf(poll []byte) (kind uint8, value, count uint64) {
+	if len(poll) < strategyFromEnd {
+		return 0, 0, 0
+	}
+	strategy := poll[len(poll)-strategyFromEnd:]
+	return strategy[0], le.Uint64(strategy[1:]), uint64(le.Uint32(strategy[9:]))
+}
+
+// pollFrom returns a copy of a poll that begins at an offset.
+func pollFrom(poll []byte, offset uint64) []byte {
+	poll = slices.Clone(poll)
+	strategy := poll[len(poll)-strategyFromEnd:]
+	strategy[0] = wiretest.ByOffset
+	le.PutUint64(strategy[1:], offset)
+	return poll
+}
 
 // limitPoll rewrites a poll response for a log that ends at an offset.
 func limitPoll(polled []byte, end uint64) []byte {

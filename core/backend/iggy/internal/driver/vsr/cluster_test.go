@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
 func clusterConfig(address string, timeout time.Duration) client.Config {
@@ -230,6 +231,29 @@ func TestLaggingNodeIsNoFailedRead(t *testing.T) {
 	polled, err := reader.Poll(t.Context(), topic, 0, iggcon.OffsetPollingStrategy(1), 1)
 	require.NoError(t, err)
 	require.Len(t, polled.Messages, 1)
+}
+
+// An empty response would look like a failed read.
+func TestLaggingNodeServesItsOwnLastMessage(t *testing.T) {
+	t.Parallel()
+	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+		f := join(t, c.Address(), patience).withTopic()
+		require.Eventually(t, func() bool { return hasTopicEverywhere(f) }, patience, tick)
+		p, follower := partition{topic, 0}, (c.Leader()+1)%len(c.Nodes())
+		f.send("first")
+		f.send("applied")
+		require.Eventually(t, func() bool {
+			size, err := f.sizeAt(t.Context(), f.nodes.Nodes()[follower], p)
+			return err == nil && size.messages == 2
+		}, patience, tick)
+		c.Nodes()[follower].CutOff()
+		f.send("missed")
+
+		polled, err := f.pollAt(t.Context(), f.nodes.Nodes()[follower], p, frame.Context{}, iggcon.LastPollingStrategy(), 1)
+		require.NoError(t, err)
+		require.Len(t, polled.Messages, 1)
+		require.Equal(t, "applied", string(polled.Messages[0].Payload))
+	})
 }
 
 func TestSyncShowsAnotherClientsSends(t *testing.T) {
