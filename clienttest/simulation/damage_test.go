@@ -120,7 +120,8 @@ func expireSegments(t target) effect {
 	recognized := kind != 0 && !late && !t.run.pair
 	e := t.restartLeader(leader, []func(target) effect{crash, terminate, nil}[kind])
 	time.Sleep(retention + time.Millisecond)
-	require.NotZero(s.t, t.run.Iggy.DeleteExpired(), "the segment of %s does not expire", s.name)
+	// On a cluster, a new leader's barrier is a consumer offset, which holds the segment for a round trip.
+	t.run.AwaitWithin(time.Second, "the segment of "+s.name+" to expire", func() bool { return t.run.Iggy.DeleteExpired() > 0 })
 
 	s.afterRecovery(late, func() {
 		if recognized {
