@@ -2,6 +2,7 @@ package partition
 
 import (
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -195,6 +196,29 @@ func TestReplaceClosesTheOldFiles(t *testing.T) {
 		require.EqualValues(t, 1, s.snapshot().Segments[0].Generation)
 		require.ErrorIs(t, errOf(s.Files.ForReading(old.File)), segment.ErrDeleted)
 	})
+}
+
+// An append reads the log start offset with only w held. The race detector fails this test if a replacement
+// writes that offset without w, even if the value stays the same.
+func TestReplaceDuringAnAppend(t *testing.T) {
+	for name, base := range map[string]int64{"compaction keeps the start": 0, "a split advances it": 1} {
+		t.Run(name, func(t *testing.T) {
+			withStore(t, func(t *testing.T, s *store) {
+				old := s.fillSegment()
+				rewritten := segment.New("", schema.SegmentID{Base: base, Generation: 1}, 0)
+
+				var work sync.WaitGroup
+				s.p.w.Lock()
+				work.Go(func() { s.p.Replace([]segment.Segment{old}, rewritten) })
+				startDuringAppend := s.p.list.Start()
+				s.p.w.Unlock()
+				work.Wait()
+
+				require.Zero(t, startDuringAppend)
+				require.Equal(t, base, s.snapshot().Start)
+			})
+		})
+	}
 }
 
 func (s *store) finish() error {

@@ -178,7 +178,12 @@ func (l *List) MarkSynced(from, to int64) {
 }
 
 // MoveStart advances the log start offset, which must not pass the high watermark.
-func (l *List) MoveStart(offset int64) { l.offsets.Start = max(l.offsets.Start, offset) }
+// It writes nothing unless the offset advances, because only then does the owner lock out all callers of Start.
+func (l *List) MoveStart(offset int64) {
+	if offset > l.offsets.Start {
+		l.offsets.Start = offset
+	}
+}
 
 // DropOldest removes the first n segments, which must be wholly visible, and returns them. It advances
 // the log start offset past them.
