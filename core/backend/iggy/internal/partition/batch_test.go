@@ -406,6 +406,22 @@ func gapBatches(t testing.TB, next int64) (all []record.Batch) {
 	return all
 }
 
+// importTogether imports batches with one send. An idle writer may send the first ones before the others are
+// queued, so an import without a source, which it will refuse, keeps it busy until then.
+func (f *txnFakes) importTogether(in backend.Import) backend.Imported {
+	f.Helper()
+	w := f.part(0).Writer
+	require.NoError(f, w.Gate.Attempt.Lock(f.Context()))
+	go w.Import(f.Context(), backend.Import{Batches: in.Batches[:1]})
+	synctest.Wait()
+
+	done := make(chan backend.Imported)
+	go func() { done <- w.Import(f.Context(), in) }()
+	synctest.Wait()
+	w.Gate.Attempt.Unlock()
+	return <-done
+}
+
 func TestImportIsConditional(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
 		const far = 5_000_000_000
@@ -419,7 +435,9 @@ func TestImportIsConditional(t *testing.T) {
 		require.ErrorIs(t, send("other/topic", 0, copied(t, 0, "x")).Err, backend.ErrNotMirror)
 		require.ErrorIs(t, send("other/topic", 0).Err, backend.ErrNotMirror)
 		f.writes.fails(lostWritten)
-		require.Equal(t, backend.Imported{Bounds: backend.Bounds{End: far}}, send(source, 0, gapBatches(t, far)...))
+		gap := backend.Import{Source: source, Batches: gapBatches(t, far)}
+		require.Equal(t, backend.Imported{Bounds: backend.Bounds{End: far}}, f.importTogether(gap))
+		require.Equal(t, []int{len(gap.Batches)}, f.writes.sent())
 		f.writes.write(0, natives("native"))
 		require.NoError(t, send(source, far, copied(t, far, "a", "b")).Err)
 		f.kill()
