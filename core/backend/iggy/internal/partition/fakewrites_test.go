@@ -329,7 +329,10 @@ func twice(offset int64) backend.Appended {
 // freed checks that no memory is charged any more.
 func (f *writerFakes) freed(index int32) {
 	f.Helper()
-	f.idle(index)
+	// All writers share one budget, and each returns its part only after it has answered.
+	for other := range f.topic.Partitions {
+		f.idle(other)
+	}
 	require.True(f, (*field[*semaphore.Weighted](f.env.writers, "queued")).TryAcquire(writer.MaxQueuedBytes), "all is given back")
 	(*field[*semaphore.Weighted](f.env.writers, "queued")).Release(writer.MaxQueuedBytes)
 	w := f.part(index).Writer
