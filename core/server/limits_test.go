@@ -92,6 +92,7 @@ func TestSilenceIsDisplaced(t *testing.T) {
 		next.ask(quick(0), 4)
 		r.pipe().expectClosed()
 		working.ask(quick(0), 4)
+		synctest.Wait() // the server forgets a connection after it has closed it
 		require.Equal(t, 3, r.connections())
 		for _, c := range []*client{working, late, next} {
 			c.Close()

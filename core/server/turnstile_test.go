@@ -24,34 +24,42 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// At most half of the processors compute handshakes at once. A connection that waits for its
-// client does not count.
+// Handshakes take no more processors than the limiter has slots, and those of one address half as many.
+// A connection that waits for its client does not count.
 func TestFewCompute(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var now, most atomic.Int32
-		g := &greeting{compute: func() {
-			most.Store(max(most.Load(), now.Add(1)))
-			time.Sleep(time.Second) // of a processor's time
-			now.Add(-1)
-		}}
-		r := pipesWith(t, []Option{g.protocol(false)}, byGreeting, newParked().asks())
-		r.computing = security.NewCPULimiter()
-		all := r.computing.Slots()
-		const clients = 6
-		for range 10 {
-			r.pipeFrom("10.0.0.9").sendRaw([]byte("ali")) // and no more: they stall
-		}
-		began := time.Now()
-		for range clients * all {
-			go r.pipe().greet("alice")
-		}
-		r.eventually(func() bool {
-			return r.computing.Taken() == 0 && time.Since(began) > clients*time.Second-time.Millisecond
-		}, "all are done")
-		require.EqualValues(t, all, most.Load())
-		require.Equal(t, time.Duration(clients)*time.Second, time.Since(began).Truncate(time.Second))
-	})
+	for name, c := range map[string]struct{ slots, addresses, atOnce int }{
+		"one slot":       {slots: 1, addresses: 1, atOnce: 1},
+		"one address":    {slots: 4, addresses: 1, atOnce: 2},
+		"many addresses": {slots: 4, addresses: 24, atOnce: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var computing atomic.Int32
+				g := &greeting{compute: func() {
+					computing.Add(1)
+					time.Sleep(time.Second) // of a processor's time
+					computing.Add(-1)
+				}}
+				r := pipesWith(t, []Option{g.protocol(false)}, byGreeting, newParked().asks())
+				r.computing = security.NewCPULimiterWithSlots(c.slots)
+				for range 10 {
+					r.pipeFrom("10.0.0.9").sendRaw([]byte("ali")) // and no more: they stall
+				}
+				const rounds = 6
+				for i := range rounds * c.atOnce {
+					go r.pipeFrom(fmt.Sprint("10.0.1.", i%c.addresses)).greet("alice")
+				}
+				for range rounds {
+					synctest.Wait()
+					require.EqualValues(t, c.atOnce, computing.Load())
+					time.Sleep(time.Second)
+				}
+				synctest.Wait()
+				require.Zero(t, r.computing.Taken(), "all are done")
+			})
+		})
+	}
 }
 
 // Clients that do not read the server's handshake messages hold no permits.
