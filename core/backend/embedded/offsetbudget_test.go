@@ -61,14 +61,31 @@ func (l limited) fill(t *testing.T) (groups int) {
 	}
 }
 
+// fillCompletely repeats fill until even an exact count leaves no room. One fill can end early, because
+// a recount counts a commit twice if that follows its beginning and precedes its scan.
+func (l limited) fillCompletely(t *testing.T) (groups int) {
+	t.Helper()
+	for {
+		l.store.LimitOffsets(offsetLimit) // as after a start
+		l.count(t)
+		before := groups
+		groups = l.fill(t)
+		if groups == before {
+			return groups
+		}
+	}
+}
+
 // At the limit, existing offsets can be updated and deleted, but no new ones
 // added. Deletions free capacity.
 func TestOffsetsAreBounded(t *testing.T) {
 	t.Parallel()
 	l := newLimited(t)
-	l.count(t)
-	groups := l.fill(t)
-	require.Greater(t, groups, 20)
+	// A recount can miss the commit in flight, and so admit one group too many. That one is deleted again.
+	const groupsThatFit = 41
+	require.Contains(t, []int{groupsThatFit, groupsThatFit + 1}, l.fillCompletely(t))
+	require.NoError(t, l.store.DeleteOffsets(t.Context(), fmt.Sprint("g", groupsThatFit)))
+
 	require.ErrorIs(t, l.commit(t, "g0", 1, 1, ""), backend.ErrTooLarge, "another partition")
 	require.ErrorIs(t, l.commit(t, "g0", 0, 2, strings.Repeat("m", 100)), backend.ErrTooLarge, "more metadata")
 	require.NoError(t, l.commit(t, "g0", 0, 2, ""))
@@ -116,8 +133,7 @@ func TestOffsetsAreBoundedAtOnce(t *testing.T) {
 		})
 	}
 	work.Wait()
-	l.count(t)
-	l.fill(t)
+	l.fillCompletely(t)
 	used, err := l.store.OffsetBytes()
 	require.NoError(t, err)
 	const onTheirWay = 8 * 100 // a count may miss what is committed meanwhile
@@ -184,7 +200,7 @@ func TestAdmittedOffsetsPassTheLimit(t *testing.T) {
 	commits := []backend.Commit{{Partition: backend.Partition{Topic: l.topic.ID}}}
 	const group = "a group whose offset is larger than any other"
 	require.NoError(t, l.store.AdmitOffsets(t.Context(), group, commits))
-	l.fill(t)
+	l.fillCompletely(t)
 	require.NoError(t, l.store.CommitOffsets(backend.WithAdmittedOffsets(t.Context()), group, commits))
 	require.ErrorIs(t, l.store.AdmitOffsets(t.Context(), group+"2", commits), backend.ErrTooLarge)
 	require.NoError(t, l.store.AdmitOffsets(t.Context(), group, commits), "it replaces an offset")
