@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/feature/share"
-	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
-	"github.com/iggykafka/gateway/internal/feature/share/window"
+	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
 // shareFetch filters the batches of a ShareFetch response.

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/feature/lag"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
 const (

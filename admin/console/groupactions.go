@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/feature/reset"
+	"github.com/iggykafka/gateway/internal/groups/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 

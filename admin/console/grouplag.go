@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/feature/lag"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
 // totalLag is a group's total lag.

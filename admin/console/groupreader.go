@@ -14,8 +14,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/awaited"
-	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 )
 
 // groupReader finds groups with their members and lag, for pages and for actions.
@@ -33,7 +32,7 @@ func (gr groupReader) allGroups(ctx context.Context) ([]coordinator.Listing, err
 	if err != nil {
 		return nil, err
 	}
-	all, err := sharegroups.List(ctx, livegroups.Of(gr.coordinator), gr.shares, coordinator.Filter{})
+	all, err := groupview.List(ctx, livegroups.Of(gr.coordinator), gr.shares, coordinator.Filter{})
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +98,7 @@ func (gr groupReader) describeGroup(ctx context.Context, r *http.Request) (p gro
 	if err != nil {
 		return p, nil, err
 	}
-	p = groupPage{Name: name, State: coordinator.Dead, Awaited: awaited.Of(gr.coordinator, name, gr.now())}
+	p = groupPage{Name: name, State: coordinator.Dead, Awaited: groupview.AwaitedOf(gr.coordinator, name, gr.now())}
 	switch {
 	case len(found) == 0:
 	case found[0].Type == coordinator.TypeConsumer:

@@ -14,8 +14,8 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/sharegroups"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
@@ -102,7 +102,7 @@ func (s shares) list(ctx context.Context) (ids []string, err error) {
 	if stored, err := s.partitions.Groups(ctx); len(stored) == 0 || err != nil {
 		return nil, err
 	}
-	listed, err := sharegroups.List(ctx, s.groups, s.partitions, coordinator.Filter{Types: []string{coordinator.TypeShare}})
+	listed, err := groupview.List(ctx, s.groups, s.partitions, coordinator.Filter{Types: []string{coordinator.TypeShare}})
 	for _, l := range listed {
 		ids = append(ids, l.Group)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/topology"
-	"github.com/iggykafka/gateway/internal/feature/lag"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 

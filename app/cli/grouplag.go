@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/feature/lag"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
 // This file reads the offsets from which package lag computes the lag of groups.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 )
 
 // shareMemberSteps compare the membership of a share group, what the other group APIs make

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
-	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 )
 
 // This file serves the consumer group protocol (KIP-848). The host keeps one entry for each group,

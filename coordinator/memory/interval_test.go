@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/host"
 	"github.com/iggykafka/gateway/coordinator/memory"
-	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 )
 
 type slowAssignments struct{}

@@ -18,8 +18,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/awaited"
-	"github.com/iggykafka/gateway/internal/common/groupapi"
+	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 )
 
 // The member types of version 1.
@@ -77,8 +77,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 			}
 			resp.Groups = append(resp.Groups, g)
 		}
-		if awaited.Asks(req) { // even for a group of another type
-			size := awaited.Of(d.groups, from.Group, time.Now()).AddTo(&resp.Groups[len(resp.Groups)-1])
+		if groupview.AsksForAwaited(req) { // even for a group of another type
+			size := groupview.AwaitedOf(d.groups, from.Group, time.Now()).AddTo(&resp.Groups[len(resp.Groups)-1])
 			if err := call.Reserve(ctx, int64(size)); err != nil {
 				return nil, err
 			}

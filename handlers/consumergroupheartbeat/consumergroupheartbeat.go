@@ -17,8 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/groupapi"
-	"github.com/iggykafka/gateway/internal/common/topiccatalog"
+	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
 
 // ownMemberIDSince is the first version in which a member must generate its own ID.
@@ -41,14 +40,14 @@ type Topics interface {
 // New returns the handler. If groups is nil, the API is not advertised and every
 // request gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
-	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), patterns: newPatterns()}
+	h := heartbeater{groups: groups, catalogs: groupapi.NewCatalogs(topics), patterns: newPatterns()}
 	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ConsumerGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {
 	groups   coordinator.ConsumerGroups
-	catalogs *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
+	catalogs *groupapi.Catalogs // provides a snapshot of all topics, for the assignor
 	patterns *patterns
 }
 

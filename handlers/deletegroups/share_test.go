@@ -11,14 +11,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/internal/common/sharegroups/sharegroupstest"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/groups/groupview/groupviewtest"
 )
 
 func TestShareOffsetsGoWithTheirGroup(t *testing.T) {
 	groups := memory.New(coordinator.DefaultConfig())
 	require.Zero(t, groups.ShareHeartbeat(t.Context(), coordinator.ShareHeartbeatRequest{Group: "live", MemberID: "a", Topics: []string{"t"}}).Code)
-	shares := &sharegroupstest.Partitions{State: map[string][]coordinator.ShareOffset{"live": nil, "stopped": nil}, Err: backend.ErrUnavailable}
+	shares := &groupviewtest.Partitions{State: map[string][]coordinator.ShareOffset{"live": nil, "stopped": nil}, Err: backend.ErrUnavailable}
 	d := deleter{groups, embeddedtest.Open(t), shares, txnapi.None}
 	require.Equal(t, errcode.ForOffsets(shares.Err), d.remove(t.Context(), "stopped"))
 	shares.Err = nil

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 )
 
 // topicMemory is the memory that a topic takes in the response, in bytes.

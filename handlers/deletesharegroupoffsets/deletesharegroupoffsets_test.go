@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
-	"github.com/iggykafka/gateway/internal/feature/share/sharetest"
+	"github.com/iggykafka/gateway/internal/groups/share/sharetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/feature/share"
-	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/groups/share"
 )
 
 // Module adds the handler to the gateway. It registers the metrics of fetch sessions if a

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/groupapi"
+	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a

@@ -25,7 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/budget"
-	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
@@ -53,7 +53,7 @@ type lister struct {
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	// List returns the coordinator's groups, and also the share groups that have only stored
 	// offsets.
-	found, err := sharegroups.List(ctx, l.groups, l.shares, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
+	found, err := groupview.List(ctx, l.groups, l.shares, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
 	// An error means that the backend could not list the share groups that have only stored
 	// offsets. The coordinator's groups are still in found, so return those, unless the client
 	// filters by group type.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/topology"
-	"github.com/iggykafka/gateway/internal/feature/share"
-	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 )
 
 // response collects the results of a ShareFetch. A partition can have both a fetch result and an

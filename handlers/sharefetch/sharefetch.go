@@ -17,11 +17,11 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topology"
-	"github.com/iggykafka/gateway/internal/feature/share"
-	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
-	"github.com/iggykafka/gateway/internal/feature/share/window"
+	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
 // The acquire modes.

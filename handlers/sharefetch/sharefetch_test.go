@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/feature/share"
-	"github.com/iggykafka/gateway/internal/feature/share/sharetest"
+	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/groups/share/sharetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

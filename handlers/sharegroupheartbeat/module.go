@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
@@ -16,7 +16,7 @@ import (
 var Module = fx.Module("sharegroupheartbeat", fx.Provide(
 	func(c coordinator.Coordinator, b backend.Backend, partitions optional.Dep[coordinator.SharePartitions]) (handler.Out, feature.Out) {
 		var features feature.Out
-		groups := sharegroups.Of(c, partitions.Value) // nil if share groups are off
+		groups := groupview.ShareGroupsOf(c, partitions.Value) // nil if share groups are off
 		if groups != nil {
 			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // level 2 adds dead-letter topics
 		}

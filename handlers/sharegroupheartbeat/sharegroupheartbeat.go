@@ -14,8 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/groupapi"
-	"github.com/iggykafka/gateway/internal/common/topiccatalog"
+	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.ShareGroupHeartbeatResponse, code int16) { r.ErrorCode = code })
@@ -28,14 +27,14 @@ type Topics interface {
 // New returns the handler. If groups is nil, the API is not advertised and every request
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
-	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics)}
+	h := heartbeater{groups: groups, catalogs: groupapi.NewCatalogs(topics)}
 	return handler.New(1, 1, guard.SchemaOf(new(kmsg.ShareGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(groupapi.MemberCheck, groupapi.SubscriptionCheck), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {
 	groups   coordinator.ShareGroups
-	catalogs *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
+	catalogs *groupapi.Catalogs // provides a snapshot of all topics, for the assignor
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/streamsgroupdescribe"
-	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

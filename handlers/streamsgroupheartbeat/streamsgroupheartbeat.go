@@ -21,8 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/common/groupapi"
-	"github.com/iggykafka/gateway/internal/common/topiccatalog"
+	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -48,14 +47,14 @@ var checks = []handler.Check{
 // New returns the handler. If groups is nil, the API is not advertised and every request
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
-	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), internalTopics: internalTopics{topics, configs, node, cfg}}
+	h := heartbeater{groups: groups, catalogs: groupapi.NewCatalogs(topics), internalTopics: internalTopics{topics, configs, node, cfg}}
 	return handler.New(0, 1, guard.SchemaOf(new(kmsg.StreamsGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {
 	groups         coordinator.StreamsGroups
-	catalogs       *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
+	catalogs       *groupapi.Catalogs // provides a snapshot of all topics, for the assignor
 	internalTopics internalTopics
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
 	"github.com/iggykafka/gateway/handlers/streamsgroupheartbeat"
-	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -22,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/capability"
-	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/plugin"

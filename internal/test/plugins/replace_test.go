@@ -30,7 +30,7 @@ import (
 	"github.com/iggykafka/gateway/core/handlertest"
 	produceapi "github.com/iggykafka/gateway/handlers/produce"
 	"github.com/iggykafka/gateway/internal/common/capability"
-	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/test/replacetest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )

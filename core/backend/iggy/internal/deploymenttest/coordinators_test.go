@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
-	"github.com/iggykafka/gateway/internal/feature/coordinators"
+	"github.com/iggykafka/gateway/internal/groups/coordinators"
 )
 
 // fill gives every list of a request one element, and every string a value.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/feature/share/window"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )

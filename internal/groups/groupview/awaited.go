@@ -1,0 +1,62 @@
+package groupview
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/util/tagged"
+)
+
+// This file lets a client learn which members a rebalance waits for, and for how long.
+//
+// A request of ConsumerGroupDescribe asks with a tagged field, which Kafka and earlier releases ignore.
+// Each group of the response then has the same field, whatever its type, so that one request serves
+// all protocols and the responses of DescribeGroups stay as they are.
+
+// awaitedTag is the tagged field. Kafka numbers its own from 0.
+const awaitedTag = 20000
+
+// Awaited has the time for which a rebalance still waits, by member ID. These are no points in time,
+// because the client's clock may differ.
+type Awaited map[string]time.Duration
+
+// AwaitedOf returns the members of a group, or none if the coordinator does not report them. groups is a
+// coordinator or any of its interfaces.
+func AwaitedOf(groups any, group string, now time.Time) Awaited {
+	members := Awaited{}
+	if watcher, ok := coordinator.As[coordinator.RebalanceWatcher](groups); ok {
+		for id, until := range watcher.AwaitedMembers(group) {
+			members[id] = max(0, until.Sub(now))
+		}
+	}
+	return members
+}
+
+// AskForAwaited makes a request ask for the members.
+func AskForAwaited(req *kmsg.ConsumerGroupDescribeRequest) {
+	req.UnknownTags.Set(awaitedTag, []byte{0})
+}
+
+// AsksForAwaited reports whether a request asks for the members.
+func AsksForAwaited(req *kmsg.ConsumerGroupDescribeRequest) bool {
+	_, found := tagged.Field(&req.UnknownTags, awaitedTag)
+	return found
+}
+
+// AddTo adds the members to a group of a response, and returns the size of the field.
+func (m Awaited) AddTo(g *kmsg.ConsumerGroupDescribeResponseGroup) int {
+	value, _ := json.Marshal(m) // such a map can always be encoded
+	g.UnknownTags.Set(awaitedTag, value)
+	return len(value)
+}
+
+// AwaitedIn returns the members in a group of a response. It has none if the server does not report them.
+func AwaitedIn(g *kmsg.ConsumerGroupDescribeResponseGroup) (m Awaited) {
+	if value, _ := tagged.Field(&g.UnknownTags, awaitedTag); json.Unmarshal(value, &m) != nil {
+		return nil
+	}
+	return m
+}

@@ -1,0 +1,36 @@
+// Package groupviewtest has a fake of the state of share partitions.
+package groupviewtest
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// Partitions implements [coordinator.SharePartitions] for one goroutine.
+type Partitions struct {
+	State map[string][]coordinator.ShareOffset // by group
+	Err   error                                // fails every call
+}
+
+// Groups implements [coordinator.SharePartitions].
+func (p *Partitions) Groups(context.Context) ([]string, error) {
+	return slices.Sorted(maps.Keys(p.State)), p.Err
+}
+
+// Offsets implements [coordinator.SharePartitions].
+func (p *Partitions) Offsets(_ context.Context, group string) ([]coordinator.ShareOffset, error) {
+	return p.State[group], p.Err
+}
+
+// Delete implements [coordinator.SharePartitions].
+func (p *Partitions) Delete(_ context.Context, group string) (existed bool, err error) {
+	if p.Err != nil {
+		return false, p.Err
+	}
+	_, existed = p.State[group]
+	delete(p.State, group)
+	return existed, nil
+}

@@ -1,0 +1,218 @@
+package share
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
+)
+
+const (
+	// DeadLetterPrefix is Kafka's default for errors.deadletterqueue.topic.name.prefix.
+	DeadLetterPrefix = "dlq."
+	// DeadLetterHeader starts the names of a dead letter's headers.
+	DeadLetterHeader = "__dlq.errors."
+	// deadLetterEnable is the topic config by which a topic accepts dead letters.
+	deadLetterEnable = "errors.deadletterqueue.group.enable"
+	// letterBatchBytes is the size at which a batch of dead letters ends, and of a read of originals.
+	letterBatchBytes = 1 << 20
+	// maxOriginalBytes is the largest compressed record that is decoded to copy it or a later one.
+	maxOriginalBytes = 32 << 20
+)
+
+// errRefused means that no retry can write the dead letters.
+var errRefused = errors.New("dead-lettering refused")
+
+// letterWriter builds dead letters and appends them.
+type letterWriter struct {
+	store   Store
+	filters []Filter
+	log     *zap.Logger
+}
+
+// write appends one batch with the first of some dead letters, and returns the last offset in it.
+// If they are overdue and the originals cannot be read, it writes the first range without them.
+func (w letterWriter) write(ctx context.Context, k key, cfg Config, letters []window.DeadLetter, overdue bool) (last int64, err error) {
+	source, target, err := w.topics(ctx, k, cfg.DeadLetterTopic)
+	if err != nil {
+		return 0, err
+	}
+	b := letterBatch{key: k, topic: source.Name, limit: int(target.Config.MaxMessageBytes), upTo: letters[len(letters)-1].Last}
+	var unread error
+	if cfg.CopyRecords {
+		unread = b.readOriginals(ctx, w.store, letters)
+	}
+	if unread != nil {
+		if !overdue || ctx.Err() != nil {
+			return 0, unread
+		}
+		b.upTo = letters[0].Last
+	}
+	err = w.append(ctx, k, target, b.build(letters))
+	if errors.Is(err, backend.ErrTooLarge) && len(b.originals) > 0 { // for the store, if not for the topic
+		b.originals, b.upTo = nil, letters[0].First
+		err = w.append(ctx, k, target, b.build(letters))
+	}
+	if errors.Is(err, backend.ErrTooLarge) || errors.Is(err, backend.ErrInternalTopic) {
+		err = fmt.Errorf("%w: %w", errRefused, err)
+	}
+	if err == nil && unread != nil {
+		w.log.Warn("dead letters have no key and value, because their records cannot be read", zap.String("group", k.group),
+			zap.String("topic", source.Name), zap.Int32("partition", k.Index), zap.Int64("offset", letters[0].First), zap.Error(unread))
+	}
+	return b.last, err
+}
+
+func (w letterWriter) append(ctx context.Context, k key, target backend.Topic, data []byte) error {
+	batch, _, err := record.Parse(data)
+	if err != nil {
+		return err
+	}
+	to := backend.Partition{Topic: target.ID, Index: k.Index % target.Partitions}
+	return w.store.Append(ctx, []backend.Append{{Partition: to, Batch: batch}})[0].Err
+}
+
+// topics looks up both topics, and checks that records may move between them.
+func (w letterWriter) topics(ctx context.Context, k key, name string) (source, target backend.Topic, err error) {
+	refuse := func(reason string) (_, _ backend.Topic, _ error) {
+		return source, target, fmt.Errorf("%w: %s", errRefused, reason)
+	}
+	if !strings.HasPrefix(name, DeadLetterPrefix) {
+		return refuse("the topic's name must start with " + strconv.Quote(DeadLetterPrefix))
+	}
+	if source, err = w.store.TopicByID(ctx, k.Topic); isGone(err) {
+		return refuse("the source topic has been deleted")
+	} else if err != nil {
+		return source, target, err
+	}
+	switch target, err = w.store.Topic(ctx, name); {
+	case isGone(err):
+		return refuse("the topic does not exist")
+	case err != nil:
+		return source, target, err
+	case !strings.EqualFold(strings.TrimSpace(target.Overrides[deadLetterEnable]), "true"):
+		return refuse("the topic must have " + deadLetterEnable + "=true")
+	case slices.ContainsFunc(w.filters, func(covers Filter) bool { return covers(source.Name) != covers(name) }):
+		return refuse("a record filter covers only one of it and " + strconv.Quote(source.Name))
+	}
+	return source, target, nil
+}
+
+// letterBatch is one batch of dead letters under construction.
+type letterBatch struct {
+	key
+	topic     string
+	limit     int   // bytes
+	upTo      int64 // the last source offset to consider
+	originals map[int64]record.Record
+	last      int64 // the last source offset that build has added
+}
+
+// readOriginals copies the keys, values and headers of the first dead letters, and lowers upTo to where it
+// stopped. A record that is gone or undecodable has no original.
+func (b *letterBatch) readOriginals(ctx context.Context, logs backend.Logs, letters []window.DeadLetter) error {
+	first := letters[0].First
+	data, bounds, err := logs.Read(ctx, backend.Read{Partition: b.Partition, Offset: first, MaxBytes: letterBatchBytes, AtLeastOne: true})
+	switch {
+	case errors.Is(err, backend.ErrOffsetOutOfRange) && first < bounds.Start:
+		b.upTo = min(b.upTo, bounds.Start-1)
+		return nil
+	case errors.Is(err, backend.ErrOffsetOutOfRange), err == nil && first >= bounds.End:
+		return nil
+	case err != nil:
+		return err
+	case len(data) == 0:
+		return backend.ErrUnreadable
+	}
+	b.originals = map[int64]record.Record{}
+	covered, size := first, 0
+	for len(data) > 0 && covered <= b.upTo && size < letterBatchBytes {
+		batch, rest, err := record.Parse(data)
+		if err != nil {
+			break
+		}
+		data, covered = rest, max(covered, batch.LastOffset())
+		_ = batch.Read(ctx, maxOriginalBytes, func(r *record.Record) error {
+			offset := batch.BaseOffset + int64(r.OffsetDelta)
+			for len(letters) > 0 && letters[0].Last < offset {
+				letters = letters[1:]
+			}
+			if len(letters) == 0 || offset < letters[0].First {
+				return nil
+			}
+			b.originals[offset] = record.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: ownHeaders(r.Headers)}
+			size += len(r.Key) + len(r.Value) + r.Headers.Bytes()
+			if size >= letterBatchBytes {
+				covered = offset
+				return record.ErrTooLong
+			}
+			return nil
+		})
+	}
+	b.upTo = min(b.upTo, covered)
+	return ctx.Err()
+}
+
+// ownHeaders copies a record's headers. It leaves out those that the record has as a dead letter
+// itself, so that a letter names exactly one original.
+func ownHeaders(all record.Headers) (own record.Headers) {
+	for all.Next() {
+		if !bytes.HasPrefix(all.Name, []byte(DeadLetterHeader)) {
+			own.Append(all.Name, all.Value)
+		}
+	}
+	return own
+}
+
+// build returns a batch with at least one dead letter. A letter that alone is too large for the
+// topic loses its original's headers, and if that is not enough, the key and value.
+func (b *letterBatch) build(letters []window.DeadLetter) []byte {
+	var builder record.Builder
+	builder.Begin(nil, record.Start{BaseTimestamp: time.Now().UnixMilli()})
+	delta := int32(0)
+	for _, l := range letters {
+		for offset := l.First; offset <= min(l.Last, b.upTo); offset++ {
+			r := b.originals[offset]
+			r.OffsetDelta = delta
+			r.Headers = b.headers(r.Headers, l, offset)
+			if delta > 0 && !builder.AddWithin(&r, min(b.limit, letterBatchBytes)) {
+				return builder.Finish(-1)
+			}
+			if delta == 0 && !builder.AddWithin(&r, b.limit) {
+				r.Headers = b.headers(record.Headers{}, l, offset)
+				if !builder.AddWithin(&r, b.limit) {
+					r.Key, r.Value = nil, nil
+					builder.Add(&r)
+				}
+			}
+			delta, b.last = delta+1, offset
+		}
+	}
+	return builder.Finish(-1)
+}
+
+// headers adds Kafka's headers to h. Programs match the messages, so they are Kafka's too.
+func (b *letterBatch) headers(h record.Headers, l window.DeadLetter, offset int64) record.Headers {
+	add := func(name, value string) { h.Append([]byte(DeadLetterHeader+name), []byte(value)) }
+	add("topic", b.topic)
+	add("partition", strconv.Itoa(int(b.Index)))
+	add("offset", strconv.FormatInt(offset, 10))
+	add("group", b.group)
+	add("delivery.count", strconv.Itoa(int(l.Count)))
+	if l.Rejected {
+		add("message", "Offset rejected by client.")
+	} else {
+		add("message", "Offset delivery count exceeded the threshold.")
+	}
+	return h
+}

@@ -1,0 +1,72 @@
+package share
+
+import (
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/replacement"
+	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
+	"github.com/iggykafka/gateway/internal/util/chain"
+)
+
+// Module provides the *Service, also as coordinator.SharePartitions. Both are nil if share groups
+// are off.
+var Module = fx.Module("share", fx.Provide(provide))
+
+// BuiltinFetch is the gateway's own Fetch handler, which its module provides.
+type BuiltinFetch struct{ Handler handler.Handler }
+
+// sharePartitionsUser is a coordinator that expires empty groups.
+type sharePartitionsUser interface {
+	UseSharePartitions(coordinator.SharePartitions)
+}
+
+type params struct {
+	fx.In
+	Lifecycle   fx.Lifecycle
+	Log         *zap.Logger
+	Backend     backend.Backend           `optional:"true"`
+	Coordinator coordinator.Coordinator   `optional:"true"`
+	Settings    coordinator.GroupSettings `optional:"true"`
+	Peers       *peer.Node                `optional:"true"`
+
+	Fetch        BuiltinFetch          `optional:"true"`
+	Replacements *replacement.Set      `optional:"true"`
+	Middleware   []dispatch.Middleware `group:"gateway.middleware"`
+	Plugins      chain.In[handler.Handler]
+}
+
+func provide(p params) (*Service, coordinator.SharePartitions) {
+	if _, ok := coordinator.As[coordinator.ShareGroups](p.Coordinator); !ok || p.Backend == nil {
+		return nil, nil
+	}
+	log := p.Log.Named("share")
+	if reasons := bypassed(p.Fetch.Handler, p.Replacements, len(p.Middleware), p.Plugins.Links); len(reasons) > 0 {
+		p.Lifecycle.Append(fx.StartHook(func() {
+			log.Warn("share groups are off, because ShareFetch would bypass code that controls Fetch", zap.Strings("reasons", reasons))
+		}))
+		return nil, nil
+	}
+	deps := Deps{
+		Store: p.Backend, Log: log, Roles: roles.Of(p.Backend), Peers: p.Peers,
+		Config: func(group string) Config { return ConfigOf(groupconfig.Of(p.Settings, group)) },
+	}
+	for _, link := range p.Plugins.Links {
+		if link.Filters != nil {
+			deps.Filters = append(deps.Filters, link.Filters)
+		}
+	}
+	s := New(deps)
+	// The service depends on the coordinator, so fx cannot inject it there.
+	if c, ok := coordinator.As[sharePartitionsUser](p.Coordinator); ok {
+		c.UseSharePartitions(s)
+	}
+	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Stop))
+	return s, s
+}

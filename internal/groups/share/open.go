@@ -1,0 +1,115 @@
+package share
+
+import (
+	"context"
+	"errors"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
+)
+
+// open returns a group's share partitions, and creates those that it reads for the first time. It
+// sets the error of each result for which it returns nil.
+func (s *Service) open(ctx context.Context, group string, cfg Config, ids []backend.Partition, results []Fetched) []*partition {
+	loadErr := s.handover.load(ctx, ids)
+	opened := make([]*partition, len(results))
+	var (
+		unstored []key
+		growth   int
+		sizes    = map[uuid.UUID]int32{}
+	)
+	for i := range results {
+		k := key{group, results[i].Partition}
+		var err error
+		if opened[i], err = s.find(k); err != nil {
+			results[i].Err = s.explain(k.Partition, err, loadErr)
+		} else if opened[i] == nil {
+			growth += storedSize(k, headerSize)
+			opened[i], results[i].Err = s.create(ctx, k, cfg, growth, sizes)
+		}
+		if opened[i] != nil && !opened[i].stored.Load() {
+			unstored = append(unstored, k)
+		}
+	}
+	if len(unstored) == 0 {
+		return opened
+	}
+	err := s.saver.save(unstored...).Wait(ctx)
+	for i, p := range opened {
+		switch {
+		case p == nil || p.stored.Load():
+		case err != nil:
+			opened[i], results[i].Err = nil, err
+		default:
+			p.stored.Store(true)
+		}
+	}
+	return opened
+}
+
+// explain replaces the error of find with that of the preceding load, if that is its cause.
+func (s *Service) explain(id backend.Partition, findErr, loadErr error) error {
+	if findErr != nil && loadErr != nil && s.leadership.awaitsLoad(id) {
+		return loadErr
+	}
+	return findErr
+}
+
+// create adds a share partition. sizes caches partition.topicSize.
+func (s *Service) create(ctx context.Context, k key, cfg Config, growth int, sizes map[uuid.UUID]int32) (*partition, error) {
+	if !s.saver.fits(growth) {
+		return nil, ErrStateLimit
+	}
+	topic, err := s.store.TopicByID(ctx, k.Topic)
+	if err != nil {
+		return nil, err
+	}
+	size, known := sizes[k.Topic]
+	if !known {
+		if size, err = s.directory.topicSize(ctx, k.group, k.Topic, topic.Partitions); err != nil {
+			return nil, err
+		}
+		sizes[k.Topic] = size
+	}
+	// A partition that was added while the group read the topic has only records that are new to it.
+	cfg.Earliest = cfg.Earliest || k.Index >= size
+	epoch := s.log.leaderEpoch(k.Partition)
+	start, err := s.log.startOffset(ctx, k.Partition, cfg)
+	if err != nil {
+		return nil, err
+	}
+	var p *partition
+	err = s.leadership.whileServing([]backend.Partition{k.Partition}, func() { p = s.partitions.add(newPartition(k, size, epoch, window.New(start))) })
+	return p, err
+}
+
+// follow adapts a share partition to records that its log has lost at either end, and returns the
+// part of the log that the group may read.
+func (s *Service) follow(ctx context.Context, p *partition, cfg Config) (backend.Stable, error) {
+	if known, current := p.epoch(), s.log.leaderEpoch(p.Partition); known != current && s.log.epochs != nil {
+		diverged, err := s.log.epochs.EpochEnd(ctx, p.Partition, known)
+		if err != nil {
+			return backend.Stable{}, err
+		}
+		s.change(p, func(w *window.Window) bool {
+			if p.leaderEpoch != known {
+				return false
+			}
+			w.Truncate(diverged.Offset)
+			p.leaderEpoch = current
+			return true
+		})
+	}
+	visible, err := s.log.visible(ctx, p.Partition, cfg)
+	if err == nil {
+		s.change(p, func(w *window.Window) bool { return w.Advance(visible.Start) })
+	}
+	return visible, err
+}
+
+// isGone reports whether an error says that a partition does not exist.
+func isGone(err error) bool {
+	return errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition)
+}
