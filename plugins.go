@@ -111,11 +111,11 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/feature/startuptopics"
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
-	"github.com/iggykafka/gateway/internal/feature/transactions"
 	"github.com/iggykafka/gateway/internal/feature/watchdog"
 	"github.com/iggykafka/gateway/internal/groups/coordinators"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
 	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/transactions/txnstore"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 	"github.com/iggykafka/gateway/security/acls"
@@ -156,7 +156,7 @@ func Admin() fx.Option {
 // scale_out and startup_topics. Transactions work with any group coordinator, and
 // with any backend that implements backend.Transactions.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, scaleout.Module, startuptopics.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, txnstore.Module, share.Module, scaleout.Module, startuptopics.Module, Security())
 }
 
 // Security returns TLS, the SASL mechanisms, authorizers, quotas and the audit log.

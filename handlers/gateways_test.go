@@ -36,7 +36,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/offsetforleaderepoch"
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
-	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
 var (

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/feature/transactions"
+	"github.com/iggykafka/gateway/internal/transactions/txnstore"
 )
 
 // writesOfCommit counts the decision, two markers, the offsets and the completion. An abort has no offsets to write.
@@ -98,7 +98,7 @@ type crashingStore struct {
 // coordinator returns a coordinator that works on the backend through s.
 func (s *crashingStore) coordinator(b backend.Backend, lifecycle fx.Lifecycle) transaction.Coordinator {
 	var supported bool
-	if s.Store, supported = transactions.NewStore(b); !supported {
+	if s.Store, supported = txnstore.NewStore(b); !supported {
 		return nil
 	}
 	h := host.New(transaction.DefaultConfig(), s, zap.NewNop())

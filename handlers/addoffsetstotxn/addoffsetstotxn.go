@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/txnapi"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
 // The first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE.

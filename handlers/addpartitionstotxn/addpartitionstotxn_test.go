@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/addpartitionstotxn"
-	"github.com/iggykafka/gateway/internal/feature/transactions/transactionstest"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/internal/common/txnapi"
 	"github.com/iggykafka/gateway/internal/groups/groupview/groupviewtest"
+	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
 func TestShareOffsetsGoWithTheirGroup(t *testing.T) {

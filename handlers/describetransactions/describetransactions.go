@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/budget"
-	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
 // Params are the dependencies of the handler. Later releases may add fields.

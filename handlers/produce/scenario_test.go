@@ -25,8 +25,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
-	"github.com/iggykafka/gateway/internal/feature/transactions"
-	"github.com/iggykafka/gateway/internal/feature/transactions/transactionstest"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
+	"github.com/iggykafka/gateway/internal/transactions/txnstore"
 )
 
 var producerTime = time.UnixMilli(recordtest.Time + 1_000_000)
@@ -69,7 +69,7 @@ func TestScenarios(t *testing.T) {
 
 // startCoordinator starts a coordinator whose transactions may have two partitions.
 func startCoordinator(t *testing.T, s backend.Backend) transaction.Coordinator {
-	store, ok := transactions.NewStore(s)
+	store, ok := txnstore.NewStore(s)
 	require.True(t, ok)
 	cfg := transaction.DefaultConfig()
 	cfg.MaxPartitions = 2

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/txnoffsetcommit"
-	"github.com/iggykafka/gateway/internal/feature/transactions/transactionstest"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
-	"github.com/iggykafka/gateway/internal/common/producerid"
+	"github.com/iggykafka/gateway/internal/transactions/producerid"
 )
 
 // The fixture's producer has an ID from before an upgrade, which a client of Kafka may hold too.

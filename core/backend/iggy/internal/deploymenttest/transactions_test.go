@@ -18,9 +18,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/feature/transactions"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/test/txntest"
+	"github.com/iggykafka/gateway/internal/transactions/txnstore"
 )
 
 // open returns the producers that have an open transaction in any partition.
@@ -134,11 +134,11 @@ func TestReplacedControllerEndsNoTransaction(t *testing.T) {
 		a, b, _, p := c.pair()
 		marker, partitions := host.Marker{Producer: transaction.Producer{ID: 7}}, []transaction.Partition{transaction.Partition(p)}
 		link := &deposed{wrapper: wrapper{a.store()}}
-		former, _ := transactions.NewStore(link)
+		former, _ := txnstore.NewStore(link)
 		_, err := former.WriteMarkers(t.Context(), marker, partitions)
 		require.NoError(t, err)
 		link.set = true
-		successor, _ := transactions.NewStore(a.store())
+		successor, _ := txnstore.NewStore(a.store())
 		_, err = successor.WriteMarkers(t.Context(), marker, partitions)
 		require.NoError(t, err)
 		require.NoError(t, txntest.Append(t, b.store(), p, by(7, 0, "v")).Err)

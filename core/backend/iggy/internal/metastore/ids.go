@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/producerid"
+	"github.com/iggykafka/gateway/internal/transactions/producerid"
 )
 
 // idBlock is the number of producer ids that one commit reserves.

@@ -1,6 +1,6 @@
-// Package transactions connects the transaction coordinator to the storage backend.
+// Package txnstore connects the transaction coordinator to the storage backend.
 // Neither may import the other.
-package transactions
+package txnstore
 
 import (
 	"cmp"
