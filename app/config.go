@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/registry"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
-	"github.com/iggykafka/gateway/internal/feature/startuptopics"
+	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/iggyusers"

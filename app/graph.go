@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/feature/replica"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
-	"github.com/iggykafka/gateway/internal/feature/startuptopics"
+	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )

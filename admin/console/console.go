@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
-	"github.com/iggykafka/gateway/internal/feature/traffic"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 // Root is the path prefix of all pages.

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/router"
-	"github.com/iggykafka/gateway/internal/feature/traffic"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 // peerTimeout is how long a page waits for other gateways before it shows what it has. A page

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/feature/traffic"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 // topicPages builds the list of topics, and the page of each.

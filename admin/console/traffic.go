@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/internal/feature/traffic"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 // askTraffic begins to collect the traffic of one topic, or of all for uuid.Nil, so that a slow

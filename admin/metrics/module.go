@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/topology"
-	"github.com/iggykafka/gateway/internal/feature/traffic"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 // Module provides /metrics, and registers the group, store and traffic metrics. It needs a

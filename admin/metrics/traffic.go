@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/iggykafka/gateway/internal/feature/traffic"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 	"github.com/iggykafka/gateway/internal/util/gate"
 )
 

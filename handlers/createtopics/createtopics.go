@@ -24,7 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/topiccreate"
+	"github.com/iggykafka/gateway/internal/topics/topiccreate"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

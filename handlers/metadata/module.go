@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/topiccreate"
+	"github.com/iggykafka/gateway/internal/topics/topiccreate"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/common/lookup"
+	"github.com/iggykafka/gateway/internal/topics/lookup"
 )
 
 // This file handles a Metadata request that names its topics. It looks each one up by name or ID,

@@ -25,7 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/lookup"
+	"github.com/iggykafka/gateway/internal/topics/lookup"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )

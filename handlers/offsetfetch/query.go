@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/lookup"
+	"github.com/iggykafka/gateway/internal/topics/lookup"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

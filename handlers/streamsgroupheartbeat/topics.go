@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/topiccreate"
+	"github.com/iggykafka/gateway/internal/topics/topiccreate"
 )
 
 // Topics are created during a heartbeat, and a slow response could make the member's session

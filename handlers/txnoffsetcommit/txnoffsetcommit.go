@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/topics/lookup"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )

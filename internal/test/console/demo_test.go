@@ -26,7 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/release"
-	"github.com/iggykafka/gateway/internal/feature/traffic"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

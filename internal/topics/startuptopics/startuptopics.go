@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/topiccreate"
+	"github.com/iggykafka/gateway/internal/topics/topiccreate"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
