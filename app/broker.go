@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
+	"github.com/iggykafka/gateway/internal/configs/storedconfigs"
 )
 
 // brokerSettings returns this node's configs for DescribeConfigs, under Kafka's names. Each config

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
-	"github.com/iggykafka/gateway/internal/util/config"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 

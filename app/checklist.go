@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/permissions"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // This file implements "doctor --production", which checks the loaded configuration against a

@@ -8,7 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/container"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // configFlags holds the flag --config and one flag for each configuration key. The flags store

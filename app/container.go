@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/security/authorizer"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 	"github.com/iggykafka/gateway/security/authorizer"

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
-	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // The help texts of the keys and the example file are generated from the source. This test

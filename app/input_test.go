@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 func TestSpellingsMeanTheSameInEverySource(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/app/internal/container"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // This file connects the program to package kafkaimage, without importing it.

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/app/kafkaimage"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 const inDevImage = container.TranslateVar + "=true"

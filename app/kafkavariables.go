@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // This file helps users who replace a Kafka container with the gateway and keep its KAFKA_*

@@ -4,7 +4,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // commonKeys are the configuration keys that most users need, in the order of "help keys".

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
-	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // Faults lists the problems of a configuration, one line each. A line names the key, the

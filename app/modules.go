@@ -6,8 +6,8 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/choice"
-	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // inspect obtains values that the modules provide, without running the gateway. It builds their fx

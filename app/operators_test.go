@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
-	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 func TestKafkaVariables(t *testing.T) {

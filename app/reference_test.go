@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
-	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 const referencePage = "../docs/reference.md"

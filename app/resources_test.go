@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 func TestDescriptorsFitTheLimit(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/app/doctor"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // lowerCasedTopics warns about each topic that a variable spells in mixed case. Names of variables are

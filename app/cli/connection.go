@@ -21,7 +21,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/app/internal/keystore"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/redial"

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/iggykafka/gateway/app/internal/profile"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // profiles returns the "profiles" command. Its subcommands connect to no cluster.

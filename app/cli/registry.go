@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/feature/registry/rest"
 	"github.com/iggykafka/gateway/internal/feature/registry/store"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
-	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 
 	"go.uber.org/fx"
 
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // Section declares the section plugins.<name> and provides its value, of the struct type T.

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/fx"
 
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // The images set these variables. They are no configuration keys.

@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/app/internal/container"
-	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // variable is an environment variable. The zero value is one that is not set.
