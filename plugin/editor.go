@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/gapmarker"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/cause"
-	"github.com/iggykafka/gateway/internal/common/gapmarker"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 // fetch filters the batches of a response.

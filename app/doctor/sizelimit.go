@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/common/sizelimit"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

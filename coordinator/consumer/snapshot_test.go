@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
-	storedformat "github.com/iggykafka/gateway/internal/common/format"
+	storedformat "github.com/iggykafka/gateway/internal/storage/format"
 )
 
 func (w *world) join(id string, topics ...string) Response {

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 

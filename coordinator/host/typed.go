@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // This file has the generic code for share groups and streams groups: it creates and restores their

@@ -6,23 +6,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/common/capability"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // logTurnedOff logs the name of each middleware and replacement that turns off an optimization of
 // Produce or Fetch.
 func (t *Table) logTurnedOff(log *zap.Logger) {
 	if _, name := t.Overlap(kmsg.Produce.Int16()); name != "" {
-		capability.LogTurnedOff(log, name, capability.OverlappingProduce)
+		storage.LogTurnedOff(log, name, storage.OverlappingProduce)
 	}
 	fetch := t.entries[kmsg.Fetch.Int16()]
 	for _, name := range fetch.wrappedBy {
-		capability.LogTurnedOff(log, name, capability.FetchSessions, capability.ZeroCopyFetch)
+		storage.LogTurnedOff(log, name, storage.FetchSessions, storage.ZeroCopyFetch)
 	}
 	// A plugin's middleware sees the records of a response, so they must be read into memory.
 	for _, name := range fetch.chain {
 		if !slices.Contains(fetch.wrappedBy, name) {
-			capability.LogTurnedOff(log, name, capability.ZeroCopyFetch)
+			storage.LogTurnedOff(log, name, storage.ZeroCopyFetch)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/common/arrival"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/tracer"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // Limits bound one request.
@@ -297,7 +297,7 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	// current. Any answer obtained after this request arrived is recent enough. The context carries
 	// the arrival time, so that the backend asks at most once for each request.
 	if d.forwarder != nil {
-		ctx = arrival.Now(ctx)
+		ctx = storage.WithArrival(ctx)
 	}
 	// The API's Received hook can save details of the original request in ctx, before middleware
 	// changes the request.

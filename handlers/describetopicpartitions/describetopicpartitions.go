@@ -25,8 +25,8 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/fanout"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // This file implements the long poll of Fetch. The request counts the bytes that are available in
@@ -130,7 +130,7 @@ func (fs *fetchState) countAll(ctx context.Context) {
 		// Give the goroutines a copy. Passing fs itself would make it escape to the heap, even for
 		// stores that never take this branch.
 		shared := *fs
-		fanout.Each(ctx, fs.maxReaders, fs.entries, shared.countLive)
+		storage.ReadEach(ctx, fs.maxReaders, fs.entries, shared.countLive)
 		return
 	}
 	for i := range fs.entries {

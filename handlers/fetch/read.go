@@ -7,8 +7,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/fanout"
-	"github.com/iggykafka/gateway/internal/common/gapmarker"
+	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 // This file reads the records of a Fetch response. By this point, await.go has counted the bytes
@@ -144,7 +144,7 @@ func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []en
 		}
 	}
 	logs := fs.store
-	fanout.Each(ctx, fs.maxReaders, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
+	storage.ReadEach(ctx, fs.maxReaders, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
 	for i := range reads {
 		r := &reads[i]
 		if s.noRecords && !r.request.AtLeastOne && len(r.records) == 0 && r.err == nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/importguard"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
@@ -42,7 +42,7 @@ func findGuards(im *importer, in importguard.In, log optional.Dep[*zap.Logger]) 
 	// A filter concerns only some topics, and the refusal of an import names it.
 	for _, guard := range im.guards {
 		if im.mirrors != nil && guard.Covers == nil {
-			capability.LogTurnedOff(log.Value, guard.Name, capability.Imports)
+			storage.LogTurnedOff(log.Value, guard.Name, storage.Imports)
 		}
 	}
 }

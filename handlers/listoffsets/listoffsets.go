@@ -23,10 +23,9 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/common/arrival"
-	"github.com/iggykafka/gateway/internal/common/fanout"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -122,7 +121,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 	}
 	// Run the searches, up to l.readers of them at once. What the store learns from now on is recent
 	// enough for all of them, however long they take.
-	fanout.Each(arrival.Now(ctx), l.readers, searches, func(ctx context.Context, s *search) {
+	storage.ReadEach(storage.WithArrival(ctx), l.readers, searches, func(ctx context.Context, s *search) {
 		resp.Topics[s.topic].Partitions[s.partition] = l.searchPartition(ctx, s.id, req.IsolationLevel, s.requested)
 	})
 	return resp, ctx.Err()

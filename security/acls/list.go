@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
 )
 
 // Config configures a List.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
 )
 
 // Quotas holds the gateway's quotas, and implements security.Quotas and

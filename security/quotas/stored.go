@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // kind identifies quotas among the backend's entries, the named values in which it stores cluster

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // SCRAM sends a user's salt before the client has proved anything. To hide which users exist,

@@ -15,9 +15,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 

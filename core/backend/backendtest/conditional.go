@@ -8,18 +8,18 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/conditional"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // conditionalAppends races writers for each offset. Exactly one may win.
 func conditionalAppends(h *harness) {
-	appendAt := conditional.Of(h.Backend)
+	appendAt := storage.ConditionalAppenderOf(h.Backend)
 	if appendAt == nil {
 		h.Skip("this backend has no conditional appends")
 	}
 	p := h.log("t")
-	at := func(end int64) conditional.Append {
-		return conditional.Append{Partition: p, Batch: recordtest.Values("a", "b").Batch(h), End: end}
+	at := func(end int64) storage.ConditionalAppend {
+		return storage.ConditionalAppend{Partition: p, Batch: recordtest.Values("a", "b").Batch(h), End: end}
 	}
 	err := appendAt(h.Context(), at(1))
 	if errors.Is(err, errors.ErrUnsupported) {

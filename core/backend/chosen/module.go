@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
-	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/tracer"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
@@ -85,7 +85,7 @@ func provide(p params) (results, error) {
 		if b, err = chain.Decorate(inner, []chain.Link[backend.Backend]{link}); err != nil {
 			return results{}, err
 		}
-		capability.LogTurnedOff(p.Log, link.Plugin, capability.Hidden(inner, b)...)
+		storage.LogTurnedOff(p.Log, link.Plugin, storage.HiddenCapabilities(inner, b)...)
 	}
 	if p.Watch != nil { // outside the decorators, because clients depend on them too
 		if b, err = p.Watch(b, len(p.Decorators.Links) > 0); err != nil {

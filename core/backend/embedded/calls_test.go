@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/conditional"
 	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // writeCalls returns the result of each way to write a batch.
@@ -29,7 +29,7 @@ func writeCalls(ctx context.Context, b *box, p backend.Partition) map[string]err
 	s, batch := b.store, recordtest.Values("x").Batch(b)
 	return map[string]error{
 		"Append":       s.Append(ctx, []backend.Append{{Partition: p, Batch: batch}})[0].Err,
-		"AppendAt":     conditional.Of(s)(ctx, conditional.Append{Partition: p, Batch: batch}),
+		"AppendAt":     storage.ConditionalAppenderOf(s)(ctx, storage.ConditionalAppend{Partition: p, Batch: batch}),
 		"WriteMarkers": s.WriteMarkers(ctx, []backend.Marker{{Partition: p, ProducerID: 7}})[0],
 		"Import":       s.Import(ctx, []backend.Import{{Partition: p, Source: "s", Batches: []record.Batch{batch}}})[0].Err,
 	}

@@ -7,13 +7,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/durability"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
-	"github.com/iggykafka/gateway/internal/common/conditional"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
-type conditionalAppender = conditional.Appender
+type conditionalAppender = storage.ConditionalAppender
 
-// appendAt is the store's conditional.Appender.
-func (s *Store) appendAt(ctx context.Context, a conditional.Append) error {
+// appendAt is the store's storage.ConditionalAppender.
+func (s *Store) appendAt(ctx context.Context, a storage.ConditionalAppend) error {
 	return s.appendAll(ctx, 1, nil, func(int) (backend.Appended, durability.Waiter) {
 		p, err := s.topics.Partition(a.Partition)
 		if err == nil {

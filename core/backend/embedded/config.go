@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/sizelimit"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 )
 
 const (

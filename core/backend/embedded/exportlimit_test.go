@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/cleaner"
-	"github.com/iggykafka/gateway/internal/common/sizelimit"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 )
 
 // LimitMetrics returns the metrics of the size limit.

@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/conditional"
 	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
@@ -37,7 +37,7 @@ func (b *box) importAt(p backend.Partition, end int64, batch recordtest.Batch) e
 }
 
 func (b *box) appendAt(p backend.Partition, end int64, batch recordtest.Batch) error {
-	return conditional.Of(b.store)(b.Context(), conditional.Append{Partition: p, End: end, Batch: batch.Batch(b)})
+	return storage.ConditionalAppenderOf(b.store)(b.Context(), storage.ConditionalAppend{Partition: p, End: end, Batch: batch.Batch(b)})
 }
 
 func (b *box) promote(p backend.Partition) error {

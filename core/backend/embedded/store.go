@@ -22,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
-	"github.com/iggykafka/gateway/internal/common/sizelimit"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 	"github.com/iggykafka/gateway/internal/transactions/producerid"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )

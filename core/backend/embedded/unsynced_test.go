@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
 )
 
 // metadataBox is a store with an offset, a group's state and an entry. fresh has no offset yet.

@@ -3,13 +3,13 @@ package iggy
 import (
 	"context"
 
-	"github.com/iggykafka/gateway/internal/common/conditional"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
-type conditionalAppender = conditional.Appender
+type conditionalAppender = storage.ConditionalAppender
 
-// appendAt is the store's conditional.Appender.
-func (s *Store) appendAt(ctx context.Context, a conditional.Append) error {
+// appendAt is the store's storage.ConditionalAppender.
+func (s *Store) appendAt(ctx context.Context, a storage.ConditionalAppend) error {
 	p, err := s.partition(ctx, a.Partition)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"strconv"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // registration is stored as JSON, under the node ID.

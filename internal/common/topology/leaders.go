@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 // Leaders is for the handlers of requests that only a partition's leader serves. Its checks

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 const maxGroups = 10_000

@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 const (

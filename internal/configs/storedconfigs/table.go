@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // The longest resource name and config value, in bytes.

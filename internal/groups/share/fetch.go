@@ -8,8 +8,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/fanout"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -157,7 +157,7 @@ func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err erro
 		todo[i].index = i
 	}
 	if readers := f.service.log.readers; readers > 1 && len(todo) > 1 {
-		fanout.Each(ctx, readers, todo, func(ctx context.Context, v *visit) { v.needed, v.err = f.acquire(ctx, v.index, nil) })
+		storage.ReadEach(ctx, readers, todo, func(ctx context.Context, v *visit) { v.needed, v.err = f.acquire(ctx, v.index, nil) })
 		todo = slices.DeleteFunc(todo, func(v visit) bool { return v.needed == 0 && v.err == nil })
 	}
 	for _, v := range todo {

@@ -13,8 +13,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // key identifies a share partition.

@@ -25,11 +25,11 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
+	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 

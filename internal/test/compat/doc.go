@@ -14,5 +14,5 @@
 //
 //	IGGY_SERVER=/path/to/iggy-server go test ./internal/test/compat -run TestRecord -record NAME
 //
-// docs/upgrading.md states the promises, and internal/common/format lists the formats.
+// docs/upgrading.md states the promises, and internal/storage/format lists the formats.
 package compat

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/security/acls"
 	"github.com/iggykafka/gateway/security/quotas"
 	"github.com/iggykafka/gateway/security/securitytest"

@@ -21,8 +21,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/plugin"
@@ -42,9 +42,9 @@ type wiring struct {
 // inEffect names the capabilities that requests use.
 func (w wiring) inEffect() []string {
 	overlaps, _ := w.Table.Overlap(kmsg.Produce.Int16())
-	names := slices.DeleteFunc(capability.Of(w.Backend), func(name string) bool {
-		return name == capability.OverlappingProduce && !overlaps ||
-			name == capability.ZeroCopyFetch && len(w.Table.Chain(kmsg.Fetch.Int16())) > 0
+	names := slices.DeleteFunc(storage.Capabilities(w.Backend), func(name string) bool {
+		return name == storage.OverlappingProduce && !overlaps ||
+			name == storage.ZeroCopyFetch && len(w.Table.Chain(kmsg.Fetch.Int16())) > 0
 	})
 	for name, has := range map[string]bool{
 		"consumer groups":   coordinates[coordinator.ConsumerGroups](w),

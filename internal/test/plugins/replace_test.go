@@ -29,8 +29,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	produceapi "github.com/iggykafka/gateway/handlers/produce"
-	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/test/replacetest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
@@ -170,7 +170,7 @@ func TestOwnProduceHandlerTurnsOffImports(t *testing.T) {
 			core, lines := observer.New(zap.InfoLevel)
 			gatewaytest.Start(t, append(c.options, gatewaytest.Plugins(gateway.Plugins(gateway.Without(kmsg.Produce))),
 				fx.Decorate(func() *zap.Logger { return zap.New(core) }))...)
-			require.Equal(t, c.off, lines.FilterField(zap.Strings("capabilities", []string{capability.Imports})).Len() == 1)
+			require.Equal(t, c.off, lines.FilterField(zap.Strings("capabilities", []string{storage.Imports})).Len() == 1)
 		})
 	}
 }
@@ -187,10 +187,10 @@ func TestReplaceTurnsOff(t *testing.T) {
 		off         []string
 		shareGroups bool
 	}{
-		"Fetch": {kmsg.Fetch, wrap, false, []string{capability.FetchSessions, capability.ZeroCopyFetch}, false},
+		"Fetch": {kmsg.Fetch, wrap, false, []string{storage.FetchSessions, storage.ZeroCopyFetch}, false},
 		"Fetch, allowing share groups": {kmsg.Fetch, func(h handler.Handler) handler.Handler { return replacetest.Delegate{Handler: h} },
-			false, []string{capability.FetchSessions, capability.ZeroCopyFetch}, true},
-		"Produce":           {kmsg.Produce, wrap, false, []string{capability.Imports, capability.OverlappingProduce}, true},
+			false, []string{storage.FetchSessions, storage.ZeroCopyFetch}, true},
+		"Produce":           {kmsg.Produce, wrap, false, []string{storage.Imports, storage.OverlappingProduce}, true},
 		"Produce, opted in": {kmsg.Produce, func(h handler.Handler) handler.Handler { return handler.Overlapping(wrapper{h}) }, true, nil, true},
 		"another API":       {kmsg.ListGroups, wrap, false, nil, true},
 	} {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // version is the first byte of the stored form of a [State], which is laid out as follows. Numbers

@@ -13,7 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
-	formats "github.com/iggykafka/gateway/internal/common/format"
+	formats "github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // full has a distinct value in every field.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // A record is the payload of one message. doc.go has the layout.

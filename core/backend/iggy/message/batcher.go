@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/gapmarker"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 // DefaultBatchBytes is about the size of the batches that a Batcher makes.

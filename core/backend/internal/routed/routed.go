@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/conditional"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // Store is a backend that serves only what its gateway is responsible for. It refuses any other
-// call before it has an effect. It also has a conditional.Appender.
+// call before it has an effect. It also has a storage.ConditionalAppender.
 type Store interface {
 	backend.Backend
 	backend.Transactions
@@ -33,7 +33,7 @@ type Store interface {
 type Backend struct {
 	Store
 	roles.Roles
-	conditional.Appender
+	storage.ConditionalAppender
 	router router.Router
 
 	offsetsChanged atomic.Pointer[func()]
@@ -43,7 +43,7 @@ type Backend struct {
 // to another gateway.
 func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *Backend {
 	b := &Backend{Store: store, Roles: r, router: router.Router{Roles: r, Peers: peers, Timeout: timeout, Wait: router.MoveTime}}
-	b.Appender = b.appendOnLeader
+	b.ConditionalAppender = b.appendOnLeader
 	for _, m := range []interface{ serve(*Backend) }{
 		read, available, logBounds, findTime, findMaxTime, deleteRecords, describeProducers, epochAt, epochEnd, pendingLoss, acceptLoss,
 		guardAppend, stable, transactionalProducers, createTopic, deleteTopic, growTopic, swapOverrides, swapDefaults, entries,

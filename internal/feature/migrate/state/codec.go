@@ -5,8 +5,8 @@ import (
 	"errors"
 	"math"
 
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // A record of the state topic has the key recordKey. Its value is the format's version (one byte),

@@ -19,10 +19,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/capability"
-	"github.com/iggykafka/gateway/internal/common/conditional"
 	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
 	"github.com/iggykafka/gateway/internal/feature/registry/store"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -59,7 +58,7 @@ func (*fakeTopic) Check(backend.Topic) error { return nil }
 
 func (f *fakeTopic) Append(_ context.Context, at store.Extent, records []catalog.Record) error {
 	appendAt := func() error {
-		err := conditional.CheckEnd(at.End, int64(len(f.records)))
+		err := storage.CheckEnd(at.End, int64(len(f.records)))
 		if err == nil {
 			f.records = append(f.records, records...)
 		}
@@ -255,7 +254,7 @@ func TestTopicIsEitherTheRegistrysOrAClients(t *testing.T) {
 	} {
 		inner := embeddedtest.Open(t)
 		b := store.Guard(inner, zap.NewNop())
-		require.Empty(t, capability.Hidden(inner, b))
+		require.Empty(t, storage.HiddenCapabilities(inner, b))
 		own, err := b.CreateTopic(ctx, backend.NewTopic{Name: store.TopicName, Partitions: 1, Overrides: c.configs})
 		require.NoError(t, err)
 		other, err := b.CreateTopic(ctx, backend.NewTopic{Name: "other", Partitions: 1})

@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/conditional"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 const (
@@ -68,7 +68,7 @@ func (t Topic) checkGateway() error {
 	switch {
 	case t.ReadOnly:
 		return readOnly("registry.read_only is set")
-	case conditional.Of(t.Backend) == nil || !guarded:
+	case storage.ConditionalAppenderOf(t.Backend) == nil || !guarded:
 		return readOnly("this program's storage backend does not support it")
 	}
 	return nil
@@ -145,7 +145,7 @@ func (t Topic) Append(ctx context.Context, at Extent, records []catalog.Record) 
 	if err != nil {
 		return err
 	}
-	return conditional.Of(t.Backend)(ctx, conditional.Append{Partition: backend.Partition{Topic: at.ID}, Batch: batch, End: at.End})
+	return storage.ConditionalAppenderOf(t.Backend)(ctx, storage.ConditionalAppend{Partition: backend.Partition{Topic: at.ID}, Batch: batch, End: at.End})
 }
 
 // batchOf limits each record, so that a schema can be copied to any topic with the same limit. The

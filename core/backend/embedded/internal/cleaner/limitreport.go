@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
-	"github.com/iggykafka/gateway/internal/common/sizelimit"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 

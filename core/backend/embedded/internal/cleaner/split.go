@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
-	"github.com/iggykafka/gateway/internal/common/sizelimit"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 )
 
 // split deletes the beginning of a log's first segment. It copies the other batches, unchanged, into several

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/disktest"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 func TestPebbleFormatMustBeKnown(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/conditional"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -54,7 +54,7 @@ func (p *Log) AppendAt(b *record.Batch, end int64) (backend.Appended, durability
 	if err := p.Err(); err != nil {
 		return Refused(err), nil
 	}
-	if err := conditional.CheckEnd(end, p.list.Next()); err != nil {
+	if err := storage.CheckEnd(end, p.list.Next()); err != nil {
 		return Refused(err), p.durable.Pending()
 	}
 	if err := p.deps.Dir.Space.Take(int64(len(b.Bytes))); err != nil {

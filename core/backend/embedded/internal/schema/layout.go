@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // The layout version says which kinds of keys, values and file names a store may contain. It is

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // valueVersion is the first byte of a binary value. Fixed-size, big-endian fields follow it. A value

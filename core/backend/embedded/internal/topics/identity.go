@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 // This file implements leader epochs, which let a consumer detect that a log has lost records that

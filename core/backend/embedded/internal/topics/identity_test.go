@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics/topicstest"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 func TestClusterIDIsChosenOnce(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // ErrFsync marks a failed fsync, as opposed to a failure to open the file for it.

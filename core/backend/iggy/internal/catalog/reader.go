@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/internal/common/arrival"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -129,7 +129,9 @@ func (c *Reader) outdatesHit(age time.Duration) bool {
 
 // missesSince returns when a refresh must have begun to prove that a topic is missing. All lookups
 // of one request share it.
-func (c *Reader) missesSince(ctx context.Context) time.Time { return arrival.Of(ctx).Add(-c.missAge) }
+func (c *Reader) missesSince(ctx context.Context) time.Time {
+	return storage.Arrival(ctx).Add(-c.missAge)
+}
 
 // cached returns a topic from the cache, or backend.ErrUnknownTopic.
 func (c *Reader) cached(id uuid.UUID) (*Topic, error) {

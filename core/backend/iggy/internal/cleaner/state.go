@@ -8,7 +8,7 @@ import (
 	"sort"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // State is the result of compacting one partition: the offsets that Kafka clients no

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 // errOutdated means that the journal has changed since a step was planned.

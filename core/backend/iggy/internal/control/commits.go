@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 // sharedAmends lets the commits of all members share a send. Each is checked only against the members

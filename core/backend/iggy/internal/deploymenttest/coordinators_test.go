@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/groups/coordinators"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // fill gives every list of a request one element, and every string a value.

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // storedJournal is a follower that is always current, or never.

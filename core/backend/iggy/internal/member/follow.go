@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
-	"github.com/iggykafka/gateway/internal/common/entrysync"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/storage/entrysync"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)

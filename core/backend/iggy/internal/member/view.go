@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
-	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/roster"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // View is the members and assignments at one moment. It and its results must not be modified.

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 var fixtureName = rewrite.Name{Partition: 2, Generation: 3, Cut: 50, Nonce: 0xabc}

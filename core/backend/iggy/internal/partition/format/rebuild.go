@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/fanout"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 const (
@@ -39,7 +39,7 @@ type piece struct {
 // Build rebuilds batches from the records. The first covers any gap before it.
 func (f *Records) Build(ctx context.Context, messages []message.Message, want Want) (batches []batchcache.Batch, _ error) {
 	pieces := divide(messages, want)
-	fanout.Each(ctx, runtime.GOMAXPROCS(0), pieces, func(ctx context.Context, piece *piece) {
+	storage.ReadEach(ctx, runtime.GOMAXPROCS(0), pieces, func(ctx context.Context, piece *piece) {
 		if f.build(piece, want); len(piece.batches) > 0 && piece.batches[0].Codec() != record.None {
 			backend.Waiting(ctx) // compression is slow enough for another goroutine to help
 		}

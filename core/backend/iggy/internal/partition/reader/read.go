@@ -16,9 +16,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/filerange"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/watch"
-	"github.com/iggykafka/gateway/internal/common/arrival"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -120,7 +120,7 @@ func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, bac
 
 // CurrentBounds returns the current bounds that Kafka clients see.
 func (p *Reader) CurrentBounds(ctx context.Context) (backend.Bounds, error) {
-	return p.boundsFor(ctx, bounds.PastEnd, arrival.Of(ctx))
+	return p.boundsFor(ctx, bounds.PastEnd, storage.Arrival(ctx))
 }
 
 // boundsFor returns bounds that are recent enough for a reader at the offset, which has asked at a time.
@@ -195,7 +195,7 @@ func (p *Reader) offsetsOf(messages int64) int64 {
 
 // EpochAt implements backend.LeaderEpochs.
 func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
-	b, err := p.boundsAround(ctx, offset, arrival.Of(ctx))
+	b, err := p.boundsAround(ctx, offset, storage.Arrival(ctx))
 	if err != nil {
 		return -1, err
 	}

@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/conditional"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
-// AppendAt is a conditional.Appender. Each attempt checks the log end offset again. The batch
+// AppendAt is a storage.ConditionalAppender. Each attempt checks the log end offset again. The batch
 // format is needed because its messages count only at the offset for which they were planned.
-func (w *Writer) AppendAt(ctx context.Context, a conditional.Append) error {
+func (w *Writer) AppendAt(ctx context.Context, a storage.ConditionalAppend) error {
 	if !w.Format.Conditional() {
 		return fmt.Errorf("%w: a conditional append needs the batch format", errors.ErrUnsupported)
 	}

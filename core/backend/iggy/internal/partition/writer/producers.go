@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/conditional"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // expiryInterval is the time between two removals of idle producers.
@@ -154,7 +154,7 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offs
 		return 0, false, len(r.batches) > 0, s.admitImported(r, b)
 	}
 	if b.expectedEnd != nil {
-		return 0, false, len(r.batches) > 0, conditional.CheckEnd(*b.expectedEnd, r.next.Offset)
+		return 0, false, len(r.batches) > 0, storage.CheckEnd(*b.expectedEnd, r.next.Offset)
 	}
 	id := b.batch.ProducerID
 	if id < 0 && !b.transactional() && !b.batch.Control() {

@@ -1,9 +1,4 @@
-// Package capability names the optional capabilities of a backend.
-//
-// Capabilities are found by type assertion, and the gateway works without each of them, so a
-// wrapper that hides one causes no error. The names let the gateway log such a loss at startup,
-// and let a test list what is in effect in each setup.
-package capability
+package storage
 
 import (
 	"slices"
@@ -11,6 +6,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
+
+// This file names the optional capabilities of a backend.
+//
+// Capabilities are found by type assertion, and the gateway works without each of them, so a
+// wrapper that hides one causes no error. The names let the gateway log such a loss at startup,
+// and let a test list what is in effect in each setup.
 
 // The capabilities that middleware or a replaced handler can turn off.
 const (
@@ -20,7 +21,7 @@ const (
 	ZeroCopyFetch      = "Fetch without copying"
 )
 
-var known = []struct {
+var knownCapabilities = []struct {
 	name     string
 	inEffect func(backend.Backend) bool
 }{
@@ -47,9 +48,9 @@ func has[T any](b backend.Backend) bool {
 	return ok
 }
 
-// Of returns the names of the capabilities that b has. It does no I/O, and b need not be open.
-func Of(b backend.Backend) (names []string) {
-	for _, c := range known {
+// Capabilities returns the names of the capabilities that b has. It does no I/O, and b need not be open.
+func Capabilities(b backend.Backend) (names []string) {
+	for _, c := range knownCapabilities {
 		if c.inEffect(b) {
 			names = append(names, c.name)
 		}
@@ -57,8 +58,8 @@ func Of(b backend.Backend) (names []string) {
 	return names
 }
 
-// Hidden returns the names of the capabilities that inner has and its wrapper outer lacks.
-func Hidden(inner, outer backend.Backend) []string {
-	kept := Of(outer)
-	return slices.DeleteFunc(Of(inner), func(name string) bool { return slices.Contains(kept, name) })
+// HiddenCapabilities returns the names of the capabilities that inner has and its wrapper outer lacks.
+func HiddenCapabilities(inner, outer backend.Backend) []string {
+	kept := Capabilities(outer)
+	return slices.DeleteFunc(Capabilities(inner), func(name string) bool { return slices.Contains(kept, name) })
 }

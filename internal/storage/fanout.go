@@ -1,5 +1,4 @@
-// Package fanout reads many partitions at once, where the backend has to wait for them.
-package fanout
+package storage
 
 import (
 	"context"
@@ -11,26 +10,28 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Each calls read for every item, and returns when all calls have. It goes through the items in
+// This file reads many partitions at once, where the backend has to wait for them.
+
+// ReadEach calls read for every item, and returns when all calls have. It goes through the items in
 // order on the caller's goroutine. Whenever a call reports [backend.Waiting], one more goroutine
 // joins in, up to limit in all, which is the backend's Concurrency.Reads.
 //
 // A panic in any call ends the work, and continues on the caller's goroutine.
-func Each[T any](ctx context.Context, limit int, items []T, read func(context.Context, *T)) {
+func ReadEach[T any](ctx context.Context, limit int, items []T, read func(context.Context, *T)) {
 	if limit <= 1 || len(items) <= 1 {
 		for i := range items {
 			read(ctx, &items[i])
 		}
 		return
 	}
-	g := &group[T]{items: items, read: read, spare: min(limit, len(items)) - 1}
+	g := &fanout[T]{items: items, read: read, spare: min(limit, len(items)) - 1}
 	g.ctx = backend.WithWaiting(ctx, g.grow)
 	defer g.wait()
 	g.work()
 }
 
-// group is one call of Each.
-type group[T any] struct {
+// fanout is one call of ReadEach.
+type fanout[T any] struct {
 	ctx   context.Context
 	items []T
 	read  func(context.Context, *T)
@@ -42,14 +43,14 @@ type group[T any] struct {
 	panicked error
 }
 
-func (g *group[T]) work() {
+func (g *fanout[T]) work() {
 	for i := g.next.Add(1) - 1; i < int64(len(g.items)); i = g.next.Add(1) - 1 {
 		g.read(g.ctx, &g.items[i])
 	}
 }
 
 // grow starts a helper, if there is work for it.
-func (g *group[T]) grow() {
+func (g *fanout[T]) grow() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.spare > 0 && g.next.Load() < int64(len(g.items)) {
@@ -58,7 +59,7 @@ func (g *group[T]) grow() {
 	}
 }
 
-func (g *group[T]) help() {
+func (g *fanout[T]) help() {
 	defer func() {
 		if p := recover(); p != nil {
 			g.mu.Lock()
@@ -71,7 +72,7 @@ func (g *group[T]) help() {
 }
 
 // wait hands out no more items, and waits for the helpers.
-func (g *group[T]) wait() {
+func (g *fanout[T]) wait() {
 	g.mu.Lock()
 	g.next.Store(int64(len(g.items)))
 	g.mu.Unlock()

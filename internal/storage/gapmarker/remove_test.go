@@ -8,7 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/gapmarker"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 func TestRemoveEmpty(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/gapmarker"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

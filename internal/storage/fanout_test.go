@@ -1,4 +1,4 @@
-package fanout_test
+package storage_test
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/fanout"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -20,7 +20,7 @@ func TestOnlyReadsThatWaitOverlap(t *testing.T) {
 	for _, test := range []struct{ limit, signals, rounds int }{{0, 1, 12}, {4, 0, 12}, {4, 1, 3}, {4, 9, 3}, {64, 1, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			reads, began := make([]int, 12), time.Now()
-			fanout.Each(t.Context(), test.limit, reads, func(ctx context.Context, n *int) {
+			storage.ReadEach(t.Context(), test.limit, reads, func(ctx context.Context, n *int) {
 				for range test.signals {
 					backend.Waiting(ctx)
 				}
@@ -43,7 +43,7 @@ func TestPanicReachesTheCallerAfterTheOtherReads(t *testing.T) {
 				require.Contains(t, fmt.Sprint(recover()), "broken")
 				require.Equal(t, time.Minute, time.Since(began))
 			}()
-			fanout.Each(t.Context(), 2, []int{0, 1, 2}, func(ctx context.Context, i *int) {
+			storage.ReadEach(t.Context(), 2, []int{0, 1, 2}, func(ctx context.Context, i *int) {
 				backend.Waiting(ctx)
 				if *i == broken {
 					time.Sleep(time.Second)

@@ -1,4 +1,4 @@
-package capability
+package storage
 
 import "go.uber.org/zap"
 

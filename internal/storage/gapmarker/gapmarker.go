@@ -11,7 +11,7 @@ import (
 	"math"
 
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
 // Usable reports whether a Fetch response of a version may have gap markers. Some clients of
