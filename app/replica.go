@@ -13,9 +13,9 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/common/expiry"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
-	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
-	"github.com/iggykafka/gateway/internal/feature/replica"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/replica"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 

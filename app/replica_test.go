@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app/doctor"
-	"github.com/iggykafka/gateway/internal/feature/replica"
+	"github.com/iggykafka/gateway/internal/replication/replica"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // overviewTimeout limits the wait for the store. It is below pageTimeout, so that

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/pod"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // Module provides /livez, /readyz and /replicaz. It needs a *server.Server, a

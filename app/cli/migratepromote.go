@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
 )
 
 // migrateAccept returns the "migrate accept" command. A source that has lost records may have been restored

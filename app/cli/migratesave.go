@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/feature/migrate"
-	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/feature/migrate/salvage"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/salvage"
 )
 
 // migrateSave returns the "migrate save" command, which keeps a former primary's last records

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
-	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // This file has the "migrate" subcommands that change nothing: plan, status and verify. A "run" is one

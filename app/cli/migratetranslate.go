@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/terminal"
-	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
-	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // This file presents the verdict of a gateway with replica.source.

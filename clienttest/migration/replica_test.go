@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
-	"github.com/iggykafka/gateway/internal/feature/migrate"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
-	"github.com/iggykafka/gateway/internal/feature/migrate/salvage"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate/salvage"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 func TestReplicaOfKafka(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 const minVersion, maxVersion = 0, 5

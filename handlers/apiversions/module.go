@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 

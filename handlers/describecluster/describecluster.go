@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/registryaddress"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // The kinds of endpoint of KIP-919.

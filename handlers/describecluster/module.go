@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/registryaddress"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // Module serves DescribeCluster.

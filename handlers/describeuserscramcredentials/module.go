@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 type params struct {

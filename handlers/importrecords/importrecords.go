@@ -1,7 +1,7 @@
 // Package importrecords handles ImportRecords (key 20000), a private API of the gateway that is not
 // part of Kafka. The migration tool uses it to fill a mirror topic: a read-only copy of a topic in
 // another cluster (the source), with the same offsets. Unlike Produce, an import keeps the offsets
-// of its batches. Package internal/common/mirror defines the messages and their rules.
+// of its batches. Package internal/replication/mirror defines the messages and their rules.
 package importrecords
 
 import (
@@ -22,8 +22,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/common/mirror"
-	"github.com/iggykafka/gateway/internal/feature/importguard"
+	"github.com/iggykafka/gateway/internal/replication/importguard"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 	"github.com/iggykafka/gateway/internal/topics/lookup"
 )

@@ -10,10 +10,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/feature/importguard"
+	"github.com/iggykafka/gateway/internal/replication/importguard"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/feature/importguard"
+	"github.com/iggykafka/gateway/internal/replication/importguard"
 )
 
 type params struct {

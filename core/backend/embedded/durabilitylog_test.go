@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/backendtest"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // logKind is a topic's configuration, and what that promises without storage.sync.

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/durability"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
-	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // This file implements mirror topics: read-only copies of another cluster's topics, with the same

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // Iggy's cleaner must leave a mirror alone, so the gateway frees the space of what the source has deleted.

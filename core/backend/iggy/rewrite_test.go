@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/test/tier"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )

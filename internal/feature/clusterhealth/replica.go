@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
-	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // checkReplica asks for the verdict of a gateway with replica.source. It tries all gateways, because

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 	"github.com/iggykafka/gateway/plugin"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
 )
 
 func keepForever(t *testing.T, side *migratetest.Side) {

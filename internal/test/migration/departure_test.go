@@ -14,11 +14,11 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
-	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
-	sides "github.com/iggykafka/gateway/internal/feature/migrate/pair"
-	"github.com/iggykafka/gateway/internal/feature/migrate/provision"
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
+	sides "github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
 )
 
 // This file has requests that were meant for a broker which has left its cluster.

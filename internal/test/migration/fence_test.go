@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
 	"github.com/iggykafka/gateway/plugin"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/common/mirror"
-	"github.com/iggykafka/gateway/internal/feature/migrate"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // The requests that change the target for a topic with one partition and one group, in order.

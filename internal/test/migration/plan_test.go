@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/feature/migrate"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
 	"github.com/iggykafka/gateway/plugin"
 )
 

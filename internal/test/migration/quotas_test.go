@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/feature/migrate"
-	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
 	"github.com/iggykafka/gateway/plugin"
 )
 

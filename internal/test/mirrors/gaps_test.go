@@ -15,7 +15,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // kafka-go misreads a response in which one empty batch follows another, as they do where one

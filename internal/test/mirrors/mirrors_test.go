@@ -24,7 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/audit"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/mirror"
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/plugin"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // recreateDrill gives a replica an error that only an operator can remove.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // requireEnded requires that the replica copies nothing, even after a restart and with a source that works.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/feature/replica"
+	"github.com/iggykafka/gateway/internal/replication/replica"
 	"github.com/iggykafka/gateway/internal/topics/topiccreate"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )

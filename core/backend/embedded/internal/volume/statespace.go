@@ -2,7 +2,7 @@ package volume
 
 import (
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // A replica stores its state in a topic before it trims or promotes a mirror. That topic therefore

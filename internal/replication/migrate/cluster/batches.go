@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"context"
+	"math"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// Batches are the content of import requests. The zero value is empty.
+type Batches struct {
+	// Bytes are the batches of all partitions of one request.
+	Bytes []byte
+
+	builder record.Builder
+	end     int64 // of the partition that is being added
+	records int64
+}
+
+// maxRebuilt is below the 1 MiB that consumers fetch by default.
+const maxRebuilt = 1_000_000
+
+// Add moves a chunk's committed batches to b, until b has about limit bytes. It returns batches that
+// cover every offset from one offset up to the chunk's Next, and the number of records in them.
+func (b *Batches) Add(ctx context.Context, c *Chunk, from int64, limit int) (added []byte, records int64, err error) {
+	at := len(b.Bytes)
+	b.end, b.records = from, 0
+	for raw := c.first(); raw != nil && (len(b.Bytes) == 0 || len(b.Bytes)+len(raw) <= limit); raw = c.first() {
+		if err := b.addFirst(ctx, c, raw, min(limit/2, maxRebuilt)); err != nil {
+			b.Bytes = b.Bytes[:at]
+			return nil, 0, err
+		}
+	}
+	b.Bytes = mirror.AppendGap(b.Bytes, b.end, c.Next)
+	return b.Bytes[at:], b.records, nil
+}
+
+// addFirst copies the chunk's first batch as it is. One that has an old format, or that begins
+// before the chunk's Next, is rebuilt.
+func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLimit int) error {
+	batch, _, err := record.Parse(raw)
+	if err != nil || batch.BaseOffset < c.Next || batch.Count == 0 || c.hidden(batch) {
+		return b.rebuild(ctx, c, raw, batch.LogAppendTime() || messageHasLogAppendTime(raw), rebuildLimit)
+	}
+	if b.Bytes, err = mirror.AppendBatch(mirror.AppendGap(b.Bytes, b.end, batch.BaseOffset), batch); err != nil {
+		return err
+	}
+	c.Compacted = c.Compacted || c.Next+int64(batch.Count) <= batch.LastOffset()
+	c.Next, c.batches = batch.LastOffset()+1, c.batches[len(raw):]
+	b.end, b.records = c.Next, b.records+int64(batch.Count)
+	return nil
+}
+
+// rebuild adds one batch with the records that a consumer gets from the chunk's first batch, if
+// there are any, as far as they fit.
+func (b *Batches) rebuild(ctx context.Context, c *Chunk, raw []byte, logAppendTime bool, limit int) error {
+	start := record.Start{BaseOffset: -1, LogAppendTime: logAppendTime}
+	if _, err := c.eachOfFirst(ctx, raw, func(r *Record) bool {
+		room := limit
+		if start.BaseOffset < 0 {
+			start.BaseOffset, start.BaseTimestamp, start.Codec, room = r.Offset, r.Timestamp, r.Codec, math.MaxInt
+			b.builder.Begin(mirror.AppendGap(b.Bytes, b.end, r.Offset), start)
+		}
+		delta := r.Offset - start.BaseOffset
+		if delta > math.MaxInt32 || !b.builder.AddWithin(&record.Record{
+			OffsetDelta: int32(delta & math.MaxInt32), TimestampDelta: r.Timestamp - start.BaseTimestamp, Key: r.Key, Value: r.Value, Headers: r.Headers,
+		}, room) {
+			return false
+		}
+		b.end, b.records = r.Offset+1, b.records+1
+		return true
+	}); err != nil || start.BaseOffset < 0 {
+		return err
+	}
+	b.Bytes = b.builder.Finish(-1)
+	return nil
+}

@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// ImportOptions are the options that a client needs for Import.
+func ImportOptions() []kgo.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(mirror.ImportKey, 0)
+	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(mirror.Software, "1")}
+}
+
+// Import appends batches to a mirror of Source whose log ends at End, and advances its start to LogStart.
+type Import struct {
+	Ref
+	Source        string
+	End, LogStart int64
+	SourceEpoch   int32
+	Batches       []byte
+}
+
+// Imported is the outcome of an Import. It has the mirror's bounds if Err is nil or OffsetOutOfRange.
+type Imported struct {
+	Start, End int64
+	Err        error
+}
+
+// Import sends at most one import to each partition.
+func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
+	results, refs := make([]Imported, len(imports)), make([]Ref, len(imports))
+	for i, in := range imports {
+		refs[i] = in.Ref
+	}
+	for leader, indexes := range c.route(ctx, refs, func(i int, err error) { results[i].Err = err }) {
+		var req mirror.ImportRequest
+		for _, i := range indexes {
+			in := imports[i]
+			req.Partitions = append(req.Partitions, mirror.Import{
+				TopicID: in.ID, Partition: in.Index, Source: in.Source, ExpectedEnd: in.End, LogStart: in.LogStart,
+				SourceEpoch: in.SourceEpoch, Batches: in.Batches,
+			})
+		}
+		resp, err := req.RequestWith(ctx, c.broker(leader))
+		if err == nil && len(resp.Partitions) != len(indexes) {
+			err = errOmitted
+		}
+		for n, i := range indexes {
+			if results[i].Err = err; err == nil {
+				p := resp.Partitions[n]
+				results[i] = Imported{p.LogStart, p.End, Refusal(p.ErrorCode, p.ErrorMessage)}
+			}
+			if results[i].Err != nil {
+				delete(c.topics, refs[i].Topic)
+			}
+		}
+	}
+	return results
+}
+
+// ProbeImports returns why a plugin would refuse imports into each of some topics, which need not exist. It retries.
+func (c *Cluster) ProbeImports(ctx context.Context, topics []string) (refusals []error, _ error) {
+	req := mirror.ImportRequest{Probes: topics}
+	err := c.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, c.Client)
+		if err != nil || len(resp.Partitions) != len(topics) {
+			return cmp.Or(err, errOmitted)
+		}
+		for _, p := range resp.Partitions {
+			refusals = append(refusals, Refusal(p.ErrorCode, p.ErrorMessage))
+		}
+		return nil
+	})
+	return refusals, err
+}
+
+// ImportedEnds returns the offsets at which the imported records of a topic end. They have leader
+// epoch 0, and the records after its promotion a later one. It retries.
+func (c *Cluster) ImportedEnds(ctx context.Context, t Topic) (map[Partition]int64, error) {
+	var req kadm.OffsetForLeaderEpochRequest
+	for _, p := range t.Partitions() {
+		req.Add(p.Topic, p.Index, 0)
+	}
+	ends := map[Partition]int64{}
+	return ends, c.RetryTopic(ctx, t.Name, func() error {
+		got, err := c.Admin.OffsetForLeaderEpoch(ctx, req)
+		for _, p := range t.Partitions() {
+			epoch, exists := got[p.Topic][p.Index]
+			if !exists {
+				epoch.Err = errOmitted
+			}
+			ends[p], err = max(0, epoch.EndOffset), cmp.Or(err, epoch.Err)
+		}
+		return err
+	})
+}
+
+// Mirror is a topic of the target, and the value of its mirror.source.
+type Mirror struct {
+	ID     TopicID
+	Source string
+}
+
+// CommitToMirrors commits offsets as an admin tool does, unless their topics were promoted.
+func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kadm.Offsets, mirrors map[string]Mirror) error {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group = group
+	for name, partitions := range offsets {
+		t := kmsg.OffsetCommitRequestTopic{Topic: name, TopicID: mirrors[name].ID}
+		mirror.Mark(&t.UnknownTags, mirrors[name].Source)
+		for _, o := range partitions {
+			p := kmsg.NewOffsetCommitRequestTopicPartition()
+			p.Partition, p.Offset, p.Metadata = o.Partition, o.At, &o.Metadata
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for name, m := range mirrors { // later versions have only the ID
+			if t.Topic == "" && m.ID == t.TopicID {
+				t.Topic = name
+			}
+		}
+		for _, p := range t.Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return fmt.Errorf("%s: %w", Partition{t.Topic, p.Partition}, err)
+			}
+		}
+	}
+	return nil
+}
+
+// SetStartOffsets sets those of a share group, unless their topics are mirrors that were promoted.
+func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets kadm.Offsets, mirrors map[string]Mirror) error {
+	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
+	for name, partitions := range offsets {
+		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: name}
+		mirror.Mark(&t.UnknownTags, mirrors[name].Source)
+		for _, o := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.At})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return err
+	}
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return err
+}

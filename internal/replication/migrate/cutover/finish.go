@@ -1,0 +1,279 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/act"
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// Options apply to Finish.
+type Options struct {
+	act.Options
+	// Observe is how long Finish watches the source for clients that still use it.
+	Observe time.Duration
+	// Wait makes Finish wait until the source's clients have stopped. It needs the same offsets.
+	Wait bool
+	// MaxQuiet is the longest time for which Wait requires a topic to be quiet (default DefaultMaxQuiet).
+	MaxQuiet time.Duration
+}
+
+// DefaultMaxQuiet is below the two minutes for which most producers retry.
+const DefaultMaxQuiet = time.Minute
+
+// finisher is a run that finishes the topics that its verdict allows.
+type finisher struct {
+	*act.Run
+	pair     *pair.Pair
+	options  Options
+	previous state.Claim // the one before its own
+	finished []string
+	// refusals say why topics are not finished, by name.
+	refusals map[string]error
+	// announced is what the finisher has last said that it waits for, by topic.
+	announced map[string]assess.Problem
+}
+
+// Finish copies what is left, and gives each topic that is then safe the source's configs, or promotes it.
+// The summary is nil if it has changed nothing.
+func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) {
+	source, target, err := p.Open(ctx)
+	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+		return nil, err
+	}
+	if o.Wait && !p.Same() {
+		return nil, errors.New("--wait needs a migration with --offsets same, because only a mirror makes its producers wait")
+	}
+	o.Follow, o.Finishing, o.Removes = false, true, p.State().Claim.ByGateway()
+	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, previous: p.State().Claim, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
+	if f.previous.ByGateway() {
+		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.Log.Refresh(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	if err := f.warnOfDefaults(ctx, source, target); err != nil {
+		return nil, err
+	}
+	scope, generation := p.RunsScope(), p.State().Generation()
+	if o.Wait {
+		if err := f.measureGaps(ctx, scope); err != nil {
+			return nil, err
+		}
+	}
+	if err := f.Start(ctx, scope, p.State().Claim.Selection); err != nil && p.State().Generation() == generation {
+		return nil, err
+	} else if err != nil {
+		return f.result(source, err)
+	}
+	if err = f.finish(ctx); err == nil && p.Same() {
+		err = conclude(ctx, p, f.previous, &f.Findings)
+	}
+	return f.result(source, err)
+}
+
+// warnOfDefaults repeats those of the plan's differences between the clusters that can delete records.
+func (f *finisher) warnOfDefaults(ctx context.Context, source, target cluster.Metadata) error {
+	brokers, err := f.Observer.Brokers(ctx, source, target, assess.BrokerConfigNames())
+	if err != nil {
+		return err
+	}
+	for _, d := range assess.CompareBrokers(brokers) {
+		if d.Deletes {
+			f.Findings.Put(d.Finding())
+		}
+	}
+	return nil
+}
+
+func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
+	s, err := f.Observer.Snapshot(ctx, scope)
+	if err == nil {
+		longest := cmp.Or(f.options.MaxQuiet, DefaultMaxQuiet)
+		f.Wait = &assess.Wait{Gaps: f.Observer.Gaps(ctx, s, longest), Min: f.options.Observe, Max: longest}
+	}
+	return err
+}
+
+func (f *finisher) finish(ctx context.Context) error {
+	if err := f.pair.Log.Append(ctx, f.pair.State().Renote("", state.Drill, "")...); err != nil {
+		return err
+	}
+	for again := true; again; {
+		if err := f.CatchUp(ctx); err != nil {
+			return err
+		}
+		earlier := f.Snapshot
+		if err := f.pair.Log.Sleep(ctx, f.options.Observe); err != nil {
+			return err
+		}
+		if err := f.Review(ctx, earlier); err != nil {
+			return err
+		}
+		busy, pausing := f.waitsFor()
+		if again = busy || pausing; !busy {
+			if err := f.finishTopics(ctx); err != nil {
+				return err
+			}
+		}
+		if again {
+			if err := backoff.Sleep(ctx, minRound-f.options.Observe); err != nil {
+				return err
+			}
+		}
+	}
+	if f.pair.Same() { // a client may have used the source between the last review and the promotion
+		if err := f.CatchUp(ctx); err != nil {
+			return err
+		}
+	} else {
+		f.advise()
+	}
+	assess.ReportRegistry(f.Snapshot, &f.Findings)
+	return f.SetLastQuotas(ctx)
+}
+
+// minRound is the least time between two attempts to finish.
+const minRound = 500 * time.Millisecond
+
+// waitsFor reports whether all topics must wait, because one is busy or not yet known, and whether some
+// must only be quiet for longer. Nothing waits for clients if a topic cannot be finished anyway.
+func (f *finisher) waitsFor() (busy, pausing bool) {
+	waiting, unknown := map[string]assess.Problem{}, f.Verdict.Waiting()
+	hopeless := false
+	for _, t := range f.Verdict.Topics {
+		switch p, refused := t.Refusal(); {
+		case !refused || t.Finished || p.Kind == assess.Commits:
+		case !p.Passing():
+			hopeless = true
+		case p.Kind == assess.Unknown:
+			unknown = true
+		default:
+			waiting[t.Name] = p
+		}
+	}
+	if !f.options.Wait || hopeless {
+		return unknown, false
+	}
+	for _, name := range slices.Sorted(maps.Keys(waiting)) {
+		p, last := waiting[name], f.announced[name]
+		busy, pausing = busy || p.Kind != assess.Pausing, pausing || p.Kind == assess.Pausing
+		if f.announced[name] = p; f.Found != nil && (p.Kind != last.Kind || p.Kind != assess.Transaction && p.Message != last.Message) {
+			f.Found(assess.Finding{Severity: assess.Warning, Subject: name, Message: "waiting: " + p.Message})
+		}
+	}
+	return busy || unknown, pausing
+}
+
+// finishTopics finishes the topics that the verdict allows, and notes why it leaves the others.
+func (f *finisher) finishTopics(ctx context.Context) error {
+	finish, not := f.applyConfigs, "not finished"
+	if f.pair.Same() {
+		finish, not = f.promoteMirror, "not promoted"
+	}
+	for i, t := range f.Snapshot.Topics {
+		v := f.Verdict.Topics[i]
+		if t.State != nil && t.State.Applied { // its configs may have been changed on purpose since
+			continue
+		}
+		err := refusalOf(v)
+		if err == nil {
+			err = finish(ctx, t)
+		}
+		switch {
+		case act.Ends(ctx, err):
+			return err
+		case err != nil:
+			f.refusals[t.Name] = fmt.Errorf("%s: %w", not, err)
+		default:
+			delete(f.refusals, t.Name)
+			f.finished = append(f.finished, t.Name)
+		}
+	}
+	return nil
+}
+
+func refusalOf(v assess.Topic) error {
+	switch p, refused := v.Refusal(); {
+	case !refused:
+		return nil
+	case p.Kind == assess.Stale:
+		return errors.New("the topic is stale; copy it again, or use --accept stale")
+	case p.Severity == assess.Error && p.Kind != assess.Transaction: // its own finding has the details
+		return fmt.Errorf("the topic is %s", v.State)
+	default:
+		return errors.New(p.Message)
+	}
+}
+
+// applyConfigs gives a topic with translated offsets the source's configs.
+func (f *finisher) applyConfigs(ctx context.Context, t *observe.Topic) error {
+	c, err := f.Profile.ConfigsFor(ctx, t, &f.Findings)
+	if err = cmp.Or(t.Configs.Reason, err); err != nil {
+		return err
+	}
+	// The entry comes first, so that no run copies to a topic with the source's configs.
+	if err := f.pair.Log.Append(ctx, &state.Finish{Topic: t.Name, Finished: true}); err != nil {
+		return err
+	}
+	if err := f.Target.SetConfigs(ctx, t.Name, c.Final); err != nil {
+		return fmt.Errorf("the source's configs cannot be set: %w", err)
+	}
+	return f.pair.Log.Append(ctx, &state.Finish{Topic: t.Name, Finished: true, Applied: true})
+}
+
+// promoteMirror promotes a mirror, to which the last review has given the source's configs. It first
+// stores the source's commits that were not copied, to tell them from later ones.
+func (f *finisher) promoteMirror(ctx context.Context, t *observe.Topic) error {
+	var seen []state.Entry
+	for _, g := range f.Snapshot.Groups {
+		for _, o := range g.Offsets {
+			if p := f.pair.State().Partition(o.Partition); o.Partition.Topic == t.Name && p != nil && !p.Knew(g.Name, o.Source.At) {
+				seen = append(seen, &state.Seen{Partition: o.Partition, Group: g.Name, Offset: o.Source.At})
+			}
+		}
+	}
+	if err := f.pair.Log.Append(ctx, seen...); err != nil {
+		return err
+	}
+	if err := promote(ctx, f.pair, t); err != nil {
+		return err
+	}
+	return noteEnds(ctx, f.pair, f.pair.Target, t)
+}
+
+// advise says what the applications of a migration with translated offsets still need.
+func (f *finisher) advise() {
+	assess.ReportStreams(f.Snapshot, &f.Findings)
+	for _, g := range f.Snapshot.Groups {
+		if g.OnSource {
+			f.Findings.Add(assess.Warning, g.Subject(), "it still has members on the source; once they have stopped, run finish again to copy its last offsets")
+		}
+	}
+}
+
+// result returns the summary. If a topic is left unfinished, selected or not, it says that nothing copies that,
+// unless the gateway resumes.
+func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, error) {
+	for _, name := range slices.Sorted(maps.Keys(f.refusals)) {
+		if err == nil { // or else it has not come to an end
+			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
+		}
+	}
+	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) && !f.previous.ByGateway() {
+		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so the unfinished topics are not being copied; finish them, or start run --follow again")
+	}
+	summary, failure := f.Result(err)
+	summary.Finished = append(summary.Finished, f.finished...)
+	return summary, failure
+}

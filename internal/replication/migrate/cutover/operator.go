@@ -1,0 +1,104 @@
+package cutover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// This file has the steps by which an operator lets a replica lose something. Each needs only the target, and ends no run.
+
+func openReplica(ctx context.Context, p *pair.Pair) (cluster.Metadata, error) {
+	target, err := p.OpenTarget(ctx)
+	if err == nil && !p.Same() {
+		err = errors.New("this migration translates offsets, so its target is not a replica")
+	}
+	return target, err
+}
+
+// Adopt lets a replica change and delete the target's users that match some patterns, and returns their names.
+func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string, _ error) {
+	if _, err := openReplica(ctx, p); err != nil {
+		return nil, err
+	}
+	all, _, err := observe.DescribeUsers(ctx, p.Target, false)
+	if err != nil {
+		return nil, err
+	}
+	users = slices.DeleteFunc(slices.Sorted(maps.Keys(all.Users)), func(name string) bool { return !pair.Selected(patterns, nil, name) })
+	if unmatched := pair.Unmatched(patterns, users); len(unmatched) > 0 {
+		return nil, fmt.Errorf("%q matches no user of the target; a replica copies those that it lacks by itself", unmatched[0])
+	}
+	var entries []state.Entry
+	for _, name := range users { // whatever credentials it has now count as copies
+		key := observe.User{Name: name}.Key()
+		entries = slices.Concat(entries, state.Own([]string{key}, true), p.State().Renote("", state.CopyKey(key), ""))
+	}
+	if err := p.Log.Interject(ctx, entries...); err != nil {
+		return nil, err
+	}
+	return users, nil
+}
+
+// Accept lets a replica follow its source's access and commits again after a lost tail. It returns the
+// partition in which that was last found, or "" if nothing waits.
+func Accept(ctx context.Context, p *pair.Pair) (partition string, _ error) {
+	if _, err := openReplica(ctx, p); err != nil {
+		return "", err
+	}
+	partition = p.State().Notes[state.LostTail]
+	return partition, p.Log.Interject(ctx, p.State().Renote("", state.LostTail, "")...)
+}
+
+// Discard deletes mirrors whose topics a run has seen deleted on the source, and returns their names.
+// It deletes none unless all are such mirrors.
+func Discard(ctx context.Context, p *pair.Pair, topics []string) (discarded []string, _ error) {
+	target, err := openReplica(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	described, err := p.Target.Describe(ctx, kmsg.ConfigResourceTypeTopic, topics, mirror.SourceConfig)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range topics {
+		switch d := described[name]; {
+		case p.CopyOf(target.Topics[name]) == nil:
+			return nil, fmt.Errorf("the target shows no copy of a topic %s", name)
+		case d.Err != nil:
+			return nil, d.Err
+		case d.Configs[mirror.SourceConfig] == "":
+			return nil, fmt.Errorf("%s has been promoted, and may have new records; topics delete deletes it", name)
+		case !slices.Contains(p.State().Source.DeletedTopics, name):
+			return nil, fmt.Errorf("no run has seen that the source has deleted %s", name)
+		}
+	}
+	for _, name := range topics {
+		// The ID keeps a retry from deleting the copy of a recreated topic.
+		req := kmsg.NewPtrDeleteTopicsRequest()
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: target.Topics[name].ID}}
+		if err := p.Target.Retry(ctx, func() error {
+			resp, err := req.RequestWith(ctx, p.Target.Client)
+			if err != nil || len(resp.Topics) == 0 || resp.Topics[0].ErrorCode == kerr.UnknownTopicID.Code {
+				return err
+			}
+			return cluster.Refusal(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+		}); err != nil {
+			return discarded, fmt.Errorf("%s: %w", name, err)
+		}
+		discarded = append(discarded, name)
+	}
+	return discarded, nil
+}

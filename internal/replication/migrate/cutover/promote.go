@@ -1,0 +1,276 @@
+package cutover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/act"
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
+	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// Promotion is what Promote has done.
+type Promotion struct {
+	Topics []PromotedTopic `json:"topics"`
+	// Quotas counts those that were set.
+	Quotas   int              `json:"quotas"`
+	Findings []assess.Finding `json:"findings"`
+	// LeftOut lists what the last run did not copy on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
+}
+
+// PromotedTopic says how recent the copy of a topic is.
+type PromotedTopic struct {
+	Name string `json:"name"`
+	// Action is "promoted", "already promoted" or "failed".
+	Action string `json:"action"`
+	// Complete is a time at which the source had no record that the target lacks. It is zero if the copy never caught up.
+	Complete time.Time `json:"complete_until,omitzero"`
+	// Commits is when the source had the commits that the last run copied. It is zero if that is unknown.
+	Commits time.Time `json:"commits_as_of,omitzero"`
+	// LeftAlone are the groups whose commits were not copied, because they were active on the target.
+	LeftAlone []string `json:"groups_left_alone,omitempty"`
+	// Stale says that the target may have keys that the source had deleted.
+	Stale bool `json:"stale"`
+	// Deleted says that the source no longer had the topic.
+	Deleted bool `json:"deleted_on_source"`
+}
+
+// ErrNotPromoted says that the findings of a Promotion include errors.
+var ErrNotPromoted = errors.New("the promotion is incomplete; repeat it once the errors are resolved")
+
+// disasterRetries is how long Promote retries one partition or group that it only reads.
+const disasterRetries = 2 * time.Second
+
+// promoter is one call of Promote.
+type promoter struct {
+	pair     *pair.Pair
+	snapshot *observe.Snapshot
+	findings assess.Findings
+	result   Promotion
+}
+
+// Promote makes the selected mirrors ordinary topics, whatever they lack. It needs only the target,
+// and ends any run. Without a selection, it ends a gateway's replica for good, as does the promotion
+// of the last live mirror, unless it is a drill. The promotion is nil if nothing was changed.
+func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) {
+	all := len(p.Options.Selection.Topics)+len(p.Options.Selection.ExcludeTopics) == 0
+	target, err := p.OpenTarget(ctx)
+	if all && errors.Is(err, pair.ErrNotStarted) && isReplica(ctx, p) { // its source may yet appear
+		p.Options.Offsets = pair.Same
+		err = provision.Target{Pair: p}.CreateState(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !p.Same() {
+		return nil, errors.New("this migration translates offsets, so its topics are not mirrors; use finish")
+	}
+	observer := observe.New(p, disasterRetries)
+	s, err := observer.Copies(ctx, target, p.RunsScope())
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, t := range s.Topics {
+		names = append(names, t.Name)
+	}
+	if patterns := pair.Unmatched(p.Options.Selection.Topics, names); len(patterns) > 0 {
+		return nil, fmt.Errorf("%q matches no topic of the migration", patterns[0])
+	}
+	if len(names) == 0 && !(all && isReplica(ctx, p)) {
+		return nil, errors.New("no topic of the migration is selected")
+	}
+	previous, claim := p.State().Claim, p.State().Claim
+	claim.Host, _ = os.Hostname()
+	claim.Finishing, claim.Same = true, true
+	if err := p.Log.Claim(ctx, claim); err != nil {
+		return nil, err
+	}
+	r := &promoter{pair: p, snapshot: s, result: Promotion{Topics: []PromotedTopic{}}}
+	if len(names) == 0 {
+		r.findings.Add(assess.Warning, assess.TopicsSubject, "the replica has copied none")
+	}
+	if all { // first, so that the gateway does not resume after an interrupted promotion
+		err = p.Log.StoreEnd(ctx)
+	}
+	if err == nil {
+		err = p.Log.Append(ctx, p.State().Renote("", state.Drill, map[bool]string{true: "yes"}[drill])...)
+	}
+	if err == nil {
+		err = observer.Positions(ctx, s)
+	}
+	if err == nil {
+		err = observer.Usage(ctx, s)
+	}
+	if err == nil {
+		err = r.promoteAll(ctx, assess.Assess(assess.Input{Snapshot: s, Options: p.Options}))
+	}
+	if err == nil {
+		err = conclude(ctx, p, previous, &r.findings)
+	}
+	if !all && !previous.ByGateway() && p.Unfinished(target) {
+		r.findings.Add(assess.Warning, "run", "promote has ended any run that was going, so the other mirrors are not being copied; promote them, or start run --follow again")
+	}
+	slices.SortFunc(r.result.Topics, func(a, b PromotedTopic) int { return strings.Compare(a.Name, b.Name) })
+	if r.result.Findings = r.findings.Sorted(); err == nil && assess.HasErrors(r.result.Findings) {
+		err = ErrNotPromoted
+	}
+	return &r.result, err
+}
+
+func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) error {
+	r.findings.Put(verdict.Findings...)
+	r.result.LeftOut = verdict.LeftOut
+	overrun, err := r.rewindToEnds(ctx)
+	if err != nil {
+		return err
+	}
+	// The promotion of a topic can wait for its partitions, so those with an unknown one come last.
+	for _, last := range []bool{false, true} {
+		for i, t := range r.snapshot.Topics {
+			if last == slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.Target.Known() }) {
+				if err := r.promoteTopic(ctx, t, verdict.Topics[i], overrun[t.Name]); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return r.setLastQuotas(ctx)
+}
+
+func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.Topic, overrun bool) (err error) {
+	out := PromotedTopic{
+		Name: t.Name, Action: "promoted", Complete: v.Complete, Commits: v.Commits, Stale: v.Has(assess.Stale),
+		Deleted: slices.Contains(r.snapshot.State.Source.DeletedTopics, t.Name),
+	}
+	if t.State != nil {
+		out.LeftAlone = t.State.Groups.LeftAlone
+	}
+	if t.MirrorOf.Presence == observe.Absent {
+		out.Action = "already promoted"
+	}
+	switch {
+	case !t.Target.Known():
+		err = t.Target.Reason
+	case overrun: // new records would hide that from the next attempt
+		err = errors.New("a group's offset is beyond its end")
+	default:
+		if err = r.prepare(ctx, t, v); err == nil {
+			err = promote(ctx, r.pair, t)
+		}
+	}
+	if err == nil {
+		// Any later command can find the ends too.
+		if err = noteEnds(ctx, r.pair, r.pair.Target.Within(disasterRetries), t); cluster.Temporary(err) {
+			r.findings.Add(assess.Warning, t.Name, "it is promoted, but it is unknown where its copied records end; repeat promote later: %v", err)
+			err = nil
+		}
+	}
+	if act.Ends(ctx, err) {
+		return err
+	} else if err != nil {
+		out.Action = "failed"
+		r.findings.Add(assess.Error, t.Name, "not promoted: %v", err)
+	}
+	r.result.Topics = append(r.result.Topics, out)
+	return nil
+}
+
+// prepare raises the limits of a mirror's retention, and stores that it is older than the state says.
+func (r *promoter) prepare(ctx context.Context, t *observe.Topic, v assess.Topic) error {
+	if len(v.Limits) > 0 {
+		if err := (provision.Target{Pair: r.pair}).AlterTopic(ctx, t.Name, provision.Setting(v.Limits)); err != nil {
+			return fmt.Errorf("its retention cannot be raised: %w", err)
+		}
+	}
+	for name, value := range v.Limits {
+		r.findings.Add(assess.Warning, t.Name, "%s is raised from %s to %s, so that no record is deleted that the source would have kept; "+
+			"lower it once the groups have caught up", name, t.Configs.Value.Configs[name], value)
+	}
+	var entries []state.Entry
+	if v.Has(assess.Lost) && v.Complete.IsZero() {
+		entries = append(entries, &state.Complete{Topic: t.Name})
+	}
+	if v.Has(assess.Lost) && v.Commits.IsZero() {
+		entries = append(entries, &state.Groups{Topic: t.Name, LeftAlone: t.State.Groups.LeftAlone})
+	}
+	return r.pair.Log.Append(ctx, entries...)
+}
+
+// promote makes a mirror an ordinary topic. When it returns, no run can change the topic any more.
+func promote(ctx context.Context, p *pair.Pair, t *observe.Topic) error {
+	return provision.Target{Pair: p}.AlterTopic(ctx, t.Name, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: mirror.SourceConfig}})
+}
+
+// noteEnds stores where the copied records of a promoted topic end.
+func noteEnds(ctx context.Context, p *pair.Pair, target *cluster.Cluster, t *observe.Topic) error {
+	if t.State == nil || t.State.Finished {
+		return nil
+	}
+	ends, err := target.ImportedEnds(ctx, t.Target.Value)
+	if err != nil {
+		return err
+	}
+	return p.NotePromotion(ctx, t.Name, ends)
+}
+
+// rewindToEnds moves the commits that lie beyond the end of a mirror to that end, or their groups
+// would skip the first new records. No run copies such a commit, but the target can lose records in
+// a power failure, and a consumer can bring its position from the source. It returns the topics in
+// which such a commit remains.
+func (r *promoter) rewindToEnds(ctx context.Context) (overrun map[string]bool, _ error) {
+	overrun = map[string]bool{}
+	for _, g := range r.snapshot.Groups {
+		beyond, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
+		for _, o := range g.Offsets {
+			if p := r.snapshot.Partition(o.Partition); p != nil && p.Topic.MirrorOf.Present() && p.Target.Present() && o.Target.At > p.Target.Value.End {
+				r.findings.Add(assess.Warning, g.Subject(), "its offset %d was beyond the end of %s, which is %d", o.Target.At, p.Name, p.Target.Value.End)
+				o.Target.At, mirrors[p.Name.Topic] = p.Target.Value.End, cluster.Mirror{ID: p.Topic.Target.Value.ID, Source: p.Topic.Mirror}
+				beyond.Add(o.Target)
+			}
+		}
+		if len(beyond) == 0 {
+			continue
+		}
+		if err := r.pair.Target.Retry(ctx, func() error { return r.pair.Target.CommitToMirrors(ctx, g.Name, beyond, mirrors) }); cluster.Fatal(ctx, err) {
+			return nil, err
+		} else if err != nil {
+			r.findings.Add(assess.Error, g.Subject(), "its offsets cannot be moved back; stop its consumers: %v", err)
+			for name := range beyond {
+				overrun[name] = true
+			}
+		}
+	}
+	return overrun, nil
+}
+
+// setLastQuotas sets the quotas that the runs have left out, once they can throttle no run. It sets them only once.
+func (r *promoter) setLastQuotas(ctx context.Context) (err error) {
+	source := r.pair.State().Source
+	if len(source.Quotas) == 0 || r.pair.Options.SkipQuotas {
+		return nil
+	}
+	if r.pair.Unfinished(r.snapshot.Target) {
+		r.findings.Add(assess.Warning, assess.QuotaSubject, "%d could throttle a run, so they are set once every topic is promoted", len(source.Quotas))
+		return nil
+	}
+	r.result.Quotas, err = provision.Target{Pair: r.pair}.AlterQuotas(ctx, r.pair.Target.Admin.AlterClientQuotas, source.QuotaChanges(), &r.findings)
+	if err != nil || r.findings.Failed(assess.QuotaSubject) {
+		return err
+	}
+	source.Quotas = nil
+	return r.pair.Log.Append(ctx, &source)
+}

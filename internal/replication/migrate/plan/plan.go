@@ -1,0 +1,356 @@
+// Package plan predicts what a run would copy, what it would take, and what would not fit.
+//
+// A plan changes neither side: it only validates topics, quotas and imports. Its findings are those of
+// the verdict on the present copy, and its predictions.
+package plan
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/replication/migrate/act"
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
+)
+
+// Plan is what a run would do.
+type Plan struct {
+	Topics []PlannedTopic `json:"topics"`
+	Groups []PlannedGroup `json:"groups"`
+	// ACLs and Quotas count those that the target lacks.
+	ACLs     int              `json:"acls"`
+	Quotas   int              `json:"quotas"`
+	Findings []assess.Finding `json:"findings"`
+	LeftOut  []string         `json:"left_out,omitempty"`
+	// Offsets is the migration's mode.
+	Offsets pair.Offsets `json:"offsets"`
+}
+
+// PlannedTopic is a topic of the source.
+type PlannedTopic struct {
+	Name string `json:"name"`
+	// Action is "create", "fill" for an empty topic, "resume" or "blocked".
+	Action     string `json:"action"`
+	Partitions int    `json:"partitions"`
+	// Offsets is an upper limit of the records that are left to copy.
+	Offsets int64 `json:"offsets"`
+	// Bytes is the size of one replica on the source, or -1 if that is unknown.
+	Bytes int64 `json:"bytes"`
+	// TargetBytes estimates what the records that are left to copy will take in one replica on the target. It is -1 for a blocked topic.
+	TargetBytes int64 `json:"target_bytes"`
+	// Configs are the target's overrides after finish.
+	Configs map[string]string `json:"configs"`
+	// Format is the topic's iggy.format on the target. It is empty unless that is on Iggy.
+	Format string `json:"iggy_format,omitempty"`
+}
+
+// PlannedGroup is a group of the source.
+type PlannedGroup struct {
+	Name string `json:"name"`
+	// Action is "copy", or "leave" for a group that is active on the target.
+	Action     string `json:"action"`
+	Partitions int    `json:"partitions"`
+	// Lag is the group's lag on the source.
+	Lag int64 `json:"lag"`
+}
+
+// planner adds up a Plan.
+type planner struct {
+	*pair.Pair
+	observer *observe.Observer
+	snapshot *observe.Snapshot
+	verdict  *assess.Verdict
+	profile  *provision.Profile
+	catalog  *topicconfig.Catalog
+	scanAll  bool
+	denied   map[string]bool // topics for which a permission is missing, or that a plugin refuses
+	findings assess.Findings
+}
+
+// Make returns the plan. It reads the records of topics that admit larger ones than the target
+// does, and with scanAll those of all topics.
+func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err error) {
+	p := planner{Pair: sides, observer: observe.New(sides, observe.CommandRetries), scanAll: scanAll, denied: map[string]bool{}}
+	if _, err := p.ReadTarget(ctx); err != nil {
+		return nil, err
+	}
+	if p.snapshot, err = p.observer.Survey(ctx, p.GivenScope()); err != nil {
+		return nil, err
+	}
+	if p.profile, err = (provision.Target{Pair: sides}).Profile(ctx, p.snapshot.Target, &p.findings); err != nil {
+		return nil, err
+	}
+	if p.catalog, err = topicconfig.NewCatalog(nil); err != nil {
+		return nil, err
+	}
+	p.verdict = assess.Assess(assess.Input{Snapshot: p.snapshot, Options: p.Options})
+	p.findings.Put(p.verdict.Findings...)
+	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets(), LeftOut: p.verdict.LeftOut}
+	for _, step := range []func(context.Context, *Plan) error{
+		p.topicPermissions, p.pluginRefusals, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users, p.brokers,
+	} {
+		if err := step(ctx, plan); err != nil {
+			return nil, err
+		}
+	}
+	plan.Findings = p.findings.Sorted()
+	return plan, nil
+}
+
+func (p *planner) topics(ctx context.Context, plan *Plan) error {
+	sizes, needed := p.Source.Storage(ctx, nil), int64(0)
+	for i, t := range p.snapshot.Topics {
+		planned := PlannedTopic{Name: t.Name, Action: "resume", Partitions: len(t.Source.Value.Leaders), Offsets: t.Lag(), TargetBytes: -1, Configs: cluster.Configs{}}
+		for _, name := range t.Source.Value.Partitions() {
+			if size, known := sizes[name]; known && planned.Bytes >= 0 {
+				planned.Bytes += size.Bytes
+			} else {
+				planned.Bytes = -1
+			}
+		}
+		switch {
+		case p.denied[t.Name] || slices.ContainsFunc(p.verdict.Topics[i].Problems, blocks):
+			planned.Action = "blocked"
+		case !t.Target.Present():
+			planned.Action = "create"
+		case t.State == nil:
+			planned.Action = "fill"
+		}
+		if err := p.check(ctx, t, &planned); cluster.Fatal(ctx, err) {
+			return err
+		} else if err != nil {
+			planned.Action = "blocked"
+			p.findings.Add(assess.Error, t.Name, "%v", err)
+		}
+		plan.Topics, needed = append(plan.Topics, planned), needed+max(0, planned.TargetBytes)
+	}
+	if free := p.profile.FreeBytes; p.profile.Brokers == 1 && free > 0 && needed > free {
+		p.findings.Add(assess.Warning, "topics", "they will take about %d bytes, but the target has only %d free", needed, free)
+	}
+	for name, t := range p.snapshot.Source.Topics {
+		if strings.HasPrefix(name, pair.SystemPrefix) && !t.Internal && name != pair.DefaultStateTopic && name != p.Options.StateTopic &&
+			!p.snapshot.Scope.Topic(t) && pair.Selected(p.snapshot.Scope.Topics, p.snapshot.Scope.ExcludeTopics, name) {
+			p.findings.Add(assess.Warning, name, "not copied, because its name begins with %s; name it in --topics to copy it", pair.SystemPrefix)
+		}
+	}
+	for _, t := range plan.Topics {
+		if t.Format != "" {
+			p.findings.Add(assess.Warning, "topics", "%s", formatNotes[t.Format])
+		}
+	}
+	return nil
+}
+
+// blocks reports whether a problem keeps a run from copying a topic.
+func blocks(p assess.Problem) bool { return p.Severity == assess.Error && p.Kind != assess.Stale }
+
+// formatNotes say what differs on Iggy, for each iggy.format.
+var formatNotes = map[string]string{
+	topicconfig.FormatRecord: "Iggy stores records uncompressed, and retention.ms counts from the time of the copy",
+	topicconfig.FormatBatch: "Iggy stores them with iggy.format=batch, in which a native client reads whole Kafka batches in place of records, " +
+		"does not see Kafka's offsets, and cannot write; --offsets translated can use iggy.format=record; retention.ms counts from the time of the copy",
+}
+
+// formatOf returns the iggy.format that a topic has or gets on the target, or "" unless that is on Iggy.
+// It is never the source's: a migration is the way to change it.
+func (p *planner) formatOf(ctx context.Context, t *observe.Topic) (string, error) {
+	switch {
+	case !p.profile.Iggy:
+		return "", nil
+	case p.Same():
+		return topicconfig.FormatBatch, nil
+	case !t.Target.Present():
+		return topicconfig.FormatOf(p.profile.Defaults), nil
+	}
+	described, err := p.Target.DescribeTopic(ctx, t.Name)
+	return topicconfig.FormatOf(described.Configs), err
+}
+
+func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedTopic) error {
+	if planned.Action == "blocked" {
+		return nil
+	}
+	c, err := p.profile.ConfigsFor(ctx, t, &p.findings)
+	if err != nil {
+		return err
+	}
+	planned.Configs = c.Final
+	if !t.Target.Present() {
+		if err := p.Target.Retry(ctx, func() error {
+			_, err := p.profile.Validate(ctx, t.Name, planned.Partitions, c.Copying)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	if planned.Format, err = p.formatOf(ctx, t); err != nil {
+		return err
+	}
+	size, err := p.estimate(ctx, t, planned.Format)
+	if err != nil {
+		return err
+	}
+	planned.TargetBytes = size
+	byRecord := planned.Format == topicconfig.FormatRecord
+	if n := len(t.Target.Value.Leaders); n > planned.Partitions {
+		p.findings.Add(assess.Warning, t.Name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
+	}
+	source, partitionBytes := t.Configs.Value.Configs, planned.Bytes/int64(max(1, planned.Partitions))
+	if limit := source.Retention("retention.bytes"); limit >= 0 && (byRecord || partitionBytes > limit && (!p.Same() || p.profile.Iggy || partitionBytes > source.Int("segment.bytes"))) {
+		p.findings.Add(assess.Warning, t.Name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source, or use --accept retention", limit)
+	}
+	if slices.ContainsFunc(t.Partitions, (*observe.Partition).InTransaction) {
+		p.findings.Add(assess.Warning, t.Name, "a transaction is open; the records from its start on are copied once it has ended")
+	}
+	effective := func(config string) bool { return p.takesEffect(config) && !(byRecord && config == "compression.type") }
+	if idle := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Final)), effective); len(idle) > 0 {
+		p.findings.Add(assess.Warning, t.Name, "stored, but without effect on the target: %s", strings.Join(idle, ", "))
+	}
+	if admitted, _ := strconv.Atoi(source[provision.MaxMessageBytes]); p.scanAll || admitted > p.recordLimit() {
+		return p.scan(ctx, t, byRecord)
+	}
+	return nil
+}
+
+func (p *planner) takesEffect(config string) bool {
+	definition, known := p.catalog.Lookup(config)
+	return !p.profile.Gateway || !known || definition.Effective
+}
+
+// iggyRecordLimit is the largest payload of an Iggy message.
+const iggyRecordLimit = 64_000_000
+
+func (p *planner) recordLimit() int {
+	limit := p.profile.RequestLimit - act.RequestOverhead
+	if p.profile.Iggy {
+		return min(limit, iggyRecordLimit)
+	}
+	return limit
+}
+
+// scan reads what is left to copy of a topic, and reports the records that the target cannot keep as they are.
+func (p *planner) scan(ctx context.Context, t *observe.Topic, byRecord bool) error {
+	for _, partition := range t.Partitions {
+		var oversized, first, untimed int64
+		read := cluster.Read{Ref: partition.SourceRef(), Offset: partition.Next()}
+		if err := p.Source.Scan(ctx, read, partition.Source.Value.Stable, cluster.Committed, func(r *cluster.Record) bool {
+			if r.Size() > p.recordLimit() {
+				if oversized++; oversized == 1 {
+					first = r.Offset
+				}
+			}
+			if r.Timestamp < 0 {
+				untimed++
+			}
+			return true
+		}); err != nil {
+			return err
+		}
+		if oversized > 0 {
+			p.findings.Add(assess.Error, partition.Name.String(), "%d records exceed the target's limit of %d bytes, the first at offset %d", oversized, p.recordLimit(), first)
+		}
+		if untimed > 0 && byRecord {
+			p.findings.Add(assess.Warning, partition.Name.String(), "%d records have no timestamp; Iggy gives them the time of the copy", untimed)
+		}
+	}
+	return nil
+}
+
+func (p *planner) applications(context.Context, *Plan) error {
+	for _, name := range p.snapshot.ConnectTopics {
+		p.findings.Add(assess.Warning, name, "%s", assess.ConnectAdvice(p.snapshot))
+	}
+	assess.ReportRegistry(p.snapshot, &p.findings)
+	assess.ReportStreams(p.snapshot, &p.findings)
+	return nil
+}
+
+func (p *planner) groups(ctx context.Context, plan *Plan) error {
+	for _, g := range p.snapshot.Groups {
+		if !g.Known() {
+			continue
+		}
+		planned := PlannedGroup{Name: g.Name, Action: "copy", Partitions: len(g.Offsets)}
+		for _, o := range g.Offsets {
+			var b cluster.Bounds
+			if partition := p.snapshot.Partition(o.Partition); partition != nil {
+				b = partition.Source.Value
+			}
+			if planned.Lag += max(0, b.End-max(b.Start, o.Source.At)); o.BeyondEnd {
+				p.findings.Add(assess.Warning, g.Subject(), "its offset %d is beyond the end of %s, and cannot be copied", o.Source.At, o.Partition)
+			}
+		}
+		if g.Active() {
+			planned.Action = "leave"
+			p.findings.Add(assess.Warning, g.Subject(), assess.LeftAlone)
+		} else if err := p.groupPermissions(ctx, g); err != nil {
+			return err
+		}
+		if g.Share != nil && g.Share.Unplaced != "" {
+			p.findings.Add(assess.Warning, g.Subject(), "%s", g.Unreached())
+		}
+		if len(g.Others) > 0 {
+			p.findings.Add(assess.Warning, g.Subject(), "it also has offsets for topics that are not selected: %s", strings.Join(g.Others, ", "))
+		}
+		plan.Groups = append(plan.Groups, planned)
+	}
+	return nil
+}
+
+func (p *planner) access(ctx context.Context, plan *Plan) error {
+	acls, err := p.observer.ACLs(ctx, p.snapshot.Scope)
+	if err != nil {
+		return err
+	}
+	quotas, err := p.observer.Quotas(ctx)
+	if err != nil {
+		return err
+	}
+	assess.ReportACLs(acls, p.Same(), &p.findings)
+	assess.ReportQuotas(quotas, &p.findings)
+	target := provision.Target{Pair: p.Pair}
+	plan.ACLs = len(acls.Value.Missing)
+	if plan.Quotas, err = target.AlterQuotas(ctx, p.Target.Admin.ValidateAlterClientQuotas, quotas.Value.Missing, &p.findings); err != nil {
+		return err
+	}
+	_, err = target.BatchLimit(ctx, act.MaxBatchBytes, &p.findings)
+	return err
+}
+
+// brokers reports the defaults and limits that differ.
+func (p *planner) brokers(ctx context.Context, _ *Plan) error {
+	brokers, err := p.observer.Brokers(ctx, p.snapshot.Source, p.snapshot.Target, assess.BrokerConfigNames())
+	if err != nil {
+		return err
+	}
+	for _, d := range assess.CompareBrokers(brokers) {
+		p.findings.Put(d.Finding())
+	}
+	return nil
+}
+
+// users reports the SCRAM users that the target lacks. No broker reveals their credentials.
+func (p *planner) users(ctx context.Context, _ *Plan) error {
+	wanted, err := p.Source.Admin.DescribeUserSCRAMs(ctx)
+	if err != nil && !cluster.Unsupported(err) {
+		p.findings.Add(assess.Warning, "users", "SCRAM users are not copied, and the source does not list them: %v", err)
+	}
+	present, _ := p.Target.Admin.DescribeUserSCRAMs(ctx)
+	var missing []string
+	for name := range wanted {
+		if len(present[name].CredInfos) == 0 {
+			missing = append(missing, name)
+		}
+	}
+	if slices.Sort(missing); len(missing) > 0 {
+		p.findings.Add(assess.Warning, "users", "SCRAM passwords cannot be read; create these users on the target: %s", strings.Join(missing, ", "))
+	}
+	return ctx.Err()
+}

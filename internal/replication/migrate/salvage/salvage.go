@@ -1,0 +1,189 @@
+// Package salvage finds the records of a former source that its replica never got.
+//
+// These invariants hold:
+//
+//  1. It never changes the source. On a promoted target, it creates the missing topics of saved records.
+//  2. It passes on every committed record of the selected topics that is not known to have been
+//     copied, also of topics that no run has selected. In doubt, it passes on too many.
+//  3. Whatever it cannot read is an error, and so is a source that still gets records. Without an
+//     error, the source has no record that would be lost with it.
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
+	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+)
+
+// Result is what Save has found.
+type Result struct {
+	Topics   []Topic          `json:"topics"`
+	Findings []assess.Finding `json:"findings"`
+	// LeftOut lists the topics that were not looked at.
+	LeftOut []string `json:"left_out,omitempty"`
+}
+
+// Topic counts the records of a topic that the target never got.
+type Topic struct {
+	Name    string `json:"name"`
+	Records int64  `json:"records"`
+	// Detail says what was done, or must be done, so that they can be appended on the target.
+	Detail string `json:"detail,omitempty"`
+}
+
+// Writer stores a record, whose bytes are valid only during the call. The topics come one after another.
+type Writer func(cluster.Partition, *cluster.Record) error
+
+// ErrIncomplete says that the findings of a Result include errors.
+var ErrIncomplete = errors.New("not everything was saved, so do not empty the source")
+
+// saver is one call of Save.
+type saver struct {
+	observe.Comparer
+	write    Writer
+	findings assess.Findings
+	profile  *provision.Profile // nil until a topic is created
+	records  int64              // of the current topic
+	failed   error              // of write
+}
+
+// Save passes the records to write. The result is nil if it could not start.
+func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
+	source, _, err := p.Open(ctx)
+	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+		return nil, err
+	}
+	if !p.Same() {
+		return nil, errors.New("this migration translates offsets, so the target is no replica; use finish")
+	}
+	observer := observe.New(p, observe.CommandRetries)
+	before, err := observer.Snapshot(ctx, p.GivenScope())
+	if err != nil {
+		return nil, err
+	}
+	if before.Hidden != nil {
+		return nil, pair.ErrNoTopics
+	}
+	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.Within(observe.CommandRetries), Target: p.Target.Within(observe.CommandRetries)}}
+	result := &Result{Topics: []Topic{}, LeftOut: before.Scope.LeftOut(before.Source, p.Options)}
+	for _, t := range before.Topics {
+		if err := s.topic(ctx, t); err != nil {
+			return nil, err
+		}
+		result.Topics = append(result.Topics, Topic{t.Name, s.records, s.makeAppendable(ctx, p, before, t)})
+	}
+	after, err := observer.Snapshot(ctx, p.GivenScope())
+	if err != nil {
+		return nil, err
+	}
+	s.reportWrites(before, after)
+	if result.Findings = s.findings.Sorted(); assess.HasErrors(result.Findings) {
+		err = ErrIncomplete
+	}
+	return result, err
+}
+
+// topic returns only an error that ends the operation.
+func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
+	if s.records = 0; !t.Identified() {
+		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Reason, t.Target.Reason, t.MirrorOf.Reason))
+		return nil
+	}
+	for _, p := range t.Partitions {
+		switch err := s.partition(ctx, p); {
+		case s.failed != nil, cluster.Fatal(ctx, err):
+			return cmp.Or(s.failed, err)
+		case err != nil:
+			s.findings.Add(assess.Error, p.Name.String(), "%v", err)
+		}
+	}
+	return nil
+}
+
+func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
+	if !p.Source.Present() || !p.Target.Known() {
+		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.Source.Reason, p.Target.Reason, cluster.ErrNoTopic))
+	}
+	bounds, from := p.Source.Value, p.Source.Value.Start
+	if p.InTransaction() {
+		s.findings.Add(assess.Warning, p.Name.String(), "a transaction is open at offset %d; it was not committed, so its records are not saved", bounds.Stable)
+	}
+	save := func(r *cluster.Record) bool {
+		if s.failed == nil {
+			s.records, s.failed = s.records+1, s.write(p.Name, r)
+		}
+		return s.failed == nil
+	}
+	if copied := p.Copy(); copied != nil {
+		var err error
+		match := observe.Match{Unsure: true}
+		if bounds.Stable >= min(copied.End, bounds.End) && p.Topic.State.Notes[state.MismatchKey(p.Name.Index)] == "" {
+			match, err = s.Ends(ctx, observe.Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: true, CompactedBelow: p.CompactedBelow()}, bounds)
+		}
+		switch {
+		case err != nil:
+			return err
+		case match.Fault != nil || match.Unsure || copied.Stopped != "":
+			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
+			both := observe.KeyRange{Source: p.SourceRef(), Target: p.TargetRef(), End: min(copied.End, bounds.End)}
+			if err := s.Lacking(ctx, both, from, bounds, save); err != nil {
+				return err
+			}
+		case from > copied.End:
+			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.End, from-1)
+		}
+		from = max(from, copied.End)
+	}
+	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
+}
+
+// makeAppendable creates a topic with saved records that a promoted target lacks, because its partitions and configs
+// are lost with the source. It adds no partitions, which would move the keys of running producers. It returns a Topic's Detail.
+func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) string {
+	partitions := len(t.Partitions)
+	switch {
+	case s.records > 0 && t.Name == assess.SchemasTopic: // its records would replace the versions that the target has added
+		return "do not append this file; before you empty the source, run schemas copy --source builtin with its connection flags, and the target's registry in --registry"
+	case s.records == 0 || len(t.Target.Value.Leaders) >= partitions:
+		return ""
+	case t.Target.Present():
+		return fmt.Sprintf("it had %d partitions; add them on the target, or produce with --partition-by-key", partitions)
+	}
+	target, err := provision.Target{Pair: p}, t.Configs.Reason
+	if !p.State().Ended() && !p.AllPromoted(snapshot.Target) {
+		err = errors.New("the replica has not been promoted")
+	}
+	if err == nil && s.profile == nil {
+		s.profile, err = target.Profile(ctx, snapshot.Target, &s.findings)
+	}
+	var configs provision.TopicConfigs
+	if err == nil {
+		configs, err = s.profile.ConfigsFor(ctx, t, &s.findings)
+	}
+	if err == nil {
+		_, err = target.CreateTopic(ctx, t.Name, partitions, configs.Final)
+	}
+	if err != nil {
+		return fmt.Sprintf("create it on the target with --partitions %d, because save cannot: %v", partitions, err)
+	}
+	return "the target lacked it, so it was created there with the source's partitions and configs"
+}
+
+// reportWrites finds the partitions that have received records while they were saved.
+func (s *saver) reportWrites(before, after *observe.Snapshot) {
+	for _, t := range after.Topics {
+		for _, p := range t.Partitions {
+			if earlier := before.Partition(p.Name); earlier == nil || earlier.Source.Value.End < p.Source.Value.End {
+				s.findings.Add(assess.Error, p.Name.String(), "the source still gets records; keep its producers away, and repeat this")
+			}
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// Status says whether clients can switch to the target.
+type Status struct {
+	// Safe says that every topic and group is.
+	Safe     bool           `json:"safe"`
+	Topics   []assess.Topic `json:"topics"`
+	Groups   []assess.Group `json:"groups"`
+	Findings []Finding      `json:"findings"`
+	// LeftOut lists what is not copied on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
+	// RecordsCompared is the time as of which a following run has compared all records.
+	RecordsCompared time.Time `json:"records_compared_at,omitzero"`
+	// Unselected counts the source's topics that the status does not cover.
+	Unselected int `json:"unselected_topics"`
+	// Offsets is the migration's mode.
+	Offsets Offsets `json:"offsets"`
+	// Diverged says that the source has records or commits that a promoted topic never gets.
+	Diverged bool `json:"diverged"`
+
+	verdict *assess.Verdict
+}
+
+// Ready returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target.
+func (s *Status) Ready(step string) error { return s.verdict.ReadyFor(step) }
+
+// Status changes nothing. It watches the source for a while, to find clients that still write or commit.
+func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, error) {
+	p := m.pair
+	source, _, err := p.Open(ctx)
+	if err = cmp.Or(err, p.RequireTopics(source)); err != nil {
+		return nil, err
+	}
+	observer, scope := observe.New(p, observe.CommandRetries), p.RunsScope()
+	earlier, err := observer.Snapshot(ctx, scope)
+	if err == nil && watch > 0 {
+		err = observer.Groups(ctx, earlier)
+	}
+	if err == nil {
+		err = backoff.Sleep(ctx, watch)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := observer.Survey(ctx, scope)
+	if err == nil {
+		err = observer.Usage(ctx, s)
+	}
+	if err == nil {
+		s.ACLs, err = observer.ACLs(ctx, scope)
+	}
+	if _, failed := p.State().Problems[assess.QuotaSubject]; err == nil && failed {
+		s.Quotas, err = observer.Quotas(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	differences, err := m.differences(ctx, observer, s)
+	if err != nil {
+		return nil, err
+	}
+	v := assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Options: p.Options, Approving: true, Differences: differences})
+	var findings assess.Findings
+	findings.Put(v.Findings...)
+	assess.ReportStreams(s, &findings)
+	status := &Status{Safe: v.Safe(), Topics: v.Topics, Groups: v.Groups, Findings: findings.Sorted(), Offsets: p.Offsets(), Diverged: v.Has(assess.Diverged), verdict: v}
+	status.LeftOut, status.RecordsCompared = v.LeftOut, v.RecordsCompared
+	for _, t := range s.Source.Topics {
+		if scope.Omits(t) {
+			status.Unselected++
+		}
+	}
+	return status, nil
+}
+
+// differences returns how topics, configs, quotas and users differ. Only a replica inside the target can compare all of those.
+func (m *Migration) differences(ctx context.Context, observer *observe.Observer, s *observe.Snapshot) ([]assess.Problem, error) {
+	if s.State.Claim.ByGateway() {
+		replica, err := replicastatus.Ask(ctx, m.pair.Target.Client)
+		if err != nil {
+			return []assess.Problem{{Kind: assess.Notice, Severity: assess.Warning, Subject: assess.UserSubject, Message: "the replica does not say whether they differ: " + err.Error()}}, nil
+		}
+		return assess.ReplicaDifferences(replica), nil
+	}
+	var settings observe.Settings
+	err := observer.CompareTopics(ctx, s, &settings)
+	return assess.Reconcile(settings, assess.SettingRules{State: s.State}).Differences, err
+}

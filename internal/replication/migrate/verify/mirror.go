@@ -1,0 +1,74 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+)
+
+// maxMissingKeys bounds the memory with which a compacted mirror is checked for lost keys.
+const maxMissingKeys = 1 << 20
+
+// runMirror is run for a partition with the same offsets on both sides.
+func (c *comparison) runMirror(ctx context.Context) error {
+	defer c.source.open(ctx, cluster.Committed)()
+	defer c.target.open(ctx, cluster.Uncommitted)()
+	// missing has the offsets of the records that the target lacks, by key, until a later record replaces them.
+	missing := map[xxh3.Uint128]int64{}
+	for (c.source.Record != nil || c.target.Record != nil) && c.source.err == nil && c.target.err == nil {
+		if c.compared.Add(1); c.source.Record == nil || c.target.before(c.source.Offset) {
+			c.onlyOnTarget(ctx)
+			c.target.advance()
+			continue
+		}
+		offset := c.source.Offset
+		if len(missing) > 0 {
+			delete(missing, xxh3.Hash128(c.source.Key))
+		}
+		switch {
+		case offset >= c.state.End && c.finished:
+			c.note("offset %d was not copied before the promotion", offset)
+		case offset >= c.state.End:
+			c.note("offset %d has not been copied yet", offset)
+		case c.target.at(offset):
+			if what := difference(c.source.Record, c.target.Record); what != "" {
+				c.note("the records at offset %d differ in their %s", offset, what)
+			} else {
+				c.Equal++
+			}
+			c.target.advance()
+		case !c.target.removed(ctx, offset), !c.finished && offset < c.target.start && !c.source.deleted(ctx, offset):
+			c.note("offset %d is missing on the target", offset)
+		default:
+			if c.SourceOnly++; !c.finished && offset >= c.target.start && c.source.Value != nil && len(missing) < maxMissingKeys {
+				missing[xxh3.Hash128(c.source.Key)] = offset
+			}
+		}
+		c.source.advance()
+	}
+	if err := cmp.Or(c.source.err, c.target.err); err != nil {
+		return err
+	}
+	for _, offset := range missing {
+		c.SourceOnly--
+		c.note("offset %d is missing on the target, and no later record replaces it", offset)
+	}
+	if c.Different == 0 && (c.state.End != c.source.end || c.target.end < c.state.End) {
+		c.note("the copy ends at offset %d, and the source's log at %d", min(c.state.End, c.target.end), c.source.end)
+	}
+	return nil
+}
+
+func (c *comparison) onlyOnTarget(ctx context.Context) {
+	switch offset := c.target.Offset; {
+	case offset >= c.state.End:
+		c.Newer++
+	case offset < c.source.end && c.source.removed(ctx, offset):
+		c.Removed++
+	default:
+		c.note("the target has a record at offset %d, where the source has no committed record", offset)
+	}
+}

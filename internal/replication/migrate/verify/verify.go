@@ -1,0 +1,325 @@
+// Package verify compares both sides of a migration record by record, and changes neither.
+//
+// It trusts the state only for the offset map. A topic or partition that is unknown counts as different.
+package verify
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+)
+
+// Verification is the result of comparing both sides.
+type Verification struct {
+	Equal    bool             `json:"equal"`
+	Topics   []VerifiedTopic  `json:"topics"`
+	Findings []assess.Finding `json:"findings"`
+	LeftOut  []string         `json:"left_out,omitempty"`
+	// Offsets is the migration's mode.
+	Offsets pair.Offsets `json:"offsets"`
+}
+
+// VerifiedTopic counts a topic's records.
+type VerifiedTopic struct {
+	Name string `json:"name"`
+	// Equal records are the same on both sides.
+	Equal int64 `json:"equal"`
+	// Removed records were copied, and retention or compaction has since removed them on the source.
+	Removed int64 `json:"removed"`
+	// SourceOnly records are still on the source, but the target has removed their copies since finish, or compacted a mirror.
+	SourceOnly int64 `json:"source_only"`
+	// Newer records were written to the target after the topic was finished.
+	Newer int64 `json:"newer"`
+	// Different records differ, are missing on the target, or are there without having been copied.
+	Different int64 `json:"different"`
+	// Examples describes the first differences.
+	Examples []string `json:"examples"`
+}
+
+const maxExamples = 5
+
+func (v *VerifiedTopic) differ(format string, args ...any) {
+	if v.Different++; len(v.Examples) < maxExamples {
+		v.Examples = append(v.Examples, fmt.Sprintf(format, args...))
+	}
+}
+
+// ErrDifferent says that Verify has found a difference.
+var ErrDifferent = errors.New("the target differs from the source")
+
+// Verify compares the source's committed records with the target's, one by one at the same offsets or
+// along the offset map, and counts them in compared.
+func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verification, error) {
+	source, _, err := p.Open(ctx)
+	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+		return nil, err
+	}
+	s, err := observe.New(p, observe.CommandRetries).Snapshot(ctx, p.RunsScope())
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Topics) == 0 {
+		return nil, pair.ErrNoTopics
+	}
+	verdict := assess.Assess(assess.Input{Snapshot: s, Options: p.Options})
+	result := &Verification{Equal: true, Topics: []VerifiedTopic{}, Findings: []assess.Finding{}, Offsets: p.Offsets(), LeftOut: verdict.LeftOut}
+	for _, problem := range verdict.Problems {
+		if problem.Kind == assess.Notice || problem.Kind == assess.Vanished {
+			result.Findings = append(result.Findings, assess.FindingsOf([]assess.Problem{problem})...)
+		}
+	}
+	for i, t := range s.Topics {
+		verified, err := verifyTopic(ctx, p, t, verdict.Topics[i], compared)
+		if err != nil {
+			return nil, err
+		}
+		result.Topics, result.Equal = append(result.Topics, verified), result.Equal && verified.Different == 0
+	}
+	if !result.Equal {
+		return result, ErrDifferent
+	}
+	return result, nil
+}
+
+func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdict assess.Topic, compared *atomic.Int64) (VerifiedTopic, error) {
+	v := VerifiedTopic{Name: t.Name, Examples: []string{}}
+	for _, p := range verdict.Problems {
+		// The comparison decides whether an unfinished topic is stale, and names the records that it lacks.
+		decided := p.Kind == assess.Stale && !t.Finished() || p.Kind == assess.Diverged && !t.Recreated()
+		if p.Severity == assess.Error && !decided || p.Kind == assess.Transaction || p.Kind == assess.Stale && t.Finished() {
+			v.differ("%s", p.Located())
+		}
+	}
+	if !assess.Copyable(t) || !t.Configs.Known() && !t.Finished() {
+		return v, nil
+	}
+	if t.State == nil {
+		v.differ("the topic has not been copied")
+		return v, nil
+	}
+	onSource := t.Configs.Value.Configs
+	onTarget, err := sides.Target.DescribeTopic(ctx, t.Name)
+	if err = cmp.Or(err, t.Configs.Reason); err != nil {
+		return v, err
+	}
+	for _, partition := range t.Partitions {
+		name, p, from := partition.Name, partition.Copy(), partition.Source.Value
+		if !partition.Source.Known() || !partition.Target.Known() {
+			continue
+		}
+		if p == nil {
+			v.differ("partition %d has not been copied", name.Index)
+			continue
+		}
+		// The snapshot's end of the target can be older than the state.
+		now, err := sides.Target.Bounds(ctx, []cluster.Partition{name})
+		if err != nil {
+			return v, err
+		}
+		c := comparison{
+			VerifiedTopic: &v, name: name, state: p, finished: t.State.Finished, compared: compared,
+			source: &cursor{cluster: sides.Source, ref: partition.SourceRef(), start: from.Start, end: from.Stable, compacts: onSource.Compacts(), deletes: onSource.Deletes()},
+			target: &cursor{
+				cluster: sides.Target, ref: partition.TargetRef(), start: now[name].Start,
+				end: min(now[name].End, max(partition.Target.Value.End, p.End)), compacts: onTarget.Configs.Compacts(), deletes: onTarget.Configs.Deletes(),
+			},
+		}
+		c.source.compactedBelow = partition.CompactedBelow()
+		if sides.Same() {
+			c.target.compactedBelow = t.State.CompactedBelow(name.Index)
+			err = c.runMirror(ctx)
+		} else {
+			err = c.run(ctx, sides.Log)
+		}
+		if err == nil && !c.finished && c.source.start < c.source.compactedBelow {
+			err = c.keys(ctx, sides)
+		}
+		if err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// keys finds the keys that the source has deleted, whose records on the target look like any that compaction has removed there.
+func (c *comparison) keys(ctx context.Context, sides *pair.Pair) error {
+	found, err := observe.Comparer{Source: sides.Source, Target: sides.Target}.Keys(ctx, observe.KeyRange{
+		Source: c.source.ref, Target: c.target.ref, Next: min(c.state.Next, c.source.end), End: min(c.state.End, c.target.end),
+	})
+	if err != nil {
+		return err
+	}
+	kept, err := found.Kept(ctx, sides.Log, c.name, c.source.deletes || sides.Same())
+	if kept > 0 {
+		c.note("the target keeps %d keys that the source has deleted; %s", kept, observe.StartOver)
+	}
+	return err
+}
+
+// cursor is at one record of a partition, which is nil at the end.
+type cursor struct {
+	cluster    *cluster.Cluster
+	ref        cluster.Ref
+	start, end int64
+	// compacts and deletes are the topic's cleanup.policy.
+	compacts, deletes bool
+	// compactedBelow also covers earlier policies.
+	compactedBelow int64
+
+	*cluster.Record
+	next  func() (*cluster.Record, bool)
+	fresh bool // start was listed since the cursor last moved
+	err   error
+}
+
+// open moves to the first record. The caller must call stop.
+func (r *cursor) open(ctx context.Context, isolation cluster.Isolation) (stop func()) {
+	r.next, stop = iter.Pull(func(yield func(*cluster.Record) bool) {
+		err := r.cluster.Scan(ctx, cluster.Read{Ref: r.ref, Offset: r.start}, r.end, isolation, yield)
+		r.err = cmp.Or(r.err, err)
+	})
+	r.advance()
+	return stop
+}
+
+func (r *cursor) advance() {
+	r.Record, _ = r.next()
+	r.fresh = false
+}
+
+func (r *cursor) at(offset int64) bool     { return r.Record != nil && r.Offset == offset }
+func (r *cursor) before(offset int64) bool { return r.Record != nil && r.Offset < offset }
+
+// removed reports whether compaction or retention explains why there is no record at an offset.
+func (r *cursor) removed(ctx context.Context, offset int64) bool {
+	return r.compacts || offset < r.compactedBelow || r.deleted(ctx, offset)
+}
+
+// deleted reports whether an offset is below the log start offset.
+func (r *cursor) deleted(ctx context.Context, offset int64) bool {
+	if offset >= r.start && !r.fresh {
+		bounds, err := r.cluster.Bounds(ctx, []cluster.Partition{r.ref.Partition})
+		r.start, r.fresh, r.err = bounds[r.ref.Partition].Start, true, cmp.Or(r.err, err)
+	}
+	return offset < r.start
+}
+
+// comparison walks one partition on both sides.
+type comparison struct {
+	*VerifiedTopic
+	name           cluster.Partition
+	state          *state.Partition
+	finished       bool
+	source, target *cursor
+	compared       *atomic.Int64
+}
+
+func (c *comparison) note(format string, args ...any) {
+	c.differ("partition %d: "+format, append([]any{c.name.Index}, args...)...)
+}
+
+func (c *comparison) run(ctx context.Context, log *state.Log) error {
+	defer c.source.open(ctx, cluster.Committed)()
+	defer c.target.open(ctx, cluster.Uncommitted)()
+	if err := log.Spans(ctx, c.name, 0, func(s state.Span) bool { return c.span(ctx, s) }); err != nil {
+		return err
+	}
+	if err := cmp.Or(c.source.err, c.target.err); err != nil {
+		return err
+	}
+	c.unmapped(c.state.Next, c.state.End)
+	for ; c.source.Record != nil; c.source.advance() {
+		c.note("source offset %d has not been copied yet", c.source.Offset)
+	}
+	for ; c.target.Record != nil; c.target.advance() {
+		if c.finished {
+			c.Newer++
+		} else {
+			c.note("target offset %d is not a confirmed copy", c.target.Offset)
+		}
+	}
+	if c.target.end < c.state.End && c.Different == 0 {
+		c.note("the target's log ends at offset %d, not %d", c.target.end, c.state.End)
+	}
+	return cmp.Or(c.source.err, c.target.err)
+}
+
+// unmapped reports the records before two offsets, which no span has covered.
+func (c *comparison) unmapped(source, target int64) {
+	for ; c.source.before(source); c.source.advance() {
+		c.note("source offset %d was not copied", c.source.Offset)
+	}
+	for ; c.target.before(target); c.target.advance() {
+		c.note("target offset %d is not a copy", c.target.Offset)
+	}
+}
+
+func (c *comparison) span(ctx context.Context, s state.Span) bool {
+	c.unmapped(s.Source, s.Target)
+	for i := range s.Count {
+		source, target := s.Source+i, s.Target+i
+		onSource, onTarget := c.source.at(source), c.target.at(target)
+		switch {
+		case !onTarget && !(c.finished && c.target.removed(ctx, target)):
+			c.note("the copy of source offset %d is missing at target offset %d", source, target)
+		case !onSource && !c.source.removed(ctx, source):
+			c.note("target offset %d is a copy of offset %d, where the source has no committed record", target, source)
+		case !onSource:
+			c.Removed++
+		case !onTarget && c.mustRemain(target):
+			c.note("the copy of source offset %d is missing at target offset %d, and no later record replaces it", source, target)
+		case !onTarget:
+			c.SourceOnly++
+		case difference(c.source.Record, c.target.Record) != "":
+			c.note("source offset %d and target offset %d differ in their %s", source, target, difference(c.source.Record, c.target.Record))
+		default:
+			c.Equal++
+		}
+		if onSource {
+			c.source.advance()
+		}
+		if onTarget {
+			c.target.advance()
+		}
+		if c.compared.Add(1); c.source.err != nil || c.target.err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// mustRemain reports whether the source's record is the last of a compacted target, which keeps that unless it is a tombstone.
+func (c *comparison) mustRemain(target int64) bool {
+	return c.target.compacts && target == c.target.end-1 && c.source.Value != nil && !(c.target.deletes && target < c.target.start)
+}
+
+// difference names what differs between a record and its copy, or is empty.
+func difference(source, target *cluster.Record) string {
+	same := func(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
+	switch {
+	case !same(source.Key, target.Key):
+		return "keys"
+	case !same(source.Value, target.Value):
+		return "values"
+	case source.Timestamp != target.Timestamp && source.Timestamp >= 0: // Iggy replaces a missing one
+		return "timestamps"
+	case source.Headers.Len() != target.Headers.Len():
+		return "headers"
+	}
+	for a, b := source.Headers, target.Headers; a.Next() && b.Next(); {
+		if !bytes.Equal(a.Name, b.Name) || !same(a.Value, b.Value) {
+			return "headers"
+		}
+	}
+	return ""
+}

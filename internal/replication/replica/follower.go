@@ -1,0 +1,241 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/act"
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/monitor"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+const (
+	// pollInterval is the time between reads of the state while the gateway does not copy.
+	pollInterval = time.Second
+	// retryInterval is the time between two runs.
+	retryInterval = 3 * time.Second
+	// abandonedAfter is how long a command must have stored nothing before the gateway takes over from it.
+	abandonedAfter = 3 * state.KeepAliveInterval
+	// subject is that of the findings about the replica as a whole.
+	subject = "replica"
+)
+
+// follower starts one run after another, until the replica is promoted.
+type follower struct {
+	Settings
+	target *connector
+	log    *zap.Logger
+
+	// progress has no verdict before the start and after a complete promotion.
+	progress monitor.Progress
+	phase    atomic.Pointer[phase]
+	// outage is the last temporary error that has lasted. A run publishes no verdict while it waits for a side.
+	outage    atomic.Pointer[outage]
+	logOutage rate.Sometimes
+
+	// Only the goroutine of follow uses the fields below.
+	mirrors   []string
+	published []assess.Finding // by the last call of publish
+	stateEnd  int64            // the log end offset of the state topic
+	grown     time.Time        // when that last changed
+}
+
+// phase is what the follower does, and the ID of the cluster that it has copied from.
+type phase struct {
+	state    replicastatus.State
+	sourceID string
+	// findings are those of a promoted gateway, and diverged counts the topics among them that its former source has written to.
+	findings []assess.Finding
+	diverged int
+}
+
+type outage struct {
+	at  time.Time
+	err error
+}
+
+var errPromoted = errors.New("the replica was promoted")
+
+// follow returns when ctx ends.
+func (f *follower) follow(ctx context.Context) {
+	f.publish()
+	for {
+		err := f.attempt(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		pause := pollInterval
+		if err != nil && !errors.Is(err, state.ErrSuperseded) {
+			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: err.Error()})
+			pause = retryInterval
+		}
+		_ = backoff.Sleep(ctx, pause)
+	}
+}
+
+// attempt makes one run with new clients, which read the credentials again.
+func (f *follower) attempt(ctx context.Context) error {
+	source, err := f.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	p, err := f.pair(source, f.noteOutage)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	own, err := f.awaitTurn(ctx, p)
+	if errors.Is(err, errPromoted) {
+		return f.watch(ctx, p)
+	} else if err != nil {
+		return err
+	}
+	id, err := checkSource(ctx, p, own)
+	if err != nil {
+		return err
+	}
+	f.phase.Store(&phase{state: replicastatus.Following, sourceID: id})
+	f.log.Debug("starting to copy", zap.String("source", f.Source), zap.String("cluster", id))
+	_, err = act.Copy(ctx, p, act.Options{Follow: true, Rate: f.Rate, CompareRate: f.CompareRate, Progress: &f.progress, Found: f.logFinding})
+	return err
+}
+
+func (f *follower) pair(source *kgo.Client, waiting func(error)) (*pair.Pair, error) {
+	target, err := f.target.client()
+	if err != nil {
+		return nil, err
+	}
+	defer target.Close()
+	o := f.Options
+	o.Offsets, o.TargetUser, o.Waiting = pair.Same, principal.Name, waiting
+	return pair.New(source, target, o)
+}
+
+// awaitTurn returns the gateway's own metadata once no command works on the mirrors, or errPromoted.
+func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Metadata, err error) {
+	for ; err == nil; err = backoff.Sleep(ctx, pollInterval) {
+		if own, err = p.ReadTarget(ctx); err != nil {
+			break
+		}
+		s, last := p.State(), f.phase.Load().state
+		f.mirrors, _ = p.Mirrors(own)
+		f.forgetPromoted(s)
+		switch {
+		case s.Ended() && len(f.mirrors) > 0:
+			f.phase.Store(&phase{state: replicastatus.Promoted})
+			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: "the promotion has yet to open some mirrors, which nothing copies; if migrate promote has failed, repeat it"})
+		case !s.Ended() && f.commandActive(p):
+			f.phase.Store(&phase{state: replicastatus.Waiting, sourceID: s.Claim.Source})
+			f.publish(assess.Finding{Severity: assess.Warning, Subject: subject, Message: fmt.Sprintf(
+				"a migrate command on %s is in charge; the gateway takes over %v after that has stopped", s.Claim.Host, abandonedAfter)})
+		case s.Ended() || p.AllPromoted(own):
+			f.phase.Store(&phase{state: replicastatus.Promoted})
+			f.progress.Verdict.Store(nil)
+			f.log.Warn("this gateway was promoted, so it follows nothing; replica.source applies again only once its storage is emptied", zap.String("source", f.Source))
+			return own, errPromoted
+		default:
+			if f.phase.Store(&phase{state: replicastatus.Following, sourceID: s.Claim.Source}); last != replicastatus.Following {
+				f.log.Info("this gateway is a replica", zap.String("source", f.Source))
+				f.publish()
+			}
+			return own, nil
+		}
+	}
+	return own, err
+}
+
+// commandActive reports whether the last claim is that of a command, which may still be running.
+func (f *follower) commandActive(p *pair.Pair) bool {
+	if s := p.State(); !s.Started() || s.Claim.ByGateway() {
+		return false
+	}
+	if end := p.Log.End(); end != f.stateEnd {
+		f.stateEnd, f.grown = end, time.Now()
+	}
+	return time.Since(f.grown) < abandonedAfter
+}
+
+// publish replaces the follower's own findings in the verdict, while no run makes one.
+//
+// The rest of the last verdict stays, because the end of a run repairs nothing. Its lag grows, and its
+// problems count until the next run has looked again. Say that the source has recreated a topic, and that
+// finish then takes over. The lag is still low, so only the error shows that the copy is wrong.
+func (f *follower) publish(findings ...assess.Finding) {
+	last := cmp.Or(f.progress.Verdict.Load(), &assess.Verdict{})
+	v := &assess.Verdict{
+		Time: last.Time, Commits: last.Commits, RecordsCompared: last.RecordsCompared, LeftOut: last.LeftOut,
+		Topics: slices.Clone(last.Topics), Groups: last.Groups, Problems: last.Problems,
+		Findings: slices.Concat(findings, without(last.Findings, f.published)),
+	}
+	known := map[string]bool{}
+	for _, t := range last.Topics {
+		known[t.Name] = true
+	}
+	for _, name := range f.mirrors {
+		if !known[name] {
+			v.Topics = append(v.Topics, assess.Topic{Name: name})
+		}
+	}
+	f.published = findings
+	f.progress.Verdict.Store(v)
+	for _, finding := range findings {
+		if !slices.Contains(last.Findings, finding) {
+			f.logFinding(finding)
+		}
+	}
+}
+
+// forgetPromoted drops the topics from the verdict that a command has promoted since. The remedy for
+// a broken mirror is to delete it, which would now lose records.
+func (f *follower) forgetPromoted(s *state.State) {
+	last := f.progress.Verdict.Load()
+	if last == nil {
+		return
+	}
+	v := *last
+	v.Topics = nil
+	for _, t := range last.Topics {
+		if stored := s.Topics[t.Name]; stored != nil && stored.Applied && !t.Finished {
+			v.Findings = without(v.Findings, assess.FindingsOf(t.Problems))
+		} else {
+			v.Topics = append(v.Topics, t)
+		}
+	}
+	f.progress.Verdict.Store(&v)
+}
+
+func without(all, dropped []assess.Finding) []assess.Finding {
+	return slices.DeleteFunc(slices.Clone(all), func(found assess.Finding) bool { return slices.Contains(dropped, found) })
+}
+
+// flagsAsKeys rewrites the remedies that the engine has worded for the command line.
+var flagsAsKeys = strings.NewReplacer("--skip-", "replica.skip_", "--exclude-", "replica.exclude_", "--groups", "replica.groups")
+
+// logFinding logs even an error as a warning, because the gateway itself works.
+func (f *follower) logFinding(found assess.Finding) {
+	f.log.Warn(found.Subject+": "+flagsAsKeys.Replace(found.Message), zap.String("severity", string(found.Severity)))
+}
+
+func (f *follower) noteOutage(err error) {
+	if f.phase.Load().state == replicastatus.Promoted {
+		return
+	}
+	f.outage.Store(&outage{time.Now(), err})
+	f.logOutage.Do(func() { f.log.Warn("the copy is waiting", zap.Error(err)) })
+}

@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+)
+
+// collector has metrics that come and go. Without descriptions, the registry does not check them.
+type collector struct {
+	descriptions []*prometheus.Desc
+	collect      func(chan<- prometheus.Metric)
+}
+
+func (c collector) Collect(out chan<- prometheus.Metric) { c.collect(out) }
+
+func (c collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range c.descriptions {
+		out <- d
+	}
+}
+
+func (f *follower) stateMetrics() collector {
+	state := prometheus.NewDesc("kafka_gateway_replica_state",
+		"1 for the state of a gateway with replica.source: following, waiting for a migrate command, promoted, or standby if it leaves that to another gateway.", []string{"state"}, nil)
+	diverged := prometheus.NewDesc("kafka_gateway_replica_diverged_topics", "Topics in which a promoted gateway's former source, if reachable, has records that it lacks.", nil, nil)
+	return collector{[]*prometheus.Desc{state, diverged}, func(out chan<- prometheus.Metric) {
+		phase := f.phase.Load()
+		out <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, string(cmp.Or(phase.state, "standby")))
+		if phase.state == replicastatus.Promoted {
+			out <- prometheus.MustNewConstMetric(diverged, prometheus.GaugeValue, float64(phase.diverged))
+		}
+	}}
+}
+
+// runMetrics are those of migrate. Only the gateway that follows has them, and only until its promotion.
+func (f *follower) runMetrics() collector {
+	return collector{collect: func(out chan<- prometheus.Metric) {
+		if f.progress.Verdict.Load() != nil {
+			f.progress.Collect(out)
+		}
+	}}
+}
+
+// absenceMetric tells whether a replica follows a gateway that is meant to have one, unless that is a replica itself.
+func (f *follower) absenceMetric(meant bool, visits *mirror.Visits) collector {
+	absent := prometheus.NewDesc("kafka_gateway_replica_absent_seconds", "Time without a replica, on a primary with authorization.credential_readers.", nil, nil)
+	started := time.Now()
+	return collector{[]*prometheus.Desc{absent}, func(out chan<- prometheus.Metric) {
+		if meant && (f.Source == "" || f.phase.Load().state == replicastatus.Promoted) {
+			out <- prometheus.MustNewConstMetric(absent, prometheus.GaugeValue, time.Since(*cmp.Or(visits.Last.Load(), &started)).Seconds())
+		}
+	}}
+}

@@ -1,0 +1,115 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+)
+
+// Settings say what to follow.
+type Settings struct {
+	// Source has the source's addresses. It is empty if the gateway is no replica.
+	Source string
+	// Connect returns a client of the source that has not connected yet.
+	Connect func(context.Context) (*kgo.Client, error)
+	// Rate limits the bytes per second. Zero is no limit.
+	Rate int64
+	// CompareRate is that of act.Options.
+	CompareRate int64
+	Options     pair.Options
+}
+
+// Service is a gateway's part in a replica.
+type Service struct{ follower follower }
+
+// askTimeout bounds a call for the controller's status.
+const askTimeout = 2 * time.Second
+
+// askStatus returns the zero status from a gateway that does not follow.
+const askStatus peer.Method[peer.Empty, replicastatus.Status] = "replica.Status"
+
+// Following reports whether the gateway has a source, and has not been promoted. It reads the state,
+// and retries until ctx ends.
+func (s *Service) Following(ctx context.Context) (bool, error) {
+	if s.follower.Source == "" {
+		return false, nil
+	}
+	p, err := s.follower.pair(nil, nil)
+	if err != nil {
+		return false, err
+	}
+	defer p.Close()
+	own, err := p.ReadTarget(ctx)
+	return err == nil && !p.State().Ended() && !p.AllPromoted(own), err
+}
+
+// Status implements replicastatus.Reporter. With several gateways, it asks the controller.
+func (s *Service) Status(ctx context.Context) *replicastatus.Status {
+	if s.follower.Source == "" {
+		return nil
+	}
+	status, why := s.ownStatus(), "the gateway is starting"
+	if r := s.follower.target.router; status.State == "" && r.Roles != nil {
+		var err error
+		why = "the controller is starting, or has no replica.source; give all gateways the same replica section"
+		if status, err = router.ToController(ctx, r, askStatus, peer.Empty{}); err != nil {
+			why = "the controller, which does the copying, cannot be asked: " + err.Error()
+		}
+	}
+	if status.State == "" {
+		status = replicastatus.Status{State: replicastatus.Unknown, Source: s.follower.Source, Problems: []replicastatus.Problem{{Error: true, Subject: subject, Message: why}}}
+	}
+	// In JSON, the lists are never null.
+	status.Mirrors, status.Problems = append([]replicastatus.Mirror{}, status.Mirrors...), append([]replicastatus.Problem{}, status.Problems...)
+	return &status
+}
+
+// ownStatus presents the verdict. It is zero unless this gateway is the one that follows.
+func (s *Service) ownStatus() (status replicastatus.Status) {
+	f := &s.follower
+	phase, v := f.phase.Load(), f.progress.Verdict.Load()
+	status = replicastatus.Status{State: phase.state, Source: f.Source, SourceID: phase.sourceID}
+	for _, found := range phase.findings {
+		status.Problems = append(status.Problems, replicastatus.Problem{Error: found.Severity == assess.Error, Subject: found.Subject, Message: found.Message})
+	}
+	if v == nil {
+		return status
+	}
+	status.Commits, status.Compared, status.Time = v.Commits, v.Compared, time.Now()
+	status.RecordsCompared, status.LeftOut = v.RecordsCompared, v.LeftOut
+	differences := map[assess.Finding]bool{}
+	for _, p := range v.Problems {
+		differences[assess.Finding{Severity: p.Severity, Subject: p.Subject, Message: p.Message}] = p.Kind == assess.Differs
+	}
+	for _, t := range v.Topics {
+		if !t.Finished {
+			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.Complete})
+		}
+	}
+	if lag := (assess.Verdict{Topics: v.Topics, Commits: v.Commits}); phase.state != replicastatus.Promoted && lag.Healthy(time.Now()) != nil {
+		status.Problems = append(status.Problems, replicastatus.Problem{Error: true, Subject: subject,
+			Message: "it is not known to have all records and commits of a minute ago; resolve any other problem, or wait until it has caught up"})
+	}
+	for _, found := range v.Findings {
+		status.Problems = append(status.Problems, replicastatus.Problem{
+			Error: found.Severity == assess.Error, Subject: found.Subject, Message: flagsAsKeys.Replace(found.Message), Sensitive: sensitive(found.Subject),
+			Difference: differences[found],
+		})
+	}
+	if o := f.outage.Load(); o != nil && o.at.After(v.Time) && time.Since(o.at) < assess.MaxLag {
+		status.Problems = append(status.Problems, replicastatus.Problem{Subject: subject, Message: "it is retrying: " + o.err.Error() + "; if the source is lost, run migrate promote"})
+	}
+	return status
+}
+
+func sensitive(subject string) bool {
+	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject, assess.BrokerSubject}, subject)
+}

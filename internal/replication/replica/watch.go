@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
+	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// watchInterval is the time between two polls of the former source.
+const watchInterval = 5 * time.Second
+
+const divergedMessage = "the former source has records that this gateway lacks, so clients may be writing to both; " +
+	"keep them away from it, run migrate save, and then empty it or remove replica.source"
+
+// watch reports the records that the former source of a promoted gateway has beyond the copies, until ctx ends.
+// It changes neither side. That the source is gone, or has been emptied, is as it should be.
+func (f *follower) watch(ctx context.Context, p *pair.Pair) (err error) {
+	w := watcher{pair: p, first: map[cluster.Ref]int64{}}
+	for ; err == nil; err = backoff.Sleep(ctx, watchInterval) {
+		now, last := w.poll(ctx), f.phase.Load()
+		f.phase.Store(now)
+		for _, found := range now.findings {
+			if !slices.Contains(last.findings, found) {
+				f.logFinding(found)
+			}
+		}
+	}
+	return err
+}
+
+type watcher struct {
+	pair *pair.Pair
+	// first has the log end offsets that were seen first. A log that has lost its tail can grow without passing its copy.
+	first map[cluster.Ref]int64
+}
+
+func (w watcher) poll(ctx context.Context) *phase {
+	ctx, cancel := context.WithTimeout(ctx, assess.MaxLag)
+	defer cancel()
+	now := &phase{state: replicastatus.Promoted}
+	if own, err := w.pair.ReadTarget(ctx); err == nil {
+		_, deleted := w.pair.Mirrors(own)
+		now.findings = assess.Abandoned(deleted)
+	}
+	if !w.pair.State().Started() || w.pair.Source.Client.Ping(ctx) != nil {
+		return now
+	}
+	s, err := observe.New(w.pair, time.Second).Snapshot(ctx, w.pair.RunsScope())
+	if err != nil {
+		return now
+	}
+	for _, t := range s.Topics {
+		if w.diverged(s, t) {
+			now.findings, now.diverged = append(now.findings, assess.Finding{Severity: assess.Error, Subject: t.Name, Message: divergedMessage}), now.diverged+1
+		}
+	}
+	return now
+}
+
+func (w watcher) diverged(s *observe.Snapshot, t *observe.Topic) (diverged bool) {
+	for _, p := range t.Partitions {
+		if !p.Source.Present() {
+			continue
+		}
+		log, known := p.Source.Value, p.Source.Value.Start
+		// The copy counts even if it has been deleted here since.
+		if copied := s.State.Partition(p.Name); copied != nil && s.State.Topics[t.Name].Source == t.Source.Value.ID {
+			known = max(known, copied.Next)
+		}
+		if _, seen := w.first[p.SourceRef()]; !seen {
+			w.first[p.SourceRef()] = log.End
+		}
+		diverged = diverged || log.End > min(known, w.first[p.SourceRef()])
+	}
+	return diverged
+}
