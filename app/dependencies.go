@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/app/doctor"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // diagnosisTimeout limits how long the doctor command checks one plugin or schema registry.

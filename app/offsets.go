@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/offsetfile"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/feature/registry"
+	"github.com/iggykafka/gateway/internal/schemas/registry"
 )
 
 // This file implements "offsets export" and "offsets import", which open the backend directly while

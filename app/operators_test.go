@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/internal/configs/config"
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
 
 func TestKafkaVariables(t *testing.T) {

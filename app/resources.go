@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
-	"github.com/iggykafka/gateway/internal/feature/registry"
+	"github.com/iggykafka/gateway/internal/schemas/registry"
 )
 
 // This file fits the loaded configuration to the process's limits on open files and memory, which

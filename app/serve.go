@@ -18,8 +18,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/devmode"
-	"github.com/iggykafka/gateway/internal/feature/registry"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/schemas/registry"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/pluginconfig"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 )

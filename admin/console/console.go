@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/router"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // topicSchemas encodes the keys and values that are typed for a topic. The zero value leaves them as they are.

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // recordReader reads records as a consumer receives them, for pages and for actions.

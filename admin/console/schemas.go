@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/admin"
-	"github.com/iggykafka/gateway/internal/common/registryaddress"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // maxEditable is the longest text that a record puts into a form, in bytes.

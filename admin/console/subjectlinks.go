@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // A topic's subjects are its name with these suffixes, as serializers name them by default.

@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/feature/registry/store"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
 
 // shownSchemaBytes limits the text of a schema on a page.

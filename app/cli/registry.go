@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/configs/config"
-	"github.com/iggykafka/gateway/internal/feature/registry/rest"
-	"github.com/iggykafka/gateway/internal/feature/registry/store"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
 
 const (

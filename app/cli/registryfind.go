@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/iggykafka/gateway/internal/common/registryaddress"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 

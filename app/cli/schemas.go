@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"github.com/iggykafka/gateway/internal/feature/registry/catalog"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 )
 
 // defaultRegistry is the address of the registry of a gateway that runs with --dev.

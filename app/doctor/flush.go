@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/feature/registry/store"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
 
 // flushOnIggy returns a warning that lists the topics whose flush settings the Iggy backend cannot

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/feature/registry/store"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
 
 // unparsedSchemas names the subjects with a schema that another registry has accepted, and that the

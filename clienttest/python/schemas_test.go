@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/feature/registry"
+	"github.com/iggykafka/gateway/internal/schemas/registry"
 )
 
 // Whatever Avro's libraries, protoc and the serializers print for a file finds that file's version.

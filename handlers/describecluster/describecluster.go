@@ -19,9 +19,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/registryaddress"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 )
 
 // The kinds of endpoint of KIP-919.

@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/registryaddress"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 )
 
 // Module serves DescribeCluster.

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/jsondoc"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )

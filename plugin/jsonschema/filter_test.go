@@ -16,7 +16,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 	"github.com/iggykafka/gateway/plugin"
 )
 

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/iggykafka/gateway/internal/util/jsondoc"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 )
 
 // Limits on one schema, including the files that it refers to.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/cause"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
-	"github.com/iggykafka/gateway/internal/util/jsondoc"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/pluginconfig"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )

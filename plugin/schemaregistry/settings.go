@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/internal/common/expiry"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // Scope is the part of a record that is searched.

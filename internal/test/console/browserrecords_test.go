@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
 
 func (b *browser) await(t *testing.T, condition string) {

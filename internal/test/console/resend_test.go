@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
 
 // contents returns the key, the value and the headers of a record, as the download has them.

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
 
 // runWithRegistry starts a gateway whose topic "shop" has records of each kind of schema.

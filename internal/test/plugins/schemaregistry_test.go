@@ -23,9 +23,9 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/pluginconfig"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/feature/schemas"
-	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 )
 

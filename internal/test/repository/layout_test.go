@@ -36,7 +36,7 @@ var notForSecurity = []string{modulePath + "/core/server/...", modulePath + "/co
 
 // schemaLibraries are large, and a program that uses only the gateway's lower packages does without them.
 var schemaLibraries = []string{
-	modulePath + "/internal/feature/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
+	modulePath + "/internal/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
 }
 
 const decodersAreOptional = "only the command line, the console and " + validationPlugin + " decode records"

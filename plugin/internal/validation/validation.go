@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/iggykafka/gateway/internal/util/jsondoc"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
 )
 

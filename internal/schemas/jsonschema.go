@@ -1,0 +1,128 @@
+package schemas
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
+)
+
+// jsonSchema is the codec of a JSON Schema. Decoding does not validate, so a record can be read
+// even if it does not match its schema, or if the schema is invalid.
+type jsonSchema struct {
+	text       string
+	references []source
+	compiled   func() (*jsondoc.Schema, error)
+	title      string
+}
+
+func newJSONSchema(text string, references []source) codec {
+	s := &jsonSchema{text: text, references: references}
+	if root, err := parseJSON([]byte(text)); err == nil {
+		s.title = root.get("title").text()
+	}
+	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
+		schema, err := jsondoc.Compile(rootURL, s, func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
+		if err != nil {
+			return nil, fmt.Errorf("%w: %.600s", jsondoc.ErrInvalidSchema, oneLine(err))
+		}
+		return schema, nil
+	})
+	return s
+}
+
+func (*jsonSchema) decode(payload []byte) (d Decoded, err error) {
+	d.JSON, err = compactJSON(payload)
+	return d, err
+}
+
+func (s *jsonSchema) validate(payload []byte) error {
+	schema, err := s.compiled()
+	if err != nil {
+		return err
+	}
+	value, err := jsondoc.Parse(payload)
+	if err != nil {
+		return err
+	}
+	if err := schema.Validate(value); err != nil {
+		return jsondoc.Describe(err)
+	}
+	return nil
+}
+
+func (s *jsonSchema) names([]byte) []string { return []string{s.title} }
+
+func compactJSON(text []byte) ([]byte, error) {
+	var out bytes.Buffer
+	switch {
+	case len(text) > maxOutput:
+		return nil, errTooLarge
+	case !utf8.Valid(text):
+		return nil, errNotUTF8
+	}
+	if err := json.Compact(&out, text); err != nil {
+		return nil, fmt.Errorf("not JSON: %w", err)
+	}
+	return out.Bytes(), nil
+}
+
+func (s *jsonSchema) encoder(string) (encodeFunc, error) {
+	schema, err := s.compiled()
+	if err != nil {
+		return nil, err
+	}
+	return func(dst, text []byte) ([]byte, error) {
+		text, err := compactJSON(text)
+		if err != nil {
+			return nil, err
+		}
+		value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
+		if err == nil {
+			err = schema.Validate(value)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%.500s", oneLine(err))
+		}
+		return append(dst, text...), nil
+	}, nil
+}
+
+// oneLine joins the causes of a validation error, and leaves out its summary.
+func oneLine(err error) string {
+	summary, causes, found := strings.Cut(err.Error(), "\n- ")
+	if !found {
+		return summary
+	}
+	return strings.Join(strings.Fields(strings.ReplaceAll(causes, "\n", ";\n")), " ")
+}
+
+const rootURL = "registry:///(schema)"
+
+// Load implements jsonschema.URLLoader. A reference is named as its $ref is written, and the URL
+// is that name resolved against some $id, so the longest name that ends the URL is the match.
+// Nothing is loaded from files or from the network.
+func (s *jsonSchema) Load(url string) (any, error) {
+	text, longest := "", 0
+	if url == rootURL {
+		text, longest = s.text, len(url)
+	}
+	for _, ref := range s.references {
+		name, _, _ := strings.Cut(ref.name, "#")
+		if (url == name || strings.HasSuffix(url, path.Clean("/"+name))) && len(name) > longest {
+			text, longest = ref.text, len(name)
+		}
+	}
+	if longest == 0 {
+		return nil, errors.New("the schema has no such reference")
+	}
+	return jsonschema.UnmarshalJSON(strings.NewReader(text))
+}

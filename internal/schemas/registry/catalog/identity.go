@@ -1,0 +1,213 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas"
+)
+
+// candidate is the schema of a request. It is parsed only if its text is not known.
+type candidate struct {
+	Schema
+	define   func() (*schemas.Definition, error)
+	identify func() *schemas.Identity
+	outline  schemas.Outline
+}
+
+// candidate checks the schema of a request, and pins its references to versions.
+func (c *Catalog) candidate(s Schema) (candidate, error) {
+	switch {
+	case schemas.IsSet(s.Metadata):
+		return candidate{}, Unsupported("metadata")
+	case schemas.IsSet(s.RuleSet):
+		return candidate{}, Unsupported("rule sets")
+	case strings.TrimSpace(s.Text) == "":
+		return candidate{}, invalid(s, errors.New("the schema is empty"))
+	case len(s.References) > schemas.MaxReferences:
+		return candidate{}, errManyReferences
+	}
+	s.Metadata, s.RuleSet, s.References = nil, nil, slices.Clone(s.References)
+	for i, ref := range s.References {
+		v, err := c.referenced(s, ref, ref.Version != Latest)
+		if err != nil {
+			return candidate{}, err
+		}
+		if slices.ContainsFunc(s.References[:i], func(r sr.SchemaReference) bool {
+			return r.Name == ref.Name && (r.Subject != v.Subject || r.Version != v.Version)
+		}) {
+			return candidate{}, invalid(s, fmt.Errorf("two references have the name %.100q", ref.Name))
+		}
+		s.References[i].Subject, s.References[i].Version = v.Subject, v.Version
+	}
+	return candidate{
+		Schema:   s,
+		define:   sync.OnceValues(func() (*schemas.Definition, error) { return c.Define(s) }),
+		identify: sync.OnceValue(func() *schemas.Identity { return c.identify(s) }),
+		outline:  schemas.OutlineOf(s.Type, s.Text),
+	}, nil
+}
+
+// find returns the one of some versions that has the schema's meaning, or nil. If none has it, it fails
+// for a schema that cannot be parsed.
+func (c *Catalog) find(ctx context.Context, s candidate, among iter.Seq[*Version]) (*Version, error) {
+	return c.closestValid(ctx, s, s.similar(among))
+}
+
+// closestValid is find for versions whose references are known to match.
+func (c *Catalog) closestValid(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	v, err := c.closest(ctx, s, among, schemas.Reprinted)
+	if v == nil && err == nil {
+		_, err = s.define()
+	}
+	return v, err
+}
+
+// shareable returns the similar versions of all subjects whose ID and text a new version may share.
+func (c *Catalog) shareable(s candidate) []*Version {
+	return slices.DeleteFunc(s.similar(c.under(outlineKey(s.outline))), func(v *Version) bool { return v.Metadata != nil || v.RuleSet != nil })
+}
+
+// similar returns the versions that may have the schema. It parses nothing.
+func (s candidate) similar(among iter.Seq[*Version]) (similar []*Version) {
+	for v := range among {
+		if v.Type == s.Type && v.outline == s.outline && sameReferences(v.References, s.References) {
+			similar = append(similar, v)
+		}
+	}
+	return similar
+}
+
+// withSameText returns the first version with the schema's text, or else with the text that would be stored.
+func (s candidate) withSameText(among []*Version) *Version {
+	for _, v := range among {
+		if v.Text == s.Text {
+			return v
+		}
+	}
+	for _, v := range among {
+		if d, err := s.define(); err == nil && v.Text == d.Text {
+			return v
+		}
+	}
+	return nil
+}
+
+// withSameContent returns one of the similar versions that loses nothing of the schema, or nil.
+func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	// A version that repeats one reference is similar to a schema with any other in its place.
+	among = slices.DeleteFunc(slices.Clone(among), func(v *Version) bool { return !sameReferences(s.References, v.References) })
+	if v := s.withSameText(among); v != nil {
+		return v, nil
+	}
+	var same []*Version
+	for v, stored := range c.identities(ctx, among) {
+		if s.identify().SameContent(stored) {
+			same = append(same, v)
+		}
+	}
+	return c.breakTie(ctx, s, same)
+}
+
+// closest returns the version that is most like the schema, or nil if none reaches least.
+func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (*Version, error) {
+	if v := s.withSameText(among); v != nil {
+		return v, nil
+	}
+	var best []*Version
+	for v, stored := range c.identities(ctx, among) {
+		likeness := s.identify().Likeness(stored)
+		if likeness < least || likeness == schemas.Reprinted && !v.foreign {
+			continue
+		}
+		if likeness > least {
+			best, least = nil, likeness
+		}
+		best = append(best, v)
+		if likeness == schemas.SameFingerprint && !v.variant {
+			break
+		}
+	}
+	return c.breakTie(ctx, s, best)
+}
+
+// breakTie chooses among versions that are equally like the schema, and have the newest first. It takes
+// the newest that is no variant, unless the text of a later variant is closer. It returns nil for none.
+func (c *Catalog) breakTie(ctx context.Context, s candidate, tied []*Version) (best *Version, _ error) {
+	if err := ctx.Err(); err != nil || len(tied) == 0 {
+		return nil, err
+	}
+	if i := slices.IndexFunc(tied, func(v *Version) bool { return !v.variant }); i >= 0 {
+		tied = tied[:i+1]
+	}
+	if len(tied) == 1 {
+		return tied[0], nil
+	}
+	wanted, shortest := s.content(), math.MaxInt
+	for _, v := range slices.Backward(tied) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if s.identify().SameContent(c.identityOf(v)) {
+			return v, nil
+		}
+		if distance := wanted.Distance(schemas.ContentOf(v.Type, v.Text)); distance < shortest {
+			best, shortest = v, distance
+		}
+	}
+	return best, nil
+}
+
+// content is that of the source code, even for a descriptor.
+func (s candidate) content() schemas.Content {
+	if d, err := s.define(); err == nil {
+		return schemas.ContentOf(s.Type, d.Text)
+	}
+	return schemas.ContentOf(s.Type, s.Text)
+}
+
+// identities stops early if ctx ends. The identities so far are then kept for the next attempt.
+func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2[*Version, *schemas.Identity] {
+	return func(yield func(*Version, *schemas.Identity) bool) {
+		byGUID := map[string]*schemas.Identity{} // many subjects can share a schema
+		for _, v := range versions {
+			if ctx.Err() != nil {
+				return
+			}
+			if byGUID[v.GUID] == nil {
+				byGUID[v.GUID] = c.identityOf(v)
+			}
+			if !yield(v, byGUID[v.GUID]) {
+				return
+			}
+		}
+	}
+}
+
+func (c *Catalog) identityOf(v *Version) *schemas.Identity {
+	if known := v.identity.Load(); known != nil {
+		return known
+	}
+	id := c.identify(v.Schema)
+	v.identity.Store(id)
+	return id
+}
+
+func (c *Catalog) identify(s Schema) *schemas.Identity {
+	references, _ := c.resolver(s).Nearest(s.plain()) // a schema has an identity even if some are missing
+	return schemas.Identify(s.Type, s.Text, references)
+}
+
+func newestFirst(versions []*Version) iter.Seq[*Version] {
+	versions = slices.Clone(versions)
+	slices.Reverse(versions)
+	return slices.Values(versions)
+}

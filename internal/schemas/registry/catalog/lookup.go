@@ -1,0 +1,114 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas"
+)
+
+// Lookup returns the version of a subject that is closest to the schema, of those with its meaning.
+func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted bool) (*Version, error) {
+	versions, err := c.Versions(subject, deleted)
+	if err != nil {
+		return nil, err
+	}
+	slices.Reverse(versions)
+	fixed := s.withFixedLineEnds()
+	v, err := c.search(ctx, fixed, versions)
+	if fixed.Text == s.Text || v != nil && v.variant {
+		return v, err
+	}
+	// A text that was stored with such line ends keeps its ID, until it is registered again.
+	unfixed := slices.DeleteFunc(versions, func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
+	if old, _ := c.search(ctx, s, unfixed); old != nil {
+		return old, nil
+	}
+	return v, cmp.Or(ctx.Err(), err)
+}
+
+// search widens the match until it finds one of some versions, which have the newest first.
+func (c *Catalog) search(ctx context.Context, s Schema, versions []*Version) (*Version, error) {
+	wanted, err := c.candidate(s)
+	if err != nil {
+		return nil, err
+	}
+	v, err := c.find(ctx, wanted, slices.Values(versions))
+	switch {
+	case v != nil || ctx.Err() != nil:
+	case len(s.References) > 0:
+		v, err = c.findWithAlikeReferences(ctx, wanted, versions)
+	case err == nil && s.Type == sr.TypeAvro:
+		v, err = c.findOrigin(ctx, wanted, versions)
+	}
+	if v != nil {
+		return v, nil
+	}
+	return nil, cmp.Or(ctx.Err(), err, Errorf(SchemaNotFound, "Schema not found."))
+}
+
+// findOrigin finds the Avro schema from which a class was generated, although the class includes the
+// referenced types and may name Java's string type.
+func (c *Catalog) findOrigin(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	origins := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
+		return v.Type != s.Type || len(v.References) == 0 && v.outline != s.outline
+	})
+	return c.closest(ctx, s, origins, schemas.Generated)
+}
+
+// findWithAlikeReferences is find, but a reference may name another version with the same meaning.
+//
+// A serializer looks up each file that its schema imports, and then the schema with references to the
+// versions that it has found. Once another application has registered its own spelling of an imported
+// file, the serializer may find that version, while the stored schema still refers to the earlier one.
+func (c *Catalog) findWithAlikeReferences(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	m := referenceMatcher{catalog: c, known: map[[2]*Version]bool{}}
+	similar := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
+		return v.Type != s.Type || v.outline != s.outline || !m.referAlike(ctx, s.Schema, v.Schema)
+	})
+	return c.closestValid(ctx, s, similar)
+}
+
+// referenceMatcher compares each pair of versions once, however many paths lead to it.
+type referenceMatcher struct {
+	catalog *Catalog
+	known   map[[2]*Version]bool
+}
+
+func (m referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
+	if len(a.References) != len(b.References) {
+		return false
+	}
+	for _, ref := range a.References {
+		i := slices.IndexFunc(b.References, func(r sr.SchemaReference) bool { return r.Name == ref.Name && r.Subject == ref.Subject })
+		if i < 0 {
+			return false
+		}
+		ofA, errA := m.catalog.referenced(a, ref, true)
+		ofB, errB := m.catalog.referenced(b, b.References[i], true)
+		if cmp.Or(errA, errB, ctx.Err()) != nil || !m.alike(ctx, ofA, ofB) {
+			return false
+		}
+	}
+	return true
+}
+
+func (m referenceMatcher) alike(ctx context.Context, a, b *Version) bool {
+	if a == b {
+		return true
+	}
+	pair := [2]*Version{a, b}
+	if _, ok := m.known[pair]; !ok {
+		m.known[pair] = false // inherited references may form a cycle
+		m.known[pair] = a.outline == b.outline && m.sameMeaning(a, b) && m.referAlike(ctx, a.Schema, b.Schema)
+	}
+	return m.known[pair]
+}
+
+func (m referenceMatcher) sameMeaning(a, b *Version) bool {
+	ofA, ofB := m.catalog.identityOf(a), m.catalog.identityOf(b)
+	return ofA.Likeness(ofB) >= schemas.SameMeaning || a.foreign && ofA.IsReprintOf(ofB) || b.foreign && ofB.IsReprintOf(ofA)
+}

@@ -1,0 +1,216 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas"
+)
+
+// The capacity of a registry, which every gateway keeps in memory.
+const (
+	maxVersions = 100_000
+	maxBytes    = 256 << 20
+)
+
+// Registration is a request to add a schema to a subject.
+type Registration struct {
+	Schema
+	// ID and Version are for imports. They count only if they are positive.
+	ID      int `json:"id"`
+	Version int `json:"version"`
+	// Import makes it an import without the mode IMPORT. Deleted adds the version as soft-deleted.
+	Import  bool `json:"-"`
+	Deleted bool `json:"-"`
+}
+
+// IsImport reports whether the request chooses its ID, or has to.
+func (r Registration) IsImport() bool { return r.ID > 0 || r.Import }
+
+// schema returns what to register. An import keeps its text, because records have its ID.
+func (r Registration) schema() Schema {
+	if r.IsImport() {
+		return r.Schema
+	}
+	return r.withFixedLineEnds()
+}
+
+// Registered returns the version that makes a registration unnecessary, because it has the same content,
+// or nil. A serializer registers its schema whenever it starts, and that works in every mode.
+func (c *Catalog) Registered(ctx context.Context, subject string, r Registration) *Version {
+	if r.IsImport() {
+		return nil
+	}
+	s, err := c.candidate(r.schema())
+	if err != nil { // Register reports the errors
+		return nil
+	}
+	v, _ := c.withSameContent(ctx, s, s.similar(newestFirst(c.versionsOf(subject, false))))
+	return v
+}
+
+// Register returns the subject's version with the schema, and the records that add it if it is new.
+func (c *Catalog) Register(ctx context.Context, subject string, r Registration) (*Version, []Record, error) {
+	if v := c.Registered(ctx, subject, r); v != nil {
+		return v, nil, nil
+	}
+	s, err := c.candidate(r.schema())
+	if err = cmp.Or(ctx.Err(), c.checkWritable(subject), err, c.checkNoRules(subject)); err != nil {
+		return nil, nil, err
+	}
+	v := &Version{Subject: subject, Version: 1, Schema: s.Schema, Deleted: r.Deleted, foreign: r.ID > 0}
+	if all := c.versionsOf(subject, true); all != nil {
+		v.Version = all[len(all)-1].Version + 1
+	}
+	switch imports := r.Import || c.mode(subject) == importing; {
+	case subject == "":
+		err = Errorf(InvalidSubject, "The subject is empty.")
+	case imports && r.ID <= 0:
+		err = Errorf(NotPermitted, "Subject '%s' is in import mode, so a schema needs an id.", subject)
+	case imports:
+		if v.ID = r.ID; r.Version > 0 {
+			v.Version = r.Version
+		}
+		var existing *Version
+		if existing, err = c.admitImport(ctx, v, s, r.Version > 0); existing != nil {
+			return existing, nil, nil
+		}
+	case r.ID > 0:
+		err = Errorf(NotPermitted, "Subject '%s' is not in import mode, so a schema cannot have an id.", subject)
+	case r.Version > 0 && r.Version != v.Version:
+		err = Errorf(InvalidSchema, "The next version of subject '%s' is %d, not %d.", subject, v.Version, r.Version)
+	default:
+		alike, _ := c.Lookup(ctx, subject, r.Schema, false) // admit reports the errors
+		v.variant = alike != nil
+		err = c.admit(ctx, v, s)
+	}
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case v.ID > math.MaxInt32 || v.Version > math.MaxInt32:
+		return nil, nil, Errorf(InvalidSchema, "An id or a version cannot exceed %d.", math.MaxInt32)
+	case c.Len() >= maxVersions || c.bytes+len(v.Text) > maxBytes:
+		return nil, nil, Errorf(NotPermitted, "The registry has its limit of %d versions or %d MiB. Delete some permanently.", maxVersions, maxBytes>>20)
+	}
+	v.GUID = cmp.Or(v.GUID, v.guid())
+	return v, []Record{v.record()}, nil
+}
+
+// checkNoRules refuses a new version where another registry would have given it rules or metadata.
+// A dropped rule can end the encryption of a field.
+func (c *Catalog) checkNoRules(subject string) error {
+	own, _ := c.setting(configKey, subject)
+	global, _ := c.setting(configKey, "")
+	feature := cmp.Or(own.fields.unsupported(), global.fields.unsupported())
+	if latest, err := c.Version(subject, Latest, false); err == nil && latest.RuleSet != nil {
+		feature = "rule sets"
+	} else if err == nil && latest.Metadata != nil {
+		feature = "metadata"
+	}
+	if feature != "" {
+		return Errorf(Unprocessable, "Subject '%s' cannot get a new version, because it uses %s, which this registry does not support.", subject, feature)
+	}
+	return nil
+}
+
+// admit checks a new version, and sets its ID and text. Schemas with the same content share both.
+func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
+	for _, ref := range s.References {
+		if _, err := c.referenced(s.Schema, ref, false); err != nil {
+			return err
+		}
+	}
+	earlier := c.comparedVersions(v.Subject)
+	if len(earlier) > 1 && c.restates(ctx, s, earlier[len(earlier)-1]) {
+		earlier = nil
+	}
+	conflicts, err := c.conflicts(ctx, v.Subject, s, earlier)
+	if err != nil {
+		return err
+	}
+	if conflicts != nil {
+		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", whose compatibility is %s: %s",
+			v.Subject, c.Level(v.Subject), strings.Join(conflicts, "; "))
+	}
+	same, err := c.findShared(ctx, v, s)
+	switch {
+	case err != nil:
+	case same != nil:
+		v.ID, v.GUID, v.Schema = same.ID, same.GUID, same.Schema
+	default:
+		d, _ := s.define() // conflicts has succeeded
+		v.Text = d.Text
+		v.ID, err = c.nextID()
+	}
+	return err
+}
+
+// findShared returns a version of any subject whose ID and text the new version v shares, or nil.
+//
+// A schema that is not valid cannot get an ID of its own. If the registry has inherited one with its
+// meaning, it shares that one's rather than being refused, but only once in each subject.
+func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Version, error) {
+	shareable := c.shareable(s)
+	same, err := c.withSameContent(ctx, s, shareable)
+	if same != nil || err != nil {
+		return same, err
+	}
+	flaw := c.checkValid(v.Subject, s)
+	if flaw == nil || v.variant {
+		return nil, flaw
+	}
+	return c.closest(ctx, s, shareable, schemas.SameMeaning) // conflicts has found one
+}
+
+// admitImport checks an imported version, and returns the existing one if it has been imported
+// before. It checks neither compatibility nor flaws, but never lets an ID or a version change its schema.
+func (c *Catalog) admitImport(ctx context.Context, v *Version, s candidate, numbered bool) (existing *Version, err error) {
+	owner := First(c.WithID(v.ID))
+	if owner != nil {
+		same, err := c.find(ctx, s, slices.Values([]*Version{owner}))
+		if err != nil || same == nil {
+			return nil, cmp.Or(err, Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: the id names another schema.", v.ID))
+		}
+		v.GUID, v.Schema = owner.GUID, owner.Schema
+	} else {
+		v.Text, err = importedText(s)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if retired, ok := c.ids.retired.Get(retiredID{ID: v.ID}); ok && owner == nil && retired.GUID != v.guid() {
+		return nil, Errorf(NotPermitted, "The id %d has named another schema, which was deleted. Records may still have that id.", v.ID)
+	}
+	for _, old := range c.versionsOf(v.Subject, true) {
+		switch {
+		case old.Version == v.Version && old.ID != v.ID:
+			return nil, Errorf(NotPermitted, "Version %d of subject '%s' exists, with the id %d.", old.Version, old.Subject, old.ID)
+		case old.ID == v.ID && !old.Deleted && (old.Version == v.Version || !numbered):
+			return old, nil
+		}
+	}
+	return nil, nil
+}
+
+// importedText returns the text to store. It keeps a schema that the parser refuses, because another
+// registry has accepted it, and records have its ID.
+func importedText(s candidate) (string, error) {
+	d, err := s.define()
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == InvalidSchema && (s.Type == sr.TypeProtobuf || json.Valid([]byte(s.Text))) {
+		return s.Text, nil
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case s.Type == sr.TypeProtobuf: // source code, even for a descriptor
+		return d.Text, nil
+	}
+	return s.Text, nil
+}

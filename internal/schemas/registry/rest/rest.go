@@ -1,0 +1,270 @@
+// Package rest serves Confluent's REST API for a schema registry.
+package rest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
+	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
+)
+
+const (
+	// Timeout bounds a request, including its wait for a new leader.
+	Timeout = 15 * time.Second
+	// maxBodyBytes allows for JSON's escapes.
+	maxBodyBytes = 2 * schemas.MaxBytes
+	// maxBufferedBytes limits the bodies of all requests together.
+	maxBufferedBytes = 16 * maxBodyBytes
+	contentType      = "application/vnd.schemaregistry.v1+json"
+)
+
+// Access decides what the client of one request may do.
+type Access interface {
+	// Authorize returns a *catalog.Error unless the client may do op to a subject, or to the whole
+	// registry for "".
+	Authorize(ctx context.Context, op kmsg.ACLOperation, subject string) error
+	// Allowed is Authorize for a permission that has an alternative, so it records no denial.
+	Allowed(ctx context.Context, op kmsg.ACLOperation, subject string) bool
+	// Changed records a requested change, and its result.
+	Changed(op kmsg.ACLOperation, subject string, details []string, err error)
+}
+
+type accessKey struct{}
+
+// WithAccess returns the context for a client's request. Without it, everything is allowed.
+func WithAccess(ctx context.Context, a Access) context.Context {
+	return context.WithValue(ctx, accessKey{}, a)
+}
+
+// API is the handler of all routes.
+type API struct {
+	store *store.Store
+	// ClusterID is optional.
+	ClusterID string
+
+	mux      *http.ServeMux
+	buffered *semaphore.Weighted
+	// parsing leaves processors and memory to Kafka's clients.
+	parsing  *semaphore.Weighted
+	log      *zap.Logger
+	warnings rate.Sometimes
+	// substitutions limits the log messages of closestInstead.
+	substitutions rate.Sometimes
+}
+
+// New returns the API of a store.
+func New(s *store.Store, log *zap.Logger) *API {
+	a := &API{
+		store: s, mux: http.NewServeMux(), log: log, warnings: rate.Sometimes{Interval: time.Minute}, substitutions: rate.Sometimes{Interval: time.Second},
+		buffered: semaphore.NewWeighted(maxBufferedBytes), parsing: semaphore.NewWeighted(int64(min(max(runtime.GOMAXPROCS(0)/2, 2), 4))),
+	}
+	byPath := map[string][]route{}
+	for _, r := range routes {
+		byPath[r.path] = append(byPath[r.path], r)
+	}
+	for path, methods := range byPath {
+		a.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, methods) })
+	}
+	a.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { WriteError(w, unknownRoute(r.URL.Path)) })
+	return a
+}
+
+// ServeHTTP implements http.Handler.
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.mux.ServeHTTP(w, trimmed(r)) }
+
+// Route returns the method and the pattern of a request's route, or "other".
+func (a *API) Route(r *http.Request) string {
+	_, pattern := a.mux.Handler(trimmed(r))
+	for _, known := range routes {
+		if known.path == pattern && known.method == methodOf(r) {
+			return known.method + " " + strings.TrimSuffix(pattern, "{$}")
+		}
+	}
+	return "other"
+}
+
+// trimmed removes extra slashes around the path, because a redirect would turn a POST into a GET.
+func trimmed(r *http.Request) *http.Request {
+	r = r.Clone(r.Context())
+	r.URL.RawPath = "/" + strings.Trim(r.URL.EscapedPath(), "/")
+	r.URL.Path, _ = url.PathUnescape(r.URL.RawPath) // it was escaped
+	return r
+}
+
+func methodOf(r *http.Request) string {
+	if r.Method == http.MethodHead {
+		return http.MethodGet
+	}
+	return r.Method
+}
+
+// unknownRoute returns 404 even for associations, which newer serializers try by default.
+func unknownRoute(path string) error {
+	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	feature := map[string]string{"exporters": "exporters", "dek-registry": "encryption keys", "associations": "associations"}[first]
+	switch {
+	case first == "contexts":
+		return catalog.Unsupported("contexts")
+	case strings.HasSuffix(path, "/metadata") || strings.HasSuffix(path, "/tags"):
+		return catalog.Unsupported("metadata")
+	case feature != "":
+		return catalog.Errorf(http.StatusNotFound, "HTTP 404 Not Found: this registry does not support %s.", feature)
+	}
+	return catalog.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
+}
+
+func (a *API) serve(w http.ResponseWriter, r *http.Request, methods []route) {
+	ctx, cancel := context.WithTimeout(r.Context(), Timeout)
+	defer cancel()
+	body, err := a.handle(&request{API: a, ctx: ctx, http: r, query: r.URL.Query()}, methods)
+	if err == nil {
+		write(w, http.StatusOK, body)
+		return
+	}
+	if !errors.As(err, new(*catalog.Error)) && r.Context().Err() == nil {
+		a.warnings.Do(func() { a.log.Warn("a request to the schema registry has failed", zap.Error(err)) })
+		err = cmp.Or(ctx.Err(), err)
+	}
+	WriteError(w, err)
+}
+
+func (a *API) handle(r *request, methods []route) (_ response, err error) {
+	i := slices.IndexFunc(methods, func(m route) bool { return m.method == methodOf(r.http) })
+	if i < 0 {
+		return nil, catalog.Errorf(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
+	}
+	route := methods[i]
+	if r.subject, err = catalog.ParseSubject(r.http.PathValue("subject")); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"subject", "subjectPrefix"} {
+		if _, err := catalog.ParseSubject(r.query.Get(name)); err != nil {
+			return nil, err
+		}
+	}
+	scope := r.subject
+	if route.needs == toRead { // schemas refer to each other and share IDs, so a client may read all or none
+		scope = ""
+	}
+	if err := r.authorize(route.needs, scope); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if access, ok := r.ctx.Value(accessKey{}).(Access); ok && route.needs != toRead && !r.unchanged {
+			access.Changed(route.needs, r.subject, r.details, err)
+		}
+	}()
+	if route.method == http.MethodPost || route.method == http.MethodPut {
+		size := r.http.ContentLength
+		if size < 0 || size > maxBodyBytes {
+			size = maxBodyBytes
+		}
+		if err := a.buffered.Acquire(r.ctx, size); err != nil {
+			return nil, err
+		}
+		defer a.buffered.Release(size)
+	}
+	return route.handle(r)
+}
+
+// request is one call of a route.
+type request struct {
+	*API
+	ctx     context.Context
+	http    *http.Request
+	query   url.Values
+	subject string
+	// details describe a change for the audit log, unless unchanged is set.
+	details   []string
+	unchanged bool
+}
+
+func (r *request) authorize(op kmsg.ACLOperation, subject string) error {
+	if access, ok := r.ctx.Value(accessKey{}).(Access); ok {
+		return access.Authorize(r.ctx, op, subject)
+	}
+	return nil
+}
+
+// authorizeReferences checks the references of a new version. A reference keeps a subject from being
+// deleted, so it is for those who may write or read the subject's records.
+func (r *request) authorizeReferences(references []sr.SchemaReference) error {
+	access, ok := r.ctx.Value(accessKey{}).(Access)
+	if !ok {
+		return nil
+	}
+	for _, ref := range references {
+		subject, err := catalog.ParseSubject(ref.Subject)
+		if err == nil && !access.Allowed(r.ctx, toWrite, subject) {
+			err = access.Authorize(r.ctx, toRead, subject)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// flag also accepts .NET's "True".
+func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
+
+// decode reads the body. Requiring its type keeps other sites from posting through a browser.
+func (r *request) decode(into any) error {
+	if kind, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type")); kind != "application/json" && kind != "application/octet-stream" &&
+		!(strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")) {
+		return catalog.Errorf(http.StatusUnsupportedMediaType, "The Content-Type must be %s or application/json.", contentType)
+	}
+	body, err := io.ReadAll(io.LimitReader(cmp.Or[io.ReadCloser](r.http.Body, http.NoBody), maxBodyBytes+1))
+	if len(body) > maxBodyBytes {
+		return catalog.Errorf(catalog.TooLarge, "The request exceeds %d MiB.", maxBodyBytes>>20)
+	}
+	err = cmp.Or(err, json.Unmarshal(body, into))
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text has Go's types
+		err = fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "the body"), wrong.Value)
+	}
+	if err != nil {
+		return catalog.Errorf(http.StatusBadRequest, "The request is not valid: %.300s", err)
+	}
+	return nil
+}
+
+// version parses the version in the path.
+func (r *request) version() (int, error) {
+	text := r.http.PathValue("version")
+	if strings.EqualFold(text, "latest") {
+		return catalog.Latest, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 32); err == nil && (n > 0 || n == catalog.Latest) {
+		return int(n), nil
+	}
+	return 0, catalog.Errorf(catalog.InvalidVersion, `The specified version '%.100s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string "latest".`, text)
+}
+
+// parse runs work that may parse schemas.
+func (r *request) parse(work func() error) error {
+	if err := r.parsing.Acquire(r.ctx, 1); err != nil {
+		return err
+	}
+	defer r.parsing.Release(1)
+	return work()
+}

@@ -1,0 +1,183 @@
+package rest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
+)
+
+// update makes a change that has a result.
+func update[T any](r *request, change func(*catalog.Catalog) (T, []catalog.Record, error)) (result T, err error) {
+	err = r.store.Update(r.ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
+		result, records, err = change(c)
+		return records, err
+	})
+	return result, err
+}
+
+func (r *request) describe(format string, args ...any) {
+	r.details = append(r.details, fmt.Sprintf(format, args...))
+}
+
+func (r *request) register() (response, error) {
+	r.describe("register")
+	posted, c, err := r.posted()
+	var v *catalog.Version
+	if err == nil { // most requests repeat a registration, and need not wait for other writes
+		err = r.parse(func() error { v = c.Registered(r.ctx, r.subject, posted); return nil })
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v != nil {
+		r.unchanged = true
+		return v, nil
+	}
+	added, err := r.add(posted)
+	if refusal, ok := errors.AsType[*catalog.Error](err); ok && refusal.Status() < http.StatusInternalServerError && !posted.IsImport() {
+		return r.closestInstead(c, posted.Schema, refusal)
+	}
+	return added, err
+}
+
+// closestInstead treats a refused registration as a look-up, so that an application keeps working if its
+// library prints a known schema differently. A storage failure is no refusal: a retry may store the change.
+func (r *request) closestInstead(c *catalog.Catalog, s catalog.Schema, refusal error) (response, error) {
+	v, err := r.closest(c, s, false)
+	if err != nil {
+		return nil, cmp.Or(r.ctx.Err(), refusal)
+	}
+	r.unchanged = true
+	r.substitutions.Do(func() {
+		r.log.Info("a schema cannot be registered, so it gets the ID of a version with the same meaning",
+			zap.String("subject", r.subject), zap.Int("version", v.Version), zap.Int("id", v.ID), zap.NamedError("reason", refusal))
+	})
+	return v, nil
+}
+
+// importVersion is register as in the mode IMPORT, but needs no such mode, which would stop serializers.
+func (r *request) importVersion() (response, error) {
+	r.describe("import")
+	if err := r.authorize(toConfigure, ""); err != nil { // imports choose their IDs, which all subjects share
+		return nil, err
+	}
+	posted, _, err := r.posted()
+	if err != nil {
+		return nil, err
+	}
+	posted.Import = true
+	posted.Deleted = r.flag("deleted")
+	return r.add(posted)
+}
+
+func (r *request) add(posted catalog.Registration) (response, error) {
+	if err := r.authorizeReferences(posted.References); err != nil {
+		return nil, err
+	}
+	v, err := update(r, func(c *catalog.Catalog) (*catalog.Version, []catalog.Record, error) {
+		return c.Register(r.ctx, r.subject, posted)
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.describe("version=%d id=%d", v.Version, v.ID)
+	return v, nil
+}
+
+func (r *request) deleteSubject() (response, error) {
+	r.describe("delete permanent=%t", r.flag("permanent"))
+	versions, err := update(r, func(c *catalog.Catalog) ([]*catalog.Version, []catalog.Record, error) {
+		return c.DeleteSubject(r.subject, r.flag("permanent"))
+	})
+	return numbersOf(versions), err
+}
+
+func (r *request) deleteVersion() (response, error) {
+	r.describe("delete permanent=%t", r.flag("permanent"))
+	number, err := r.version()
+	if err != nil {
+		return nil, err
+	}
+	// "latest" is resolved once. A second attempt, after an unknown outcome, would delete another version.
+	_, err = update(r, func(c *catalog.Catalog) (*catalog.Version, []catalog.Record, error) {
+		v, records, err := c.DeleteVersion(r.subject, number, r.flag("permanent"))
+		if err == nil {
+			number = v.Version
+		}
+		return v, records, err
+	})
+	r.describe("version=%d", number)
+	return number, err
+}
+
+func (r *request) setConfig() (response, error) {
+	var fields catalog.Fields
+	if err := r.decode(&fields); err != nil {
+		return nil, err
+	}
+	r.describe("compatibility=%.100s", fields.Text("compatibility"))
+	return update(r, func(c *catalog.Catalog) (map[string]response, []catalog.Record, error) {
+		// A request without a level gets the present one, which shows that it has not changed that.
+		echo := map[string]response{"compatibility": cmp.Or(strings.ToUpper(fields.Text("compatibility")), c.Level(r.subject))}
+		if normalize, ok := fields["normalize"]; ok {
+			echo["normalize"] = normalize
+		}
+		records, err := c.SetConfig(r.subject, fields)
+		return echo, records, err
+	})
+}
+
+func (r *request) deleteConfig() (response, error) {
+	r.describe("delete config")
+	return update(r, func(c *catalog.Catalog) (catalog.Fields, []catalog.Record, error) { return c.DeleteConfig(r.subject) })
+}
+
+func (r *request) setMode() (response, error) {
+	var body struct {
+		Mode string `json:"mode"`
+	}
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	body.Mode = strings.ToUpper(body.Mode)
+	r.describe("mode=%.100s", body.Mode)
+	if body.Mode == "IMPORT" { // imports choose their IDs, which all subjects share
+		if err := r.authorize(toConfigure, ""); err != nil {
+			return nil, err
+		}
+	}
+	return body, r.store.Update(r.ctx, func(c *catalog.Catalog) ([]catalog.Record, error) {
+		return c.SetMode(r.subject, body.Mode, r.flag("force"))
+	})
+}
+
+func (r *request) deleteMode() (response, error) {
+	r.describe("delete mode")
+	return update(r, func(c *catalog.Catalog) (catalog.Fields, []catalog.Record, error) { return c.DeleteMode(r.subject) })
+}
+
+// skip is the body of a request to skip IDs, and of its response.
+type skip struct {
+	Count int `json:"count,omitempty"`
+	// After is the ID from which to count, so that a request can be repeated. The default is the highest.
+	After  *int `json:"after,omitempty"`
+	NextID int  `json:"nextId,omitempty"`
+}
+
+func (r *request) skipIDs() (response, error) {
+	var body skip
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	r.describe("skip ids=%d", body.Count)
+	return update(r, func(c *catalog.Catalog) (skip, []catalog.Record, error) {
+		highest, records, err := c.Skip(*cmp.Or(body.After, new(c.HighestID())), body.Count)
+		return skip{NextID: highest + 1}, records, err
+	})
+}
