@@ -108,11 +108,11 @@ import (
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
 	"github.com/iggykafka/gateway/internal/configs/storedconfigs"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/feature/watchdog"
 	"github.com/iggykafka/gateway/internal/groups/coordinators"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
 	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/schemas/registry"
 	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/internal/transactions/txnstore"
@@ -156,7 +156,7 @@ func Admin() fx.Option {
 // scale_out and startup_topics. Transactions work with any group coordinator, and
 // with any backend that implements backend.Transactions.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, txnstore.Module, share.Module, scaleout.Module, startuptopics.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, txnstore.Module, share.Module, active.Module, startuptopics.Module, Security())
 }
 
 // Security returns TLS, the SASL mechanisms, authorizers, quotas and the audit log.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/configs/config"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
+	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -94,7 +94,7 @@ func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
 	// If no module offers choices for storage.backend, the program has a backend of its own. That
 	// case is checked later, when the gateway is built.
 	if l.ScaleOut.Enabled && choices["storage.backend"] != nil && l.Storage.Backend != string(chosen.Iggy) {
-		r.RejectLines(scaleout.ErrBackend) // reports each line of the error as a problem
+		r.RejectLines(active.ErrBackend) // reports each line of the error as a problem
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/tracing"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/replication/importguard"
 	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/schemas/registry"
 	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/security/audit"
@@ -56,7 +56,7 @@ type Config struct {
 
 	Storage  Storage            `koanf:"storage"`
 	Iggy     iggy.Config        `koanf:"iggy"`
-	ScaleOut scaleout.Config    `koanf:"scale_out"`
+	ScaleOut active.Config      `koanf:"scale_out"`
 	Topics   settings.Topics    `koanf:"topics"`
 	Message  Message            `koanf:"message"`
 	Producer Producer           `koanf:"producer"`

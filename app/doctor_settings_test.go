@@ -8,7 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 // The controller still has the old value, so only the gateway with the new one keeps a third from starting.

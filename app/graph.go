@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/replication/replica"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
 	"github.com/iggykafka/gateway/internal/util/wiring"
@@ -79,7 +79,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 		l.watchExpiries(),
 		replica.Options(c.Replica.settings(), c.ScaleOut.Enabled),
 		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
-		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
+		active.Options(c.ScaleOut, cmp.Or(l.secrets, new(active.Secrets))),
 		startuptopics.Options(c.StartupTopics, c.Replica.enabled()),
 	)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/internal/configs/config"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
 )
 
 // Faults lists the problems of a configuration, one line each. A line names the key, the
@@ -37,7 +37,7 @@ type loaded struct {
 	// Where several gateways share an Iggy server, each may serve only while it holds a lease, a
 	// time-limited lock. A gateway that loses its lease is rebuilt as a new fx application. These
 	// values are kept across such rebuilds. If they are nil, each application gets new ones.
-	secrets *scaleout.Secrets    // authenticate the gateways to each other
+	secrets *active.Secrets      // authenticate the gateways to each other
 	shared  *iggy.SharedSettings // the settings that must be equal on all gateways
 }
 

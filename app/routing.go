@@ -13,8 +13,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/internal/common/pod"
-	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/configs/config"
+	"github.com/iggykafka/gateway/internal/standby/relay"
 )
 
 // withRouting adds what leads the clients of a shared address to a gateway that serves: a pod's notice

@@ -22,8 +22,8 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -41,9 +41,9 @@ func TestSectionScaleOut(t *testing.T) {
 func TestScaleOutNeedsItsModules(t *testing.T) {
 	t.Parallel()
 	l := loaded{Config: DefaultConfig()}
-	l.ScaleOut = scaleout.Config{Enabled: true, SecretFile: write(t, peertest.Secret)}
+	l.ScaleOut = active.Config{Enabled: true, SecretFile: write(t, peertest.Secret)}
 	_, err := l.build(zap.NewNop(), gateway.Core(), gateway.Handlers(), gateway.Coordinator(), embedded.Module)
-	require.ErrorIs(t, err, scaleout.ErrBackend)
+	require.ErrorIs(t, err, active.ErrBackend)
 	_, err = l.build(zap.NewNop(), fx.Options(server.Module, dispatch.Module), gateway.Backend())
 	require.ErrorContains(t, err, "composed without gateway.Core()")
 

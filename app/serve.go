@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/devmode"
-	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/schemas/registry"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
@@ -84,7 +84,7 @@ func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) erro
 		// Such a gateway is rebuilt when it loses its lease. Create here what must outlive a
 		// rebuild: the secrets with which gateways authenticate each other, the settings that must
 		// be equal on all gateways, and the listeners of the admin pages and the schema registry.
-		l.secrets, l.shared = new(scaleout.Secrets), new(iggy.SharedSettings)
+		l.secrets, l.shared = new(active.Secrets), new(iggy.SharedSettings)
 		endpoint := new(admin.Endpoint)
 		defer func() { _ = endpoint.Close(context.WithoutCancel(ctx)) }() // nothing is lost if that fails
 		schemas := new(registry.Endpoint)
@@ -108,7 +108,7 @@ func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) erro
 func (l loaded) shutdownTimeout() time.Duration {
 	timeout := l.Server.ShutdownDrain + closeTimeout
 	if l.ScaleOut.Enabled {
-		timeout += scaleout.HandoverTime // for passing this gateway's work to the others
+		timeout += active.HandoverTime // for passing this gateway's work to the others
 	}
 	return timeout
 }

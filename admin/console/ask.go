@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
 const (

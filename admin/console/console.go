@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
@@ -94,7 +94,7 @@ type parts struct {
 	dev        bool
 	// These are nil if this gateway is the only active one.
 	leaders *browse.Leaders
-	peers   *router.Router
+	peers   *scaleout.Router
 }
 
 // Console serves the pages. Create one with [New]. Its Sources can be changed until the first request.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
@@ -24,7 +24,7 @@ const peerTimeout = 2 * time.Second
 type deployment struct {
 	// These are nil if this gateway is the only active one.
 	gateways backend.Gateways
-	peers    *router.Router
+	peers    *scaleout.Router
 
 	meter *traffic.Meter // may be nil
 }
@@ -138,7 +138,7 @@ func (d deployment) consoleOf(ctx context.Context, id int32, host string) string
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
 	defer cancel()
-	text, _ := router.Send(ctx, *d.peers, id, adminURL, struct{}{})
+	text, _ := scaleout.Send(ctx, *d.peers, id, adminURL, struct{}{})
 	return reachableURL(text, host)
 }
 

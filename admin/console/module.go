@@ -27,13 +27,12 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/common/inprocess"
-	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/problem"
 	"github.com/iggykafka/gateway/internal/common/release"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
@@ -71,16 +70,16 @@ var Module = fx.Module("console", fx.Provide(
 		sources := Sources{
 			Store: offsetsview.Stored(b), Groups: g, Shares: opt.Shares, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Traffic: opt.Traffic, Log: opt.Log,
-			Actions: s.actions(lc, t, d, roles.Of(b), opt),
+			Actions: s.actions(lc, t, d, scaleout.RolesOf(b), opt),
 		}
 		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On}
 		p.registries = registryAddresses{builtin: opt.RegistryURL, configured: s.Admin.SchemaRegistry.URL}
-		if r, fetch := roles.Of(b), sources.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
+		if r, fetch := scaleout.RolesOf(b), sources.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
 			p.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})
 		}
-		if r := roles.Of(b); r != nil && opt.Peers != nil && s.Listener != nil {
+		if r := scaleout.RolesOf(b); r != nil && opt.Peers != nil && s.Listener != nil {
 			adminURL.Handle(opt.Peers, func(context.Context, struct{}) (string, error) { return s.Listener.URL(), nil })
-			p.peers = &router.Router{Roles: r, Peers: opt.Peers, Timeout: peerTimeout}
+			p.peers = &scaleout.Router{Roles: r, Peers: opt.Peers, Timeout: peerTimeout}
 		}
 		return newConsole(sources, p), nil
 	},
@@ -131,7 +130,7 @@ func (s secured) exposure() exposure {
 }
 
 // actions also serves the consoles of other gateways, whatever this one's settings are.
-func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatcher, r roles.Roles, opt optional) Actions {
+func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatcher, r scaleout.Roles, opt optional) Actions {
 	if opt.Budget == nil {
 		return Actions{}
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/relay"
+	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/util/fair"
 	"github.com/iggykafka/gateway/internal/util/lists"
 	"github.com/iggykafka/gateway/internal/util/network"

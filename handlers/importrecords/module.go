@@ -10,10 +10,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/replication/importguard"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
@@ -55,11 +55,11 @@ func provide(p params) (handler.Out, *importer) {
 	// log cannot record imports.
 	im.mirrors, _ = backend.As[backend.Mirrors](p.Backend)
 	im.audit, _ = p.Audit.(audit)
-	// roles.Of returns nil unless several gateways are active. One of them, the controller, then
+	// scaleout.RolesOf returns nil unless several gateways are active. One of them, the controller, then
 	// hosts all groups, and serve makes im.readers query it. In both cases, im.readers.started is
 	// set to the time from which members can join their groups. For a while after that time, a
 	// group may be empty only because its members have not rejoined yet.
-	if gateways := roles.Of(p.Backend); gateways != nil {
+	if gateways := scaleout.RolesOf(p.Backend); gateways != nil {
 		im.readers.serve(gateways, p.Peers)
 	} else {
 		p.Lifecycle.Append(fx.StartHook(func() { im.readers.started = time.Now() }))

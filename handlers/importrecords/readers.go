@@ -6,9 +6,8 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // An import copies records from a source cluster into a mirror topic. It also copies the source's
@@ -40,7 +39,7 @@ type readers struct {
 	shares  coordinator.SharePartitions // may be nil
 	started time.Time                   // when the gateway started, or became the controller
 	// route sends calls to the controller. route.Roles is nil if this is the only active gateway.
-	route router.Router
+	route scaleout.Router
 }
 
 // lowestCall is the remote call with which a gateway runs readers.lowestCommits on the controller.
@@ -48,8 +47,8 @@ const lowestCall peer.Method[[]backend.Partition, map[backend.Partition]int64] =
 
 // serve sets r up for a cluster of several active gateways. It registers the handler of lowestCall,
 // and restarts the rejoinTime period when this gateway becomes the controller.
-func (r *readers) serve(gateways roles.Roles, peers *peer.Node) {
-	r.route = router.Router{Roles: gateways, Peers: peers, Timeout: askTimeout}
+func (r *readers) serve(gateways scaleout.Roles, peers *peer.Node) {
+	r.route = scaleout.Router{Roles: gateways, Peers: peers, Timeout: askTimeout}
 	gateways.OnPromotion(func(context.Context) error {
 		r.started = time.Now()
 		return nil
@@ -64,10 +63,10 @@ func (r *readers) serve(gateways roles.Roles, peers *peer.Node) {
 
 // ask runs lowestCommits locally if this gateway hosts the groups, and otherwise on the controller.
 func (r *readers) ask(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
-	if roles.Coordinates(r.route.Roles) {
+	if scaleout.Coordinates(r.route.Roles) {
 		return r.lowestCommits(ctx, ps)
 	}
-	return router.Send(ctx, r.route, r.route.Roles.Membership().Controller, lowestCall, ps)
+	return scaleout.Send(ctx, r.route, r.route.Roles.Membership().Controller, lowestCall, ps)
 }
 
 // limitLogStarts lowers each import's log start offset to the lowest offset that an active group

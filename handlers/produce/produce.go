@@ -37,7 +37,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/sharedsync"
-	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/entrysync"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
@@ -66,7 +66,7 @@ func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 	s.reloader.Log = log
 	// A backend that several gateways share elects one of them as the controller. Only that one
 	// creates the secret for fake salts, when it is elected.
-	if r, ok := backend.As[roles.Roles](entries); ok {
+	if r, ok := backend.As[scaleout.Roles](entries); ok {
 		s.shared = true
 		r.OnPromotion(s.shareFakeSecret)
 	}

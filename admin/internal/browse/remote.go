@@ -10,9 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 const (
@@ -32,22 +31,22 @@ type userRequest struct {
 
 // Leaders lets a Consumer read the partitions of other gateways. The leader's Fetch handler
 // and plugins serve the request, as they would a client's.
-type Leaders struct{ router router.Router }
+type Leaders struct{ router scaleout.Router }
 
 // NewLeaders also serves the consumers of other gateways with a Fetch handler.
-func NewLeaders(r roles.Roles, peers *peer.Node, fetch handler.Handler, policy viewer.Policy) *Leaders {
+func NewLeaders(r scaleout.Roles, peers *peer.Node, fetch handler.Handler, policy viewer.Policy) *Leaders {
 	remoteUserFetch.Handle(peers, func(ctx context.Context, req userRequest) (response, error) {
 		return req.Request.serve(policy.With(ctx, req.Who), fetch), nil
 	})
 	remoteFetch.Handle(peers, func(ctx context.Context, req request) (response, error) { return req.serve(ctx, fetch), nil })
-	return &Leaders{router.Router{Roles: r, Peers: peers, Timeout: remoteTimeout, Wait: router.MoveTime}}
+	return &Leaders{scaleout.Router{Roles: r, Peers: peers, Timeout: remoteTimeout, Wait: scaleout.MoveTime}}
 }
 
 func (l *Leaders) fetch(ctx context.Context, req request) (resp response, err error) {
 	if user := viewer.From(ctx); user != nil {
-		resp, err = router.ToLeader(ctx, l.router, req.Partition, remoteUserFetch, userRequest{req, user.Who})
+		resp, err = scaleout.ToLeader(ctx, l.router, req.Partition, remoteUserFetch, userRequest{req, user.Who})
 	} else {
-		resp, err = router.ToLeader(ctx, l.router, req.Partition, remoteFetch, req)
+		resp, err = scaleout.ToLeader(ctx, l.router, req.Partition, remoteFetch, req)
 	}
 	if err != nil {
 		return resp, cmp.Or(ctx.Err(), fmt.Errorf("%w: partition %d: %s", backend.ErrNotLeader, req.Partition.Index, err.Error()))

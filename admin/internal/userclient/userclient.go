@@ -21,9 +21,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/inprocess"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // Timeout is how long a request may take.
@@ -34,7 +33,7 @@ type Client struct {
 	local   *inprocess.Client
 	specs   []handler.Spec
 	log     *zap.Logger
-	leaders *router.Router // nil if this gateway is the only active one
+	leaders *scaleout.Router // nil if this gateway is the only active one
 
 	mu sync.Mutex
 	// mutedUntil does for a throttled user what the server does for a connection.
@@ -63,9 +62,9 @@ const remoteRequest peer.Method[request, response] = "console.Request"
 
 // Join makes the client heed [ToLeaderOf], and serves the clients of other
 // gateways. The dispatcher itself forwards topic changes, and only the controller shows groups.
-func (c *Client) Join(r roles.Roles, peers *peer.Node) {
+func (c *Client) Join(r scaleout.Roles, peers *peer.Node) {
 	remoteRequest.Handle(peers, func(ctx context.Context, req request) (response, error) { return c.serve(ctx, req), nil })
-	c.leaders = &router.Router{Roles: r, Peers: peers, Timeout: Timeout, Wait: router.MoveTime}
+	c.leaders = &scaleout.Router{Roles: r, Peers: peers, Timeout: Timeout, Wait: scaleout.MoveTime}
 }
 
 type partitionKey struct{}
@@ -91,7 +90,7 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	var got response
 	if p, ok := ctx.Value(partitionKey{}).(backend.Partition); ok && c.leaders != nil {
 		var err error
-		if got, err = router.ToLeader(ctx, *c.leaders, p, remoteRequest, sent); err != nil {
+		if got, err = scaleout.ToLeader(ctx, *c.leaders, p, remoteRequest, sent); err != nil {
 			return nil, fmt.Errorf("the partition's leader is unavailable, or runs an earlier release: %w", err)
 		}
 	} else {

@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // gateway is the life of a store among several active gateways. It joins as a member, and stands
@@ -51,7 +51,7 @@ type gateway struct {
 	onEntries   map[string][]func()
 }
 
-var _ roles.Roles = (*gateway)(nil)
+var _ scaleout.Roles = (*gateway)(nil)
 
 // newGateway returns a gateway that has not joined.
 func newGateway(e *environment) *gateway {
@@ -252,7 +252,7 @@ func (g *gateway) drain(ctx context.Context, topic uuid.UUID) (peer.Empty, error
 	return peer.Empty{}, g.leader.logs.Drain(ctx, topic)
 }
 
-// Membership implements roles.Roles. It names this gateway as the controller only while that holds
+// Membership implements scaleout.Roles. It names this gateway as the controller only while that holds
 // the journal, or waits for a confirmation. The journal may still name a former process with the same node ID.
 func (g *gateway) Membership() backend.Membership {
 	m := g.leader.currentView().Membership()
@@ -262,10 +262,10 @@ func (g *gateway) Membership() backend.Membership {
 	return m
 }
 
-// Coordinating implements roles.Roles.
+// Coordinating implements scaleout.Roles.
 func (g *gateway) Coordinating() bool { return g.isController() && g.controller.holds() }
 
-// AwaitCoordinating implements roles.Roles.
+// AwaitCoordinating implements scaleout.Roles.
 func (g *gateway) AwaitCoordinating(ctx context.Context) bool {
 	return g.isController() && g.controller.journal.Load().Current(ctx) == nil
 }
@@ -275,21 +275,21 @@ func (g *gateway) isController() bool {
 	return m.Controller == m.Self
 }
 
-// Leader implements roles.Roles.
+// Leader implements scaleout.Roles.
 func (g *gateway) Leader(p backend.Partition) backend.Leader { return g.leader.currentView().Leader(p) }
 
-// Allowance implements roles.Roles.
+// Allowance implements scaleout.Roles.
 func (g *gateway) Allowance() time.Duration {
 	return lease.Allowance(journal.SlowWrite(g.member.Journal()))
 }
 
-// PeerAddress implements roles.Roles.
+// PeerAddress implements scaleout.Roles.
 func (g *gateway) PeerAddress(node int32) string { return g.leader.currentView().PeerAddress(node) }
 
-// Sync implements roles.Roles.
+// Sync implements scaleout.Roles.
 func (g *gateway) Sync(ctx context.Context) error { return g.member.Sync(ctx) }
 
-// Announce implements roles.Roles. On the holder of the journal it also waits for the coordinators.
+// Announce implements scaleout.Roles. On the holder of the journal it also waits for the coordinators.
 func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) error {
 	ctx, cancel := g.whileAlive(ctx)
 	defer cancel()
@@ -314,7 +314,7 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 	return err
 }
 
-// Leave implements roles.Roles.
+// Leave implements scaleout.Roles.
 func (g *gateway) Leave(ctx context.Context) error {
 	g.leaving.Store(true)
 	if !notify.Closed(g.announced) {
@@ -325,19 +325,19 @@ func (g *gateway) Leave(ctx context.Context) error {
 	return g.member.Leave(ctx)
 }
 
-// OnPromotion implements roles.Roles.
+// OnPromotion implements scaleout.Roles.
 func (g *gateway) OnPromotion(start func(context.Context) error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.onPromotion = append(g.onPromotion, start)
 }
 
-// OnRelease implements roles.Roles.
+// OnRelease implements scaleout.Roles.
 func (g *gateway) OnRelease(release func(context.Context, []backend.Partition)) {
 	g.leader.onRelease(release)
 }
 
-// OnEntries implements roles.Roles.
+// OnEntries implements scaleout.Roles.
 func (g *gateway) OnEntries(kind string, changed func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

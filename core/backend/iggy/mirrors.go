@@ -14,9 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // This file implements mirror topics: read-only copies of another cluster's topics, with the same
@@ -172,9 +172,9 @@ func (m mirrors) settle(ctx context.Context, t backend.Topic) error {
 	if s.Roles() == nil {
 		return s.logs.Settle(ctx, partitions, mirrored)
 	}
-	route := router.Router{Roles: s.Roles(), Peers: s.opts.ScaleOut.Peers, Timeout: s.cfg.RequestTimeout, Wait: router.MoveTime}
+	route := scaleout.Router{Roles: s.Roles(), Peers: s.opts.ScaleOut.Peers, Timeout: s.cfg.RequestTimeout, Wait: scaleout.MoveTime}
 	return route.Each(ctx, partitions, func(node int32, led []backend.Partition) error {
-		_, err := router.Send(ctx, route, node, settleCall, settleRequest{led, mirrored})
+		_, err := scaleout.Send(ctx, route, node, settleCall, settleRequest{led, mirrored})
 		return err
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/relay"
+	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // ScaleOutOptions make the store one of several active gateways. It then serves only the
@@ -25,12 +25,12 @@ type ScaleOutOptions struct {
 }
 
 // Roles returns what the gateway is responsible for. It is nil without Options.ScaleOut.
-func (s *Store) Roles() roles.Roles {
-	r, _ := s.mode.(roles.Roles)
+func (s *Store) Roles() scaleout.Roles {
+	r, _ := s.mode.(scaleout.Roles)
 	return r
 }
 
-var _ roles.Remote = (*Store)(nil)
+var _ scaleout.Remote = (*Store)(nil)
 
 // Reachable reports whether the store serves requests, and Iggy responds.
 func (s *Store) Reachable() bool { return s.serving() == nil && s.server.Up() }

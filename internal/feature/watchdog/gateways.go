@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 const listProblems peer.Method[peer.Empty, []problem.Problem] = "watchdog.Problems"
@@ -27,7 +27,7 @@ type askPeer func(ctx context.Context, address string) ([]problem.Problem, error
 // gateways is one gateway's view of all the active ones.
 type gateways struct {
 	self  int32
-	roles roles.Roles // nil for the only active gateway
+	roles scaleout.Roles // nil for the only active gateway
 	ask   askPeer
 	// addresses has where each gateway was last seen. Only sample uses it.
 	addresses map[int32]string

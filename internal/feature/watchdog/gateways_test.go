@@ -12,15 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // cluster is the backend of gateway 7. Gateway 8 leads orders/0, and leader leads orders/1.
 type cluster struct {
 	*store
-	roles.Roles
+	scaleout.Roles
 	mu         sync.Mutex
 	membership backend.Membership
 	leader     int32

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/observer"
-	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // Module watches the chosen backend, the dispatcher and the server. Its hooks follow the backend's,

@@ -12,8 +12,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/observer"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
 	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 func TestModuleServesPeersAndMetrics(t *testing.T) {

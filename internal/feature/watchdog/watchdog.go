@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -40,7 +40,7 @@ func newWatchdog(store backend.Backend, decorated bool, self int32, ask askPeer)
 	meter, _ := backend.As[problem.Meter](store)
 	w := &watchdog{
 		conditions: &conditions{store: store, source: source, meter: meter, certificates: map[string]observer.Certificates{}},
-		gateways:   &gateways{self: self, roles: roles.Of(store), ask: ask, addresses: map[int32]string{}},
+		gateways:   &gateways{self: self, roles: scaleout.RolesOf(store), ask: ask, addresses: map[int32]string{}},
 		topics:     &topics{store: store, source: source},
 		tasks:      tasks.New(),
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 // gate responds to the coordinators' APIs on a gateway that is not the controller. It stands
@@ -20,11 +20,11 @@ import (
 // the gateway yet, and clients do not expect COORDINATOR_LOAD_IN_PROGRESS from every API. On a
 // controller whose lease is not confirmed, requests wait for the confirmation.
 type gate struct {
-	roles    roles.Roles
+	roles    scaleout.Roles
 	promoted *atomic.Bool
 }
 
-func newGate(r roles.Roles) gate { return gate{r, promoted(r)} }
+func newGate(r scaleout.Roles) gate { return gate{r, promoted(r)} }
 
 // wrap returns next itself for an API that every gateway serves.
 func (g gate) wrap(next handler.Handler) handler.Handler {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 // unconfirmed is a controller whose confirmation takes a minute.
-type unconfirmed struct{ roles.Roles }
+type unconfirmed struct{ scaleout.Roles }
 
 func (unconfirmed) Membership() backend.Membership { return backend.Membership{} }
 func (unconfirmed) Coordinating() bool             { return false }

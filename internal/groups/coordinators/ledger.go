@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 // Ledger returns the backend as group coordinators see it. With several active gateways, it
@@ -15,7 +15,7 @@ import (
 // controller, so a coordinator that ignores [coordinator.Promotion] could load groups that are
 // outdated by its turn, or expire the offsets of a group whose members it does not know.
 func Ledger(b backend.Backend) coordinator.Ledger {
-	r, store := roles.Of(b), &retainingLedger{Ledger: b, entries: b}
+	r, store := scaleout.RolesOf(b), &retainingLedger{Ledger: b, entries: b}
 	if r == nil {
 		return store
 	}

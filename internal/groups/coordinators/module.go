@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/downtime"
 )
@@ -38,7 +38,7 @@ type results struct {
 }
 
 func provide(p params) results {
-	r := roles.Of(p.Backend)
+	r := scaleout.RolesOf(p.Backend)
 	if r == nil {
 		return results{}
 	}
@@ -51,8 +51,8 @@ func provide(p params) results {
 // measureDowntime counts the time in which the gate is closed. An outage of the store alone does not
 // count, because heartbeats and rebalances go on without it.
 func measureDowntime(p params) host.Downtime {
-	r := roles.Of(p.Backend)
-	meter := downtime.New(func() bool { return roles.Coordinates(r) })
+	r := scaleout.RolesOf(p.Backend)
+	meter := downtime.New(func() bool { return scaleout.Coordinates(r) })
 	p.Lifecycle.Append(fx.StartStopHook(meter.Start, meter.Stop))
 	return meter.Total
 }

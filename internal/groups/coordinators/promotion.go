@@ -5,12 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 // promotion implements coordinator.Promotion.
 type promotion struct {
-	roles  roles.Roles
+	roles  scaleout.Roles
 	onStop func(func(context.Context) error)
 }
 
@@ -45,7 +45,7 @@ func (p promotion) Run(start, stop func(context.Context) error) {
 }
 
 // promoted returns a flag that is set before all callbacks that are registered later run.
-func promoted(r roles.Roles) *atomic.Bool {
+func promoted(r scaleout.Roles) *atomic.Bool {
 	var flag atomic.Bool
 	r.OnPromotion(func(context.Context) error {
 		flag.Store(true)

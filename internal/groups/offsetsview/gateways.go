@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
 // Among several active gateways, the controller leads the view, because commits pass through it.
@@ -24,7 +24,7 @@ func (v *View) joinGateways() (overrides []backend.Backend) {
 		changes.OnRemoteOffsetChange(v.log.reset)
 	}
 	overrides = append(overrides, gateways{v, v.gateways})
-	if inner := roles.Of(v.Backend); inner != nil {
+	if inner := scaleout.RolesOf(v.Backend); inner != nil {
 		overrides = append(overrides, gatewayRoles{v, inner})
 	}
 	return overrides
@@ -59,7 +59,7 @@ func (g gateways) Leader(p backend.Partition) backend.Leader { return leader(g.G
 
 type gatewayRoles struct {
 	backend.Backend
-	roles.Roles
+	scaleout.Roles
 }
 
 func (g gatewayRoles) Leader(p backend.Partition) backend.Leader { return leader(g.Roles, p) }

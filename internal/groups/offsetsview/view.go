@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -63,7 +63,7 @@ func New(inner backend.Backend, logger *zap.Logger, now func() time.Time) *View 
 		log:       log{now: now, segmentBytes: defaultSegmentBytes},
 		positions: positions{byGroup: map[string]backend.CommittedOffset{}},
 	}
-	remote, ok := backend.As[roles.Remote](inner)
+	remote, ok := backend.As[scaleout.Remote](inner)
 	v.failsOver = ok && remote.FailsOver()
 	v.capabilities = slices.Concat(v.overrides(), v.joinGateways(), []backend.Backend{inner})
 	return v

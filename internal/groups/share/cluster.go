@@ -9,15 +9,15 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
 // cluster is the directory of one of several active gateways. The store says which share
 // partitions exist. Only their leaders read and change them, so no later write undoes a change.
 type cluster struct {
 	store   Store
-	roles   roles.Roles
+	roles   scaleout.Roles
 	indexer *indexer
 	leaders leaders
 }

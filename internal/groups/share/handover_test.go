@@ -8,13 +8,13 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 // memberRoles are those of a gateway that calls no other.
 type memberRoles struct {
-	roles.Roles
+	scaleout.Roles
 	view    *backendtest.Gateways
 	release func(context.Context, []backend.Partition)
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 const (
@@ -47,14 +47,14 @@ func serve(node *peer.Node, l *local) {
 }
 
 // leaders calls the leaders of share partitions, which may include this gateway.
-type leaders struct{ router.Router }
+type leaders struct{ scaleout.Router }
 
 func (l leaders) positions(ctx context.Context, group string, ids []backend.Partition) map[backend.Partition]Position {
-	positions := router.Scatter[backend.Partition, Position]{
+	positions := scaleout.Scatter[backend.Partition, Position]{
 		Partition: func(id backend.Partition) backend.Partition { return id },
 		Attempt: func(node int32, led []backend.Partition) []Position {
-			remote, err := router.Send(ctx, l.Router, node, positionsCall, positionsRequest{group, led})
-			positions := slices.Repeat([]Position{NoPosition(router.ReadOnly(err))}, len(led))
+			remote, err := scaleout.Send(ctx, l.Router, node, positionsCall, positionsRequest{group, led})
+			positions := slices.Repeat([]Position{NoPosition(scaleout.ReadOnly(err))}, len(led))
 			for i, p := range remote {
 				positions[i] = Position{p.Start, p.Lag, p.LeaderEpoch, p.Err.Err()}
 			}
@@ -76,7 +76,7 @@ func (l leaders) reset(ctx context.Context, r resetRequest) error {
 		for _, id := range led {
 			part.Starts[id] = r.Starts[id]
 		}
-		_, err := router.Send(ctx, l.Router, node, resetCall, part)
+		_, err := scaleout.Send(ctx, l.Router, node, resetCall, part)
 		return err
 	})
 }

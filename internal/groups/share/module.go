@@ -8,10 +8,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/replacement"
-	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -54,7 +54,7 @@ func provide(p params) (*Service, coordinator.SharePartitions) {
 		return nil, nil
 	}
 	deps := Deps{
-		Store: p.Backend, Log: log, Roles: roles.Of(p.Backend), Peers: p.Peers,
+		Store: p.Backend, Log: log, Roles: scaleout.RolesOf(p.Backend), Peers: p.Peers,
 		Config: func(group string) Config { return ConfigOf(groupconfig.Of(p.Settings, group)) },
 	}
 	for _, link := range p.Plugins.Links {

@@ -25,10 +25,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -58,7 +57,7 @@ type Deps struct {
 	Filters []Filter
 	Log     *zap.Logger
 	// Roles and Peers are nil if this gateway is the only active one.
-	Roles roles.Roles
+	Roles scaleout.Roles
 	Peers *peer.Node
 }
 
@@ -102,9 +101,9 @@ func New(d Deps) *Service {
 	return s
 }
 
-func (s *Service) joinCluster(r roles.Roles, node *peer.Node) {
+func (s *Service) joinCluster(r scaleout.Roles, node *peer.Node) {
 	indexer := &indexer{store: s.store}
-	s.directory = &cluster{store: s.store, roles: r, indexer: indexer, leaders: leaders{router.Router{Roles: r, Peers: node, Timeout: callTimeout, Wait: moveTimeout}}}
+	s.directory = &cluster{store: s.store, roles: r, indexer: indexer, leaders: leaders{scaleout.Router{Roles: r, Peers: node, Timeout: callTimeout, Wait: moveTimeout}}}
 	s.surveyor = &surveyor{indexer: indexer, handover: s.handover, saver: s.saver}
 	r.OnEntries(format.KindSharePartition, indexer.entriesChanged)
 	r.OnRelease(s.handover.release)

@@ -13,9 +13,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/inprocess"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // principal is the replica's name in the audit log. It grants nothing: the internal listener does.
@@ -36,7 +36,7 @@ const exchange peer.Method[[]byte, []byte] = "replica.Exchange"
 type connector struct {
 	local    *inprocess.Client
 	listener handler.Listener
-	router   router.Router // without Roles if this is the only active gateway
+	router   scaleout.Router // without Roles if this is the only active gateway
 	// callers are reused, so that each is a connection to the audit log, which has a line for the first import into a topic.
 	callers chan *dispatch.Caller
 }

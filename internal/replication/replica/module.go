@@ -18,12 +18,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/inprocess"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -74,8 +73,8 @@ func attach(s *Service, p params) error {
 		listener: handler.Listener{Name: p.Server.All()[0].Name, Protocol: server.Plaintext, Host: selfHost, Port: selfPort, Internal: true},
 	}
 	p.Lifecycle.Append(fx.StopHook(f.target.local.Stop))
-	if r := roles.Of(p.Backend); r != nil && p.Peers != nil {
-		f.target.router = router.Router{Roles: r, Peers: p.Peers, Timeout: askTimeout, Wait: askTimeout}
+	if r := scaleout.RolesOf(p.Backend); r != nil && p.Peers != nil {
+		f.target.router = scaleout.Router{Roles: r, Peers: p.Peers, Timeout: askTimeout, Wait: askTimeout}
 		exchange.Handle(p.Peers, f.target.handle)
 		askStatus.Handle(p.Peers, func(context.Context, peer.Empty) (replicastatus.Status, error) { return s.ownStatus(), nil })
 	}

@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
 	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // Settings say what to follow.
@@ -60,7 +60,7 @@ func (s *Service) Status(ctx context.Context) *replicastatus.Status {
 	if r := s.follower.target.router; status.State == "" && r.Roles != nil {
 		var err error
 		why = "the controller is starting, or has no replica.source; give all gateways the same replica section"
-		if status, err = router.ToController(ctx, r, askStatus, peer.Empty{}); err != nil {
+		if status, err = scaleout.ToController(ctx, r, askStatus, peer.Empty{}); err != nil {
 			why = "the controller, which does the copying, cannot be asked: " + err.Error()
 		}
 	}

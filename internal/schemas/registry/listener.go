@@ -13,10 +13,10 @@ import (
 
 	"github.com/iggykafka/gateway/internal/common/httpserver"
 	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/common/relay"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
+	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )

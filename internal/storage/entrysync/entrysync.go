@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -31,7 +31,7 @@ type Reader struct {
 	Log *zap.Logger
 
 	entries backend.Entries
-	roles   roles.Roles // nil if the gateway is the only active one
+	roles   scaleout.Roles // nil if the gateway is the only active one
 	kind    string
 	load    func(context.Context) error
 
@@ -48,7 +48,7 @@ type Reader struct {
 func New(entries backend.Entries, kind string, load func(context.Context) error) *Reader {
 	r := &Reader{Log: zap.NewNop(), entries: entries, kind: kind, load: load, changing: semaphore.NewWeighted(1), freshness: newFreshness(), tasks: tasks.New()}
 	r.resolver, r.follower = task{attempt: r.resolve, group: r.tasks}, task{attempt: r.follow, group: r.tasks}
-	if r.roles, _ = backend.As[roles.Roles](entries); r.roles != nil {
+	if r.roles, _ = backend.As[scaleout.Roles](entries); r.roles != nil {
 		r.roles.OnEntries(kind, r.changed)
 	}
 	return r

@@ -34,7 +34,7 @@ const (
 	callsFile = "calls.txt"
 
 	module      = "github.com/iggykafka/gateway"
-	peerPackage = module + "/internal/common/peer"
+	peerPackage = module + "/internal/scaleout/peer"
 )
 
 // errorPackages declare the errors that a call can return.

@@ -26,7 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 	"github.com/iggykafka/gateway/internal/test/simnet"
 )
 

@@ -43,7 +43,7 @@ type params struct {
 // Options gives Module its configuration. A replica instead creates the topics last, and only if it
 // is known to have been promoted: the topics of one that follows come from its source.
 //
-// It belongs at the top level and after scaleout.Options, because a replica reads its state as a
+// It belongs at the top level and after active.Options, because a replica reads its state as a
 // client of its own deployment.
 func Options(c Config, isReplica bool) fx.Option {
 	if !isReplica {

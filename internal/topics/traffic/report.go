@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // Query selects a report. It travels between gateways.
@@ -115,7 +115,7 @@ func (m *Meter) Serve(peers *peer.Node) {
 }
 
 // Report returns the sum over all active gateways. peers is nil if there are no others.
-func (m *Meter) Report(ctx context.Context, peers *router.Router, q Query) *Report {
+func (m *Meter) Report(ctx context.Context, peers *scaleout.Router, q Query) *Report {
 	sum := m.own(q)
 	if m.gateways == nil {
 		return sum
@@ -129,7 +129,7 @@ func (m *Meter) Report(ctx context.Context, peers *router.Router, q Query) *Repo
 		}
 		if shares[i].Unknown = []int32{g.ID}; peers != nil {
 			calls.Go(func() {
-				if share, err := router.Send(ctx, *peers, g.ID, remoteShare, q); err == nil {
+				if share, err := scaleout.Send(ctx, *peers, g.ID, remoteShare, q); err == nil {
 					shares[i] = share
 				}
 			})

@@ -12,10 +12,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -122,7 +121,7 @@ type sharedStore struct {
 }
 
 type addresses struct {
-	roles.Roles
+	scaleout.Roles
 	nodes map[int32]*peer.Node
 }
 
@@ -136,7 +135,7 @@ func TestSumOverGateways(t *testing.T) {
 	second := NewMeter(&store{topics: ordersOnly})
 	second.Serve(nodes[2])
 	report := func(topic uuid.UUID) *Report {
-		return first.Report(t.Context(), &router.Router{Roles: addresses{nodes: nodes}, Peers: nodes[1], Timeout: time.Hour}, Query{topic})
+		return first.Report(t.Context(), &scaleout.Router{Roles: addresses{nodes: nodes}, Peers: nodes[1], Timeout: time.Hour}, Query{topic})
 	}
 	sample(t, rateIntervals, first) // the second has started later
 	first.CountIn("orders", uuid.Nil, 60, 600)

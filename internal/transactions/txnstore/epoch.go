@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
@@ -33,7 +33,7 @@ const (
 // whose outcome is unknown. An epoch is stored before it is used.
 type coordinatorEpoch struct {
 	store *store
-	roles roles.Roles
+	roles scaleout.Roles
 
 	// usable is the stored epoch, or 0 if the next marker needs a higher one.
 	usable  atomic.Int32
@@ -42,7 +42,7 @@ type coordinatorEpoch struct {
 	highest int32
 }
 
-func newCoordinatorEpoch(s *store, r roles.Roles) *coordinatorEpoch {
+func newCoordinatorEpoch(s *store, r scaleout.Roles) *coordinatorEpoch {
 	return &coordinatorEpoch{store: s, roles: r, raising: semaphore.NewWeighted(1), highest: -1}
 }
 

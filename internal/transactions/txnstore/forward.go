@@ -8,10 +8,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
-	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
 // peerTimeout bounds a call that another gateway serves. It is well below the clients' request
@@ -42,8 +41,8 @@ type description struct {
 // refuses the rest with NotCoordinator.
 type forwarder struct {
 	host   *host.Host
-	roles  roles.Roles
-	router router.Router
+	roles  scaleout.Roles
+	router scaleout.Router
 }
 
 var (
@@ -54,8 +53,8 @@ var (
 // UseInputs is [host.Host.UseInputs].
 func (f *forwarder) UseInputs(inputs host.Inputs) { f.host.UseInputs(inputs) }
 
-func newForwarder(h *host.Host, r roles.Roles, peers *peer.Node) *forwarder {
-	f := &forwarder{h, r, router.Router{Roles: r, Peers: peers, Timeout: peerTimeout, Wait: router.MoveTime}}
+func newForwarder(h *host.Host, r scaleout.Roles, peers *peer.Node) *forwarder {
+	f := &forwarder{h, r, scaleout.Router{Roles: r, Peers: peers, Timeout: peerTimeout, Wait: scaleout.MoveTime}}
 	addMethod.Handle(peers, f.addHere)
 	verifyMethod.Handle(peers, f.verifyHere)
 	describeMethod.Handle(peers, f.describeHere)
@@ -128,7 +127,7 @@ func onController[Request, Response any](
 	}
 	route := f.router
 	route.Timeout += f.roles.Allowance()
-	return router.ToController(ctx, route, method, r)
+	return scaleout.ToController(ctx, route, method, r)
 }
 
 func (f *forwarder) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {

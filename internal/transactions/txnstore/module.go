@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 	"github.com/iggykafka/gateway/internal/util/downtime"
 )
@@ -58,14 +58,14 @@ func provide(p params) transaction.Coordinator {
 		return h
 	}
 	p.Promotion.Run(h.TakeOver, h.Stop)
-	return newForwarder(h, roles.Of(p.Backend), p.Peers)
+	return newForwarder(h, scaleout.RolesOf(p.Backend), p.Peers)
 }
 
 // measureOutages counts the time in which the coordinator or its store does not serve.
 func measureOutages(p params) host.Outages {
-	r := roles.Of(p.Backend)
-	remote, isRemote := backend.As[roles.Remote](p.Backend)
-	meter := downtime.New(func() bool { return (!isRemote || remote.Reachable()) && roles.Coordinates(r) })
+	r := scaleout.RolesOf(p.Backend)
+	remote, isRemote := backend.As[scaleout.Remote](p.Backend)
+	meter := downtime.New(func() bool { return (!isRemote || remote.Reachable()) && scaleout.Coordinates(r) })
 	p.Lifecycle.Append(fx.StartStopHook(meter.Start, meter.Stop))
 	return host.Outages{Downtime: meter.Total, AfterFailover: isRemote && remote.FailsOver()}
 }

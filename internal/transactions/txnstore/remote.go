@@ -9,18 +9,18 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 // remoteStore is the store of a controller, whose partitions other gateways lead. A leader may
 // hang, may lag behind the controller's topics, and may get a call long after it was given up.
 type remoteStore struct {
 	*store
-	roles roles.Roles
+	roles scaleout.Roles
 	epoch *coordinatorEpoch
 }
 
-func newRemoteStore(s *store, r roles.Roles) *remoteStore {
+func newRemoteStore(s *store, r scaleout.Roles) *remoteStore {
 	s.logs = boundedLogs{s.logs, r}
 	return &remoteStore{s, r, newCoordinatorEpoch(s, r)}
 }
@@ -93,7 +93,7 @@ func (s *remoteStore) StillOpen(ctx context.Context, t host.OpenTransaction) (bo
 // boundedLogs keeps a leader that hangs from holding an ID's lock and a background worker for long.
 type boundedLogs struct {
 	backend.Transactions
-	roles roles.Roles
+	roles scaleout.Roles
 }
 
 func (l boundedLogs) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -37,7 +37,7 @@ func NewStore(b backend.Backend) (host.Store, bool) {
 	}
 	s := &store{backend: b, logs: logs}
 	s.limit, _ = backend.As[backend.OffsetLimit](b)
-	if r := roles.Of(b); r != nil {
+	if r := scaleout.RolesOf(b); r != nil {
 		return newRemoteStore(s, r), true
 	}
 	return s, true

@@ -3,7 +3,7 @@ package routed
 import (
 	"context"
 
-	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/storage"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // pageBytes is the size at which a page of group states is full.
@@ -133,7 +133,7 @@ func (b *Backend) SaveGroup(ctx context.Context, group string, state []byte) err
 
 // ExpireOffsets implements backend.Groups.
 func (b *Backend) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
-	if left, err := b.Store.ExpireOffsets(ctx, group, before, keep); !router.Refused(err) {
+	if left, err := b.Store.ExpireOffsets(ctx, group, before, keep); !scaleout.Refused(err) {
 		return left, err
 	}
 	request := expiry{Group: group, Before: before, Topics: map[string]bool{}, All: keep == nil}
@@ -158,7 +158,7 @@ func (b *Backend) EachGroup(ctx context.Context, each func(group string, state [
 		began = true
 		return each(group, state)
 	})
-	if began || !router.Refused(err) {
+	if began || !scaleout.Refused(err) {
 		return err
 	}
 	for from := ""; ; {

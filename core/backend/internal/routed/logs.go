@@ -8,9 +8,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/watch"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // pollInterval is how often a watch of another gateway's partition is signaled.
@@ -72,7 +72,7 @@ func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backen
 	}
 	// The connection's next append must not begin while a retry is possible.
 	ctx = backend.WithQueued(ctx, func() {})
-	return router.Scatter[backend.Append, backend.Appended]{
+	return scaleout.Scatter[backend.Append, backend.Appended]{
 		Partition: func(a backend.Append) backend.Partition { return a.Partition },
 		Attempt:   func(node int32, batches []backend.Append) []backend.Appended { return b.appendAt(ctx, node, batches) },
 		Err:       func(a backend.Appended) error { return a.Err },
@@ -83,14 +83,14 @@ func (b *Backend) appendAt(ctx context.Context, node int32, batches []backend.Ap
 	if !b.isRemote(node) {
 		return b.Store.Append(ctx, batches) // without a leader, the store knows the reason
 	}
-	response, err := router.Send(ctx, b.router, node, appendBatches, batches)
+	response, err := scaleout.Send(ctx, b.router, node, appendBatches, batches)
 	if err != nil {
 		return slices.Repeat([]backend.Appended{{Err: err, BaseOffset: -1, LogStart: -1, AppendTime: -1}}, len(batches))
 	}
 	results := make([]backend.Appended, len(batches))
 	for i, a := range response {
 		results[i] = backend.Appended{
-			Err:        router.Interrupted(ctx, node, a.Err.Err()),
+			Err:        scaleout.Interrupted(ctx, node, a.Err.Err()),
 			BaseOffset: a.BaseOffset, LogStart: a.LogStart, AppendTime: a.AppendTime, Duplicate: a.Duplicate,
 		}
 	}
@@ -106,7 +106,7 @@ func (b *Backend) serveAppend(ctx context.Context, batches []backend.Append) (re
 
 // Read implements backend.Logs.
 func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
-	if batches, bounds, err := b.Store.Read(ctx, r); !router.Refused(err) {
+	if batches, bounds, err := b.Store.Read(ctx, r); !scaleout.Refused(err) {
 		return batches, bounds, err
 	}
 	r.Buf = nil // it would travel with the request

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // kind is where a call runs, and what it does there.
@@ -37,7 +37,7 @@ func newMethod[Request, Response any](
 func (m *method[Request, Response]) serve(b *Backend) {
 	m.name.Handle(b.router.Peers, func(ctx context.Context, request Request) (Response, error) {
 		response, err := m.run(b.Store, ctx, request)
-		if changed := b.offsetsChanged.Load(); changed != nil && m.kind == offsetsWrite && !router.Refused(err) {
+		if changed := b.offsetsChanged.Load(); changed != nil && m.kind == offsetsWrite && !scaleout.Refused(err) {
 			(*changed)()
 		}
 		if m.kind == leaderRead || m.kind == leaderWrite {
@@ -68,15 +68,15 @@ func (m *method[Request, Response]) onController(ctx context.Context, b *Backend
 
 // route asks the local store before each attempt. It may have become responsible, or know why nobody is.
 func (m *method[Request, Response]) route(ctx context.Context, b *Backend, request Request, target func() int32) (response Response, err error) {
-	if response, err = m.run(b.Store, ctx, request); !router.Refused(err) {
+	if response, err = m.run(b.Store, ctx, request); !scaleout.Refused(err) {
 		return response, err
 	}
 	backend.Waiting(ctx)
 	err = b.router.Retry(ctx, func() (err error) {
 		response, err = m.run(b.Store, ctx, request)
-		if node := target(); router.Refused(err) && b.isRemote(node) {
-			if response, err = router.Send(ctx, b.router, node, m.name, request); m.kind == leaderRead || m.kind == controllerRead {
-				err = router.ReadOnly(err)
+		if node := target(); scaleout.Refused(err) && b.isRemote(node) {
+			if response, err = scaleout.Send(ctx, b.router, node, m.name, request); m.kind == leaderRead || m.kind == controllerRead {
+				err = scaleout.ReadOnly(err)
 			}
 		}
 		return err

@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
@@ -29,20 +28,20 @@ type Store interface {
 	backend.LossRecovery
 }
 
-// Backend is a Store with routing. It also has the capabilities backend.Gateways and roles.Roles.
+// Backend is a Store with routing. It also has the capabilities backend.Gateways and scaleout.Roles.
 type Backend struct {
 	Store
-	roles.Roles
+	scaleout.Roles
 	storage.ConditionalAppender
-	router router.Router
+	router scaleout.Router
 
 	offsetsChanged atomic.Pointer[func()]
 }
 
 // New wraps a store, and serves the calls of other gateways on peers. timeout bounds each call
 // to another gateway.
-func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *Backend {
-	b := &Backend{Store: store, Roles: r, router: router.Router{Roles: r, Peers: peers, Timeout: timeout, Wait: router.MoveTime}}
+func New(store Store, r scaleout.Roles, peers *peer.Node, timeout time.Duration) *Backend {
+	b := &Backend{Store: store, Roles: r, router: scaleout.Router{Roles: r, Peers: peers, Timeout: timeout, Wait: scaleout.MoveTime}}
 	b.ConditionalAppender = b.appendOnLeader
 	for _, m := range []interface{ serve(*Backend) }{
 		read, available, logBounds, findTime, findMaxTime, deleteRecords, describeProducers, epochAt, epochEnd, pendingLoss, acceptLoss,

@@ -10,8 +10,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // maxSwaps bounds the attempts to change configs that others keep changing.
@@ -83,7 +83,7 @@ func (b *Backend) GrowTopic(ctx context.Context, id uuid.UUID, total int32) erro
 // AlterTopic implements backend.Topics. It may call change more than once.
 func (b *Backend) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
 	err := b.Store.AlterTopic(ctx, id, change)
-	if router.Refused(err) {
+	if scaleout.Refused(err) {
 		err = compareAndSwap(ctx, b, swapOverrides, id, change)
 	}
 	return b.synced(ctx, err)
@@ -92,7 +92,7 @@ func (b *Backend) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 // AlterTopicDefaults implements backend.TopicDefaults. It may call change more than once.
 func (b *Backend) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
 	err := b.Store.AlterTopicDefaults(ctx, change)
-	if router.Refused(err) {
+	if scaleout.Refused(err) {
 		err = compareAndSwap(ctx, b, swapDefaults, uuid.Nil, change)
 	}
 	return b.synced(ctx, err)
@@ -116,7 +116,7 @@ func compareAndSwap[Configs any](
 		response, err := m.onController(ctx, b, request)
 		switch {
 		case err != nil && !request.Replace:
-			return router.ReadOnly(err)
+			return scaleout.ReadOnly(err)
 		case err != nil || response.Replaced:
 			return err
 		case response.Invalid != "":

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 type markerResult struct{ Err *peer.Error }
@@ -47,7 +47,7 @@ func (b *Backend) TransactionalProducers(ctx context.Context, p backend.Partitio
 // WriteMarkers implements backend.Transactions. A marker whose outcome is unknown may still be
 // written later, so its retry needs a higher coordinator epoch.
 func (b *Backend) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	return router.Scatter[backend.Marker, error]{
+	return scaleout.Scatter[backend.Marker, error]{
 		Partition: func(m backend.Marker) backend.Partition { return m.Partition },
 		Attempt:   func(node int32, markers []backend.Marker) []error { return b.writeMarkersAt(ctx, node, markers) },
 		Err:       func(err error) error { return err },
@@ -58,13 +58,13 @@ func (b *Backend) writeMarkersAt(ctx context.Context, node int32, markers []back
 	if !b.isRemote(node) {
 		return b.Store.WriteMarkers(ctx, markers)
 	}
-	response, err := router.Send(ctx, b.router, node, writeMarkers, markers)
+	response, err := scaleout.Send(ctx, b.router, node, writeMarkers, markers)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(markers))
 	}
 	errs := make([]error, len(markers))
 	for i, result := range response {
-		errs[i] = router.Interrupted(ctx, node, result.Err.Err())
+		errs[i] = scaleout.Interrupted(ctx, node, result.Err.Err())
 	}
 	return errs
 }
@@ -101,14 +101,14 @@ func (b *Backend) OpenTransactions(ctx context.Context) ([]backend.Transactional
 		for _, p := range led {
 			epochs[p] = b.Leader(p).Epoch
 		}
-		open, err := router.Send(ctx, b.router, node, openTransactions, epochs)
+		open, err := scaleout.Send(ctx, b.router, node, openTransactions, epochs)
 		mu.Lock()
 		defer mu.Unlock()
 		all = append(all, open...)
 		return err
 	})
 	if err != nil {
-		return nil, router.ReadOnly(err)
+		return nil, scaleout.ReadOnly(err)
 	}
 	return all, nil
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
-	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 // Partition is the only partition of the topic "jobs". It has two batches of three records.
@@ -35,7 +35,7 @@ type Env struct{ shareapi.Offsets }
 // Open starts a service that stops when the test ends.
 func Open(t testing.TB) Env { return open(t, nil) }
 
-func open(t testing.TB, r roles.Roles) Env {
+func open(t testing.TB, r scaleout.Roles) Env {
 	b := embeddedtest.Open(t)
 	topic, err := b.CreateTopic(t.Context(), backend.NewTopic{Name: "jobs", Partitions: 1})
 	require.NoError(t, err)
@@ -74,7 +74,7 @@ func OpenLeader(t testing.TB) (e Env, move func()) {
 
 // leader is the roles of a gateway that calls no other.
 type leader struct {
-	roles.Roles
+	scaleout.Roles
 	view backend.Gateways
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/storage"
 )
@@ -36,7 +36,7 @@ type Topic struct {
 // Extent implements Log.
 func (t Topic) Extent(ctx context.Context) (at Extent, err error) {
 	at.Topic, err = t.Backend.Topic(ctx, TopicName)
-	if several := roles.Of(t.Backend); several != nil && errors.Is(err, backend.ErrUnknownTopic) {
+	if several := scaleout.RolesOf(t.Backend); several != nil && errors.Is(err, backend.ErrUnknownTopic) {
 		if err := several.Sync(ctx); err != nil { // another gateway may have just created it
 			return at, fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
@@ -113,7 +113,7 @@ func TestTopicNeedsTheBatchFormat(t *testing.T) {
 // lagging is one of several gateways. It learns of changes when it calls sync.
 type lagging struct {
 	backend.Backend
-	roles.Roles
+	scaleout.Roles
 	sync func(context.Context) error
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 // Leaders are the gateways that serve the partitions of a Publisher's topics.
@@ -79,7 +79,7 @@ func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), 
 	}
 	if err != nil {
 		release()
-		return nil, router.ReadOnly(err) // the topic is unchanged
+		return nil, scaleout.ReadOnly(err) // the topic is unchanged
 	}
 	return release, nil
 }

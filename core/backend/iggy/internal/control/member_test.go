@@ -25,7 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 // These tests cover what a whole gateway does not show.

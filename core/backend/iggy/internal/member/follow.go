@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/entrysync"
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
@@ -138,7 +138,7 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 		err = m.client.await(ctx, to, position)
 	}
 	if err != nil {
-		return router.ReadOnly(err)
+		return scaleout.ReadOnly(err)
 	}
 	return m.lease.extend(requested)
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -218,7 +218,7 @@ func (m *Member) Sync(ctx context.Context) error {
 	if err == nil {
 		err = m.client.await(ctx, to, position)
 	}
-	return router.ReadOnly(err)
+	return scaleout.ReadOnly(err)
 }
 
 // Leave makes the controller move all of the member's partitions. It returns when the member has

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
-	"github.com/iggykafka/gateway/internal/common/roster"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
@@ -36,7 +36,7 @@ func newView(self protocol.Header, content *pairs.Map) *View {
 			v.membership.Controller = m.Node
 		}
 	}
-	roster.Complete(&v.membership, content.Scan(rosterPrefix))
+	scaleout.CompleteMembership(&v.membership, content.Scan(rosterPrefix))
 	return v
 }
 

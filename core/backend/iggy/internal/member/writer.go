@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // batchBytes bounds the commits that share a call.
@@ -53,7 +53,7 @@ func (w *writer) Commit(ctx context.Context, changes []journal.Change) error {
 func (w *writer) Amend(ctx context.Context, decide func() []journal.Change) error {
 	return w.submit(ctx, &operation{alone: func(running context.Context) error {
 		if _, err := w.commit(running); err != nil {
-			return router.ReadOnly(err)
+			return scaleout.ReadOnly(err)
 		}
 		changes := decide()
 		if err := journal.CheckSize(changes); err != nil || len(changes) == 0 {

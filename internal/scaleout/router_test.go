@@ -1,4 +1,4 @@
-package router_test
+package scaleout_test
 
 import (
 	"context"
@@ -11,20 +11,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // directory names one gateway as the controller. Partition i has the leader i.
 type directory struct {
-	roles.Roles
+	scaleout.Roles
 	controller atomic.Int32
 	addresses  map[int32]string
 }
@@ -45,7 +41,7 @@ func TestOnlyAttemptsWithoutAnEffectAreRepeated(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			attempts := 0
-			require.Equal(t, err, router.Router{Wait: time.Second}.Retry(t.Context(), func() error { attempts++; return err }))
+			require.Equal(t, err, scaleout.Router{Wait: time.Second}.Retry(t.Context(), func() error { attempts++; return err }))
 			require.Equal(t, repeated, attempts > 1, "%v", err)
 		})
 	}
@@ -59,8 +55,8 @@ func TestCallFollowsTheController(t *testing.T) {
 		return "", backend.ErrNotController
 	})
 	name.Handle(next, func(context.Context, peer.Empty) (string, error) { return "next", nil })
-	r := router.Router{Roles: d, Peers: peertest.Start(t), Timeout: time.Hour, Wait: time.Hour}
-	got, err := router.ToController(t.Context(), r, name, peer.Empty{})
+	r := scaleout.Router{Roles: d, Peers: peertest.Start(t), Timeout: time.Hour, Wait: time.Hour}
+	got, err := scaleout.ToController(t.Context(), r, name, peer.Empty{})
 	require.NoError(t, err)
 	require.Equal(t, "next", got)
 }
@@ -71,11 +67,11 @@ func TestTimeoutLeavesTheOutcomeUnknown(t *testing.T) {
 		<-ctx.Done()
 		return "", ctx.Err()
 	})
-	r := router.Router{Roles: &directory{addresses: map[int32]string{0: self.Address()}}, Peers: self, Timeout: time.Millisecond, Wait: time.Hour}
-	_, err := router.ToLeader(t.Context(), r, backend.Partition{}, name, peer.Empty{})
+	r := scaleout.Router{Roles: &directory{addresses: map[int32]string{0: self.Address()}}, Peers: self, Timeout: time.Millisecond, Wait: time.Hour}
+	_, err := scaleout.ToLeader(t.Context(), r, backend.Partition{}, name, peer.Empty{})
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
-	require.ErrorIs(t, router.ReadOnly(err), backend.ErrUnavailable)
-	require.NotErrorIs(t, router.ReadOnly(err), backend.ErrOutcomeUnknown)
+	require.ErrorIs(t, scaleout.ReadOnly(err), backend.ErrUnavailable)
+	require.NotErrorIs(t, scaleout.ReadOnly(err), backend.ErrOutcomeUnknown)
 }
 
 func TestScatterKeepsTheOrderOfAPartition(t *testing.T) {
@@ -86,7 +82,7 @@ func TestScatterKeepsTheOrderOfAPartition(t *testing.T) {
 	items := []*item{{0, 1}, {1, 1}, {0, 0}, {1, 1}, {0, 1}}
 	var mu sync.Mutex
 	var calls []string
-	errs := router.Scatter[*item, error]{
+	errs := scaleout.Scatter[*item, error]{
 		Partition: func(i *item) backend.Partition { return backend.Partition{Index: i.partition} },
 		Err:       func(err error) error { return err },
 		Attempt: func(node int32, items []*item) []error {
@@ -101,7 +97,7 @@ func TestScatterKeepsTheOrderOfAPartition(t *testing.T) {
 			}
 			return errs
 		},
-	}.ToLeaders(t.Context(), router.Router{Roles: &directory{}, Wait: time.Hour}, items)
+	}.ToLeaders(t.Context(), scaleout.Router{Roles: &directory{}, Wait: time.Hour}, items)
 	require.Equal(t, []error{backend.ErrNotLeader, nil, nil, nil, nil}, errs, "the third has overtaken the first")
 	require.ElementsMatch(t, []string{"3 to 0", "2 to 1", "1 to 0", "2 to 1"}, calls)
 }

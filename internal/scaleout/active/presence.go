@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"context"
@@ -11,8 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/roster"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -36,7 +35,7 @@ type kafkaServer interface {
 
 // presence makes the gateway a broker of the cluster while its server accepts clients.
 type presence struct {
-	roles  roles.Roles
+	roles  scaleout.Roles
 	server kafkaServer
 	log    *zap.Logger
 }
@@ -50,7 +49,7 @@ func (p presence) endpoints() (endpoints []backend.Endpoint) {
 
 // register comes before announce, so that no client sees the gateway without its rack.
 func (p presence) register(ctx context.Context, entries backend.Entries, node *settings.Node) error {
-	if err := roster.Register(ctx, entries, backend.Gateway{ID: node.ID, Rack: node.Rack, Endpoints: p.endpoints()}); err != nil {
+	if err := scaleout.Register(ctx, entries, backend.Gateway{ID: node.ID, Rack: node.Rack, Endpoints: p.endpoints()}); err != nil {
 		return fmt.Errorf("register the gateway with the controller: %w", err)
 	}
 	return nil

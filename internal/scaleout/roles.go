@@ -1,9 +1,4 @@
-// Package roles tells the parts of a gateway what it is responsible for, when it is one of
-// several active gateways.
-//
-// A gateway joins as a member. Partitions come and go. It may become the controller, and
-// then stays it. If it loses its lease, the program stops all its parts and builds new ones.
-package roles
+package scaleout
 
 import (
 	"context"
@@ -12,7 +7,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Roles is a capability of the backend; see [Of]. Register callbacks before Announce.
+// This file tells the parts of a gateway what it is responsible for, when it is one of
+// several active gateways.
+//
+// A gateway joins as a member. Partitions come and go. It may become the controller, and
+// then stays it. If it loses its lease, the program stops all its parts and builds new ones.
+
+// Roles is a capability of the backend; see [RolesOf]. Register callbacks before Announce.
 type Roles interface {
 	backend.Gateways
 
@@ -48,8 +49,8 @@ type Roles interface {
 	PeerAddress(node int32) string
 }
 
-// Of returns the roles of a backend, or nil if the gateway is the only active one. b may be nil.
-func Of(b backend.Backend) Roles {
+// RolesOf returns the roles of a backend, or nil if the gateway is the only active one. b may be nil.
+func RolesOf(b backend.Backend) Roles {
 	r, _ := backend.As[Roles](b)
 	return r
 }

@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,9 +1,4 @@
-// Package roster stores which active gateways a deployment has, with their racks. A gateway
-// registers itself when it starts, and stays registered until an operator removes it, as a Kafka
-// broker does. A membership therefore also knows the gateways that are down.
-//
-// A registration is a backend.Entries value, which a controller of release 0.5.0 stores too.
-package roster
+package scaleout
 
 import (
 	"bytes"
@@ -18,6 +13,12 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
+// This file stores which active gateways a deployment has, with their racks. A gateway
+// registers itself when it starts, and stays registered until an operator removes it, as a Kafka
+// broker does. A membership therefore also knows the gateways that are down.
+//
+// A registration is a backend.Entries value, which a controller of release 0.5.0 stores too.
+
 // registration is stored as JSON, under the node ID.
 type registration struct {
 	Node      int32              `json:"node"`
@@ -29,22 +30,22 @@ type registration struct {
 func Register(ctx context.Context, entries backend.Entries, g backend.Gateway) error {
 	value, _ := json.Marshal(registration{g.ID, g.Rack, g.Endpoints}) // all fields encode
 	stored, err := entries.Entries(ctx, format.KindGateway)
-	if err != nil || bytes.Equal(stored[name(g.ID)], value) {
+	if err != nil || bytes.Equal(stored[registrationName(g.ID)], value) {
 		return err
 	}
-	return entries.ChangeEntries(ctx, format.KindGateway, map[string][]byte{name(g.ID): value})
+	return entries.ChangeEntries(ctx, format.KindGateway, map[string][]byte{registrationName(g.ID): value})
 }
 
 // Unregister removes a gateway's registration.
 func Unregister(ctx context.Context, entries backend.Entries, id int32) error {
-	return entries.ChangeEntries(ctx, format.KindGateway, map[string][]byte{name(id): nil})
+	return entries.ChangeEntries(ctx, format.KindGateway, map[string][]byte{registrationName(id): nil})
 }
 
-func name(id int32) string { return strconv.Itoa(int(id)) }
+func registrationName(id int32) string { return strconv.Itoa(int(id)) }
 
-// Complete adds the racks and the absent gateways to a membership that is being built. The keys
+// CompleteMembership adds the racks and the absent gateways to a membership that is being built. The keys
 // of the stored registrations are ignored.
-func Complete(m *backend.Membership, stored iter.Seq2[string, []byte]) {
+func CompleteMembership(m *backend.Membership, stored iter.Seq2[string, []byte]) {
 	for _, value := range stored {
 		var r registration
 		if json.Unmarshal(value, &r) != nil {

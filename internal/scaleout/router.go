@@ -1,10 +1,4 @@
-// Package router sends calls to the gateway that is responsible for them: the controller, the
-// leader of a partition, or the leaders of many.
-//
-// One rule covers all calls. An attempt has a timeout. An attempt that has certainly had no effect,
-// because the gateway is unknown, unreachable or no longer responsible, is repeated for a limited
-// time. Nothing else is repeated: without a response, the error matches backend.ErrOutcomeUnknown.
-package router
+package scaleout
 
 import (
 	"cmp"
@@ -16,10 +10,16 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
+
+// This file sends calls to the gateway that is responsible for them: the controller, the
+// leader of a partition, or the leaders of many.
+//
+// One rule covers all calls. An attempt has a timeout. An attempt that has certainly had no effect,
+// because the gateway is unknown, unreachable or no longer responsible, is repeated for a limited
+// time. Nothing else is repeated: without a response, the error matches backend.ErrOutcomeUnknown.
 
 const (
 	// MoveTime is about how long a partition takes to move.
@@ -32,7 +32,7 @@ var retries = backoff.Policy{First: 5 * time.Millisecond, Max: 100 * time.Millis
 
 // Router is one kind of calls of a gateway. It has no state.
 type Router struct {
-	Roles roles.Roles
+	Roles Roles
 	Peers *peer.Node
 	// Timeout bounds one attempt.
 	Timeout time.Duration

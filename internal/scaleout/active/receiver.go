@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 // freeMemory is what a request holds without being charged, so that a small one never waits.
@@ -20,7 +20,7 @@ const freeMemory = 64 << 10
 
 // receiver serves forwarded requests while this gateway is the controller.
 type receiver struct {
-	roles      roles.Roles
+	roles      scaleout.Roles
 	peers      *peer.Node
 	dispatcher *dispatch.Dispatcher
 	budget     *guard.Budget
@@ -33,7 +33,7 @@ type receiver struct {
 	abandon context.CancelFunc
 }
 
-func newReceiver(own roles.Roles, peers *peer.Node, d *dispatch.Dispatcher, budget *guard.Budget, log *zap.Logger) *receiver {
+func newReceiver(own scaleout.Roles, peers *peer.Node, d *dispatch.Dispatcher, budget *guard.Budget, log *zap.Logger) *receiver {
 	r := &receiver{roles: own, peers: peers, dispatcher: d, budget: budget, log: log, running: semaphore.NewWeighted(math.MaxInt64)}
 	r.live, r.abandon = context.WithCancel(context.Background())
 	forward.Handle(peers, r.serve)

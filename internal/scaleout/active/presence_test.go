@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
 type fakeServer struct{ stopped error }
@@ -25,7 +25,7 @@ func (s fakeServer) Ready() error { return s.stopped }
 
 // broker is a gateway's entry in a membership.
 type broker struct {
-	roles.Roles
+	scaleout.Roles
 	all  []backend.Gateway
 	self int32
 }

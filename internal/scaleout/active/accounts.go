@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 const charge peer.Method[partitionChange, bool] = "scaleout.Charge"

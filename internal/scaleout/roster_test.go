@@ -1,4 +1,4 @@
-package roster_test
+package scaleout_test
 
 import (
 	"maps"
@@ -8,7 +8,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roster"
+	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/security/securitytest"
 )
@@ -23,15 +23,15 @@ var second = backend.Gateway{ID: 2, Rack: "b", Endpoints: []backend.Endpoint{{Li
 func TestRegistrations(t *testing.T) {
 	entries := new(securitytest.Entries)
 	for _, g := range []backend.Gateway{{ID: 1, Rack: "old"}, {ID: 1, Rack: "a"}, {ID: 10}, second, {ID: 3}} {
-		require.NoError(t, roster.Register(t.Context(), entries, g))
+		require.NoError(t, scaleout.Register(t.Context(), entries, g))
 	}
-	require.NoError(t, roster.Unregister(t.Context(), entries, 3))
+	require.NoError(t, scaleout.Unregister(t.Context(), entries, 3))
 	stored, err := entries.Entries(t.Context(), format.KindGateway)
 	require.NoError(t, err)
 	require.Equal(t, version1, string(stored["2"]))
 	require.ErrorIs(t, format.CheckEntry(format.KindGateway, "2", []byte("v2:")), format.ErrNewer)
 
 	m := backend.Membership{Gateways: []backend.Gateway{{ID: 1}, {ID: 4}}} // 4 is of an earlier release
-	roster.Complete(&m, maps.All(stored))
+	scaleout.CompleteMembership(&m, maps.All(stored))
 	require.Equal(t, backend.Membership{Gateways: []backend.Gateway{{ID: 1, Rack: "a"}, {ID: 4}}, Absent: []backend.Gateway{second, {ID: 10}}}, m)
 }

@@ -1,7 +1,7 @@
-// Package scaleout runs a gateway as one of several active ones. It opens the listener for other
+// Package active runs a gateway as one of several active ones. It opens the listener for other
 // gateways, announces the gateway once it accepts clients, hands its partitions over before it
 // stops, and forwards admin requests to the controller.
-package scaleout
+package active
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"context"
@@ -11,9 +11,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
 const (
@@ -45,14 +44,14 @@ type result struct {
 // forwarder sends the admin requests that change something to the controller. There they pass
 // through middleware once, and one process reads and then writes what they change.
 type forwarder struct {
-	router   router.Router
+	router   scaleout.Router
 	accounts *accounts
 	// specs has the APIs whose role is handler.Controller.
 	specs map[int16]handler.Spec
 }
 
-func newForwarder(r roles.Roles, peers *peer.Node, table *dispatch.Table) *forwarder {
-	f := &forwarder{router.Router{Roles: r, Peers: peers, Timeout: forwardTimeout, Wait: controllerWait}, newAccounts(peers), map[int16]handler.Spec{}}
+func newForwarder(r scaleout.Roles, peers *peer.Node, table *dispatch.Table) *forwarder {
+	f := &forwarder{scaleout.Router{Roles: r, Peers: peers, Timeout: forwardTimeout, Wait: controllerWait}, newAccounts(peers), map[int16]handler.Spec{}}
 	for _, spec := range table.Specs() {
 		if spec.Role == handler.Controller {
 			f.specs[spec.Key] = spec
@@ -79,7 +78,7 @@ func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Req
 	switch r, err := f.send(ctx, call, raw, timeoutOf(req)); {
 	case errors.Is(err, errPromoted):
 		return nil, nil
-	case router.Refused(err):
+	case scaleout.Refused(err):
 		return f.fail(ctx, call, req, kerr.NotController, "No controller is available; nothing was changed.")
 	case err != nil:
 		return f.fail(ctx, call, req, kerr.RequestTimedOut, "The controller did not respond; the change may or may not have been made.")
@@ -103,10 +102,10 @@ func (f *forwarder) send(ctx context.Context, call handler.Call, raw dispatch.Fo
 		if route.Roles.AwaitCoordinating(ctx) {
 			return errPromoted
 		}
-		r, err = router.Send(ctx, route, route.Roles.Membership().Controller, forward, envelope{raw, account})
+		r, err = scaleout.Send(ctx, route, route.Roles.Membership().Controller, forward, envelope{raw, account})
 		return err
 	}
-	if err = attempt(); router.Refused(err) {
+	if err = attempt(); scaleout.Refused(err) {
 		waiting, end := call.Park(ctx) // a shutdown ends the wait, but no attempt
 		defer end()
 		err = route.Retry(waiting, attempt)

@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/peer"
-	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
@@ -75,7 +75,7 @@ func provideForwarder(p forwarderParams) (dispatch.Forwarder, error) {
 	if p.Peers == nil {
 		return nil, nil
 	}
-	r := roles.Of(p.Backend)
+	r := scaleout.RolesOf(p.Backend)
 	switch {
 	case r != nil:
 		return newForwarder(r, p.Peers, p.Table), nil
@@ -101,7 +101,7 @@ func join(p joinParams) error {
 	if p.Peers == nil {
 		return errors.New("scale_out.enabled: this program does not support it, because it is composed without gateway.Core()")
 	}
-	r, log := roles.Of(p.Backend), p.Log.Named("scale_out")
+	r, log := scaleout.RolesOf(p.Backend), p.Log.Named("scale_out")
 	forwarded := newReceiver(r, p.Peers, p.Dispatcher, p.Budget, log)
 	p.Lifecycle.Append(fx.StopHook(forwarded.stop))
 	broker := presence{r, p.Server, log}

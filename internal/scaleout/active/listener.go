@@ -1,4 +1,4 @@
-package scaleout
+package active
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/permissions"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
