@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/health/expiry"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/tasks"

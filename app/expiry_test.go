@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/health/expiry"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/health/expiry"
 	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
 	"github.com/iggykafka/gateway/internal/replication/replica"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"

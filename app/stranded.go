@@ -3,7 +3,7 @@ package app
 import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // strandedStore lets the server withdraw once the embedded store has lost its volume or directory. It

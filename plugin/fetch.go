@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/feature/clusterhealth"
+	"github.com/iggykafka/gateway/internal/health/clusterhealth"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )

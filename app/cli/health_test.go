@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/damage"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -125,8 +125,8 @@ func TestHealthOfGatewayWithoutList(t *testing.T) {
 			resp, err := next(ctx)
 			on(func(r *kmsg.DescribeClusterResponse) { r.UnknownTags = kmsg.Tags{} })(resp)
 			on(func(r *kmsg.DescribeLogDirsResponse) {
-				if damage.Marked(&req.(*kmsg.DescribeLogDirsRequest).UnknownTags) {
-					damage.Mark(&r.Dirs[0].Topics[0].Partitions[1].UnknownTags)
+				if problem.DamageMarked(&req.(*kmsg.DescribeLogDirsRequest).UnknownTags) {
+					problem.MarkDamage(&r.Dirs[0].Topics[0].Partitions[1].UnknownTags)
 				}
 			})(resp)
 			return resp, err

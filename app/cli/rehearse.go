@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app/internal/terminal"
-	"github.com/iggykafka/gateway/internal/feature/rehearsal"
-	"github.com/iggykafka/gateway/internal/feature/rehearsal/anomaly"
+	"github.com/iggykafka/gateway/internal/health/rehearsal"
+	"github.com/iggykafka/gateway/internal/health/rehearsal/anomaly"
 )
 
 // progressLineEvery paces the progress of a rehearsal where there is no terminal for a status line.

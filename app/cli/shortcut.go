@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/feature/clusterhealth"
+	"github.com/iggykafka/gateway/internal/health/clusterhealth"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/redial"
 )

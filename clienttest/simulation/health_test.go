@@ -19,8 +19,8 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
-	"github.com/iggykafka/gateway/internal/common/problem"
-	"github.com/iggykafka/gateway/internal/feature/clusterhealth"
+	"github.com/iggykafka/gateway/internal/health/clusterhealth"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/tracer"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
@@ -47,9 +47,9 @@ type Dispatcher struct {
 	changes    security.ChangeAudit // the audit log, if it also records administrative changes
 	quotas     security.Quotas
 	values     Values
-	traffic    Traffic           // may be nil
-	forwarder  Forwarder         // passes requests to other gateways; nil for a single gateway
-	observer   observer.Requests // may be nil
+	traffic    Traffic                 // may be nil
+	forwarder  Forwarder               // passes requests to other gateways; nil for a single gateway
+	observer   problem.RequestObserver // may be nil
 }
 
 // Values adds values to the context of every request. The standard gateway uses it to give handlers
@@ -130,7 +130,7 @@ type requestStats struct {
 	waited   time.Duration // time for which the handler was idle, as in a long poll
 	codes    codeCounter   // the error codes in the response
 	observed bool          // the observer has seen it begin, and has returned ticket
-	ticket   observer.Ticket
+	ticket   problem.Ticket
 }
 
 func (c *Caller) setClientID(id []byte) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/observer"
 	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/common/tracer"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -69,7 +69,7 @@ type dispatcherIn struct {
 	// handles every request.
 	Forwarder Forwarder `optional:"true"`
 	// Observer finds the requests that keep failing.
-	Observer observer.Requests `optional:"true"`
+	Observer problem.RequestObserver `optional:"true"`
 }
 
 // Module provides *Table and *Dispatcher. It requires the application's

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/common/observer"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // This file shows each request and its final result to the observer, which lists the gateway's
@@ -26,7 +26,7 @@ func (d *Dispatcher) endObserving(ctx context.Context, from *Caller, req kmsg.Re
 	if !from.stats.observed {
 		return
 	}
-	e := observer.Exchange{
+	e := problem.Exchange{
 		Host: from.Host, ClientID: from.clientID, Request: req,
 		Began: started.Add(began), Took: took, Waited: from.stats.waited,
 	}

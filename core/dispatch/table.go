@@ -122,15 +122,15 @@ func flexibleFrom(req kmsg.Request, r handler.Range) int16 {
 }
 
 // problems collects the validation errors of handlers.
-type problems []problem
+type problems []tableProblem
 
-type problem struct {
+type tableProblem struct {
 	key  int16
 	text string
 }
 
 func (probs *problems) add(key int16, format string, args ...any) {
-	*probs = append(*probs, problem{key, fmt.Sprintf(format, args...)})
+	*probs = append(*probs, tableProblem{key, fmt.Sprintf(format, args...)})
 }
 
 // err returns all problems, sorted, as one error, or nil if there are none.
@@ -138,7 +138,7 @@ func (probs problems) err() error {
 	if len(probs) == 0 {
 		return nil
 	}
-	slices.SortFunc(probs, func(a, b problem) int {
+	slices.SortFunc(probs, func(a, b tableProblem) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.text, b.text))
 	})
 	lines := make([]string, 0, len(probs)+1)

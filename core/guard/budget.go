@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/health/cause"
 )
 
 // ErrBudget means that the process-wide memory budget stayed exhausted for the

@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/common/cause"
 	"github.com/iggykafka/gateway/internal/common/connection"
+	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 

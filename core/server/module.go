@@ -9,8 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/observer"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/util/choice"
 	"github.com/iggykafka/gateway/internal/util/network"
@@ -37,13 +36,13 @@ type in struct {
 	Log        *zap.Logger
 	Metrics    prometheus.Registerer
 	Listed     listed
-	Logins     Logins               `optional:"true"`
-	Audit      security.Audit       `optional:"true"`
-	Quotas     security.Quotas      `optional:"true"`
-	Network    network.Network      `optional:"true"`
-	Relay      *relay.Relay         `optional:"true"`
-	Observer   observer.Connections `optional:"true"`
-	Stranded   problem.Stranded     `optional:"true"`
+	Logins     Logins                     `optional:"true"`
+	Audit      security.Audit             `optional:"true"`
+	Quotas     security.Quotas            `optional:"true"`
+	Network    network.Network            `optional:"true"`
+	Relay      *relay.Relay               `optional:"true"`
+	Observer   problem.ConnectionObserver `optional:"true"`
+	Stranded   problem.Stranded           `optional:"true"`
 	Limiter    *security.CPULimiter
 	// Before only orders the start hooks: those of its providers run before the server listens.
 	Before []struct{} `group:"gateway.before_listening"`

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/observer"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // This file reports the clients that the server turns away, for the list of problems.
@@ -17,9 +17,9 @@ import (
 // unobserved is the observer of a server that has none.
 type unobserved struct{}
 
-func (unobserved) Admitted(string, netip.Addr)                     {}
-func (unobserved) TurnedAway(string, netip.Addr, error)            {}
-func (unobserved) WatchCertificates(string, observer.Certificates) {}
+func (unobserved) Admitted(string, netip.Addr)                    {}
+func (unobserved) TurnedAway(string, netip.Addr, error)           {}
+func (unobserved) WatchCertificates(string, problem.Certificates) {}
 
 // observeRefusal leaves out the limits on one address, which only that address can exhaust.
 func (l *listener) observeRefusal(client netip.Addr, why error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/health/cause"
 )
 
 // attempts is an observer. It has the reason for each client that is turned away, and nil for each that is admitted.

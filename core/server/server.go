@@ -21,8 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/common/observer"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/util/fair"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -81,7 +80,7 @@ type collaborators struct {
 	turns     *security.CPULimiter
 	network   network.Network
 	relay     *relay.Relay
-	observer  observer.Connections
+	observer  problem.ConnectionObserver
 	stranded  problem.Stranded
 }
 
@@ -188,7 +187,7 @@ func (s *Server) publishListeners() {
 
 // serve starts a listener's accept loop.
 func (s *Server) serve(l *listener) {
-	if certificates, ok := l.transport.(observer.Certificates); ok {
+	if certificates, ok := l.transport.(problem.Certificates); ok {
 		s.with.observer.WatchCertificates(l.cfg.Name, certificates)
 	}
 	s.running.Add(1)

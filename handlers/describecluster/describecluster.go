@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"

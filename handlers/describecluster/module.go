@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 )

@@ -26,8 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/common/damage"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
@@ -118,7 +117,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 // damaged returns the partitions with unreadable records, if the request asks for them.
 func (d describer) damaged(req *kmsg.DescribeLogDirsRequest) map[backend.Partition]bool {
 	source, ok := backend.As[problem.Source](d.store)
-	if !ok || !damage.Marked(&req.UnknownTags) {
+	if !ok || !problem.DamageMarked(&req.UnknownTags) {
 		return nil
 	}
 	found := map[backend.Partition]bool{}
@@ -193,7 +192,7 @@ func topicResult(e *entry, sizes []int64, damaged map[backend.Partition]bool) km
 		if index := e.index(i); int(index) < len(sizes) {
 			out.Partitions = append(out.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: index, Size: sizes[index]})
 			if damaged[backend.Partition{Topic: e.topic.ID, Index: index}] {
-				damage.Mark(&out.Partitions[len(out.Partitions)-1].UnknownTags)
+				problem.MarkDamage(&out.Partitions[len(out.Partitions)-1].UnknownTags)
 			}
 		}
 	}

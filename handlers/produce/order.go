@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/connection"
-	"github.com/iggykafka/gateway/internal/common/observer"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // Producer ordering
@@ -186,7 +186,7 @@ func (o order) recordResults(ctx context.Context, batches []sentBatch, resp *kms
 				continue
 			}
 			if p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && o.postpone(b) {
-				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr(observer.AwaitsEarlierBatch)
+				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr(problem.AwaitsEarlierBatch)
 			}
 			if !o.recordResult(b, p.ErrorCode, connection.Of(ctx)) {
 				// handler.Refusal is unrelated to the table. It makes the server log the error at

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"golang.org/x/time/rate"
 
-	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/health/cause"
 )
 
 const (

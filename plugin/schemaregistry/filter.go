@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 	"github.com/iggykafka/gateway/plugin"

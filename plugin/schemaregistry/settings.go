@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/health/expiry"
 	"github.com/iggykafka/gateway/internal/schemas"
 )
 

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/observer"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
@@ -122,7 +122,7 @@ func TestCheckValidity(t *testing.T) {
 		s.ca.Issue(t, ssltest.Server(), ssltest.Until(now.Add(3*day))).Write(t, s.folder)
 		s.ca.Renew(t, ssltest.Until(now.Add(day))).Write(t, s.folder)
 		_, opened := s.open(t, log)
-		require.Implements(t, (*observer.Certificates)(nil), opened)
+		require.Implements(t, (*problem.Certificates)(nil), opened)
 		require.NoError(t, opened.CheckValidity(now))
 		require.ErrorContains(t, opened.CheckValidity(time.Time{}), "is not valid before")
 		require.Equal(t, needsCA, opened.CheckValidity(now.Add(2*day)) != nil)

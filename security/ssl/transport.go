@@ -186,7 +186,7 @@ func (t *transport) Secure(ctx context.Context, nc net.Conn) (net.Conn, security
 	return &conn{Conn: secured, tcp: nc}, principal, nil
 }
 
-// CheckValidity implements observer.Certificates. Its text does not depend on the time.
+// CheckValidity implements problem.Certificates. Its text does not depend on the time.
 func (t *transport) CheckValidity(now time.Time) error {
 	chain := t.cert.current.Load().chain
 	if from := chain[0].NotBefore; now.Before(from) {

@@ -11,7 +11,7 @@
 // workload uses no process or file, and connects only with the dialer of Config.Options.
 package history
 
-import "github.com/iggykafka/gateway/internal/feature/rehearsal/anomaly"
+import "github.com/iggykafka/gateway/internal/health/rehearsal/anomaly"
 
 // The types of the checker, so that a test needs only this package.
 type (

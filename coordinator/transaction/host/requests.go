@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
-	"github.com/iggykafka/gateway/internal/common/cause"
+	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/transactions/producerid"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // reporter is the part of a Store that says which partitions cannot take or serve records.

@@ -3,7 +3,7 @@ package embedded
 import (
 	"time"
 
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 var _ problem.Meter = (*Store)(nil)

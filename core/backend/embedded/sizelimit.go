@@ -1,6 +1,6 @@
 package embedded
 
-import "github.com/iggykafka/gateway/internal/common/problem"
+import "github.com/iggykafka/gateway/internal/health/problem"
 
 var _ problem.Limited = (*Store)(nil)
 

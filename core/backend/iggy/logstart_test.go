@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // problems audits the starts of the logs, and returns what health would report.

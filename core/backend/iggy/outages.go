@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // reporter is the part of a Store that says which partitions cannot take or serve records. A server

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/health/expiry"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

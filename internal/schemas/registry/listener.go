@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/common/httpserver"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"

@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/common/httpserver"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/replication/replica"
 	"github.com/iggykafka/gateway/internal/schemas"

@@ -1,6 +1,6 @@
 // Command mutate plants bugs in packages, one at a time, and reports those that no test notices.
 //
-//	go run ./internal/test/mutate ./internal/feature/watchdog
+//	go run ./internal/test/mutate ./internal/health/watchdog
 //	go run ./internal/test/mutate -tests ./core/backend/embedded/... -only trim.go ./core/backend/embedded/internal/wal
 //
 // It removes each statement, skips each call that returns only an error, forces each condition and moves

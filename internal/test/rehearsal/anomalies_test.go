@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/feature/rehearsal"
-	"github.com/iggykafka/gateway/internal/feature/rehearsal/anomaly"
+	"github.com/iggykafka/gateway/internal/health/rehearsal"
+	"github.com/iggykafka/gateway/internal/health/rehearsal/anomaly"
 )
 
 // The gateway is correct, so these tests cause each anomaly as another client, or in the network.

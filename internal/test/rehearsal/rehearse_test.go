@@ -11,8 +11,8 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
-	"github.com/iggykafka/gateway/internal/feature/rehearsal"
-	"github.com/iggykafka/gateway/internal/feature/rehearsal/anomaly"
+	"github.com/iggykafka/gateway/internal/health/rehearsal"
+	"github.com/iggykafka/gateway/internal/health/rehearsal/anomaly"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
-	"github.com/iggykafka/gateway/internal/common/problem"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 var unsaved = problem.Cause{

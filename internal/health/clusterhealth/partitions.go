@@ -1,0 +1,136 @@
+package clusterhealth
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/health/problem"
+	"github.com/iggykafka/gateway/internal/util/lists"
+)
+
+type partition struct {
+	topic         string
+	index, leader int32
+}
+
+func (p partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.index) }
+
+// checkPartitions has the leader of each partition return its offsets. A topic counts as hidden if
+// the metadata lacks it both before and after the gateways have listed it.
+func (e *examination) checkPartitions(ctx context.Context, before *kmsg.MetadataResponse) {
+	m, err := e.metadata(ctx)
+	if err != nil {
+		e.add(partitions, Unknown, "", "the topics cannot be listed: %s", brief(err))
+		return
+	}
+	for _, t := range append(before.Topics, m.Topics...) {
+		delete(e.stored, *t.Topic)
+	}
+	if len(e.stored) > 0 {
+		e.add(partitions, Unknown, "", "this user lacks DESCRIBE on %s", english.Plural(len(e.stored), "topic", ""))
+	}
+	byLeader, count := map[int32][]partition{}, 0
+	for _, t := range m.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			e.notServed(*t.Topic, err)
+		}
+		for _, described := range t.Partitions {
+			count++
+			switch p := (partition{*t.Topic, described.Partition, described.Leader}); {
+			case described.ErrorCode == kerr.ListenerNotFound.Code:
+				e.notServed(p.String(), kerr.ListenerNotFound)
+			case p.leader < 0:
+				e.notServed(p.String(), kerr.LeaderNotAvailable)
+			case e.up[p.leader] == "":
+				e.add(partitions, Fail, p.String(), "is not served: its leader, %s, does not respond", gatewayName(p.leader))
+			default:
+				byLeader[p.leader] = append(byLeader[p.leader], p)
+			}
+		}
+	}
+	var all sync.WaitGroup
+	for leader, led := range byLeader {
+		all.Go(func() { e.checkOffsets(ctx, leader, led) })
+	}
+	all.Wait()
+	e.summary[partitions] = english.Plural(count, "partition is", "partitions are") + " served"
+}
+
+// checkOffsets also finds the open transactions, which keep the stable offset below the end. It
+// reads the end first, so that records that arrive meanwhile do not look like one.
+func (e *examination) checkOffsets(ctx context.Context, leader int32, led []partition) {
+	const readUncommitted, readCommitted = 0, 1
+	ends, err := e.offsets(ctx, leader, led, readUncommitted)
+	var stable map[partition]kmsg.ListOffsetsResponseTopicPartition
+	if err == nil {
+		stable, err = e.offsets(ctx, leader, led, readCommitted)
+	}
+	if err != nil {
+		names := lists.Map(led, func(p partition) problem.Partition { return problem.Partition{Topic: p.topic, Index: p.index} })
+		e.add(partitions, Unknown, gatewayName(leader), "does not return the offsets of its %s (%s): %s",
+			english.Plural(len(led), "partition", ""), problem.Problem{Partitions: names}.Subject(), brief(err))
+		return
+	}
+	for _, p := range led {
+		end, hasEnd := ends[p]
+		last, hasLast := stable[p]
+		switch err := kerr.ErrorForCode(cmp.Or(end.ErrorCode, last.ErrorCode)); {
+		case !hasEnd || !hasLast:
+			e.add(partitions, Unknown, p.String(), "its leader's response omits it")
+		case err != nil:
+			e.notServed(p.String(), err)
+		case last.Offset < end.Offset:
+			e.mu.Lock()
+			e.held = append(e.held, p)
+			e.mu.Unlock()
+		}
+	}
+}
+
+func (e *examination) offsets(ctx context.Context, leader int32, led []partition, isolation int8) (map[partition]kmsg.ListOffsetsResponseTopicPartition, error) {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = isolation
+	for i, p := range led {
+		if i == 0 || p.topic != led[i-1].topic {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: -1})
+	}
+	resp, err := req.RequestWith(ctx, e.gateway(leader))
+	if err != nil {
+		return nil, err
+	}
+	found := map[partition]kmsg.ListOffsetsResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			found[partition{t.Topic, p.Partition, leader}] = p
+		}
+	}
+	return found, nil
+}
+
+func (e *examination) notServed(subject string, err error) {
+	switch {
+	case e.explained[subject]:
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.unserved = true
+	case denied(err):
+		e.add(partitions, Unknown, subject, "this user lacks DESCRIBE on the topic")
+	case errors.Is(err, kerr.KafkaStorageError):
+		e.add(partitions, Fail, subject, "is not served: KAFKA_STORAGE_ERROR; see the gateway's log, and topics accept-loss for lost records")
+	default:
+		e.add(partitions, Fail, subject, "is not served: %s", brief(err))
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.moving = true
+	}
+}
