@@ -26,7 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/test/pagetest"
 )
 
@@ -65,7 +65,7 @@ func TestEveryHandlerConforms(t *testing.T) {
 	_, handlers, err := compose(t, gateway.Plugins())
 	require.NoError(t, err)
 	for _, h := range handlers {
-		name := apikey.Name(h.Spec().Key)
+		name := protocol.APIName(h.Spec().Key)
 		t.Run(name, func(t *testing.T) {
 			handlertest.Conform(t, h)
 			handlertest.Readme(t, h, path.Join("handlers", strings.ToLower(name), "README.md"))
@@ -80,7 +80,7 @@ func TestListIsInKeyOrder(t *testing.T) {
 	list := string(pagetest.Read(t, "plugins.go"))
 	last := 0
 	for _, spec := range table.Specs() {
-		line := fmt.Sprintf("api{%d, %s.Module},", spec.Key, strings.ToLower(apikey.Name(spec.Key)))
+		line := fmt.Sprintf("api{%d, %s.Module},", spec.Key, strings.ToLower(protocol.APIName(spec.Key)))
 		at := strings.Index(list, line)
 		require.Greater(t, at, last, "plugins.go: %s", line)
 		last = at
@@ -98,7 +98,7 @@ func TestCompatibilityListsEveryAPI(t *testing.T) {
 		if spec.Min == spec.Max {
 			versions = fmt.Sprint(spec.Min)
 		}
-		name := apikey.Name(spec.Key)
+		name := protocol.APIName(spec.Key)
 		fmt.Fprintf(&want, "| %d | [%s](%s) | %s |\n", spec.Key, name, strings.ToLower(name), versions)
 	}
 	rows := regexp.MustCompile(`(?m)^\| \d+ \|.*\n`).FindAllString(string(pagetest.Read(t, "handlers/APIS.md")), -1)
@@ -127,7 +127,7 @@ func TestEveryAPIIsAuditedOrExempt(t *testing.T) {
 	}
 	for _, spec := range table.Specs() {
 		if !table.Audits(spec.Key) {
-			unaudited = append(unaudited, apikey.Name(spec.Key))
+			unaudited = append(unaudited, protocol.APIName(spec.Key))
 		}
 	}
 	assert.ElementsMatch(t, exempt, unaudited, "describe a new API's changes in core/dispatch/internal/changes, or list it in notAudited")

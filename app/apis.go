@@ -13,8 +13,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/apikey"
-	"github.com/iggykafka/gateway/internal/common/sharedsync"
+	"github.com/iggykafka/gateway/internal/protocol"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // tableOf returns the dispatch table of the gateway that the modules and the loaded configuration l
@@ -44,7 +44,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 		for i := range chain {
 			chain[i] = shortName(chain[i])
 		}
-		fmt.Fprintf(columns, "%d\t%s\t%d-%d\t%s\t%s\t%s\n", spec.Key, apikey.Name(spec.Key),
+		fmt.Fprintf(columns, "%d\t%s\t%d-%d\t%s\t%s\t%s\n", spec.Key, protocol.APIName(spec.Key),
 			spec.Min, spec.Max, advertised, spec.BadRequest, strings.Join(chain, " > "))
 	}
 	if table.Handler(kmsg.Produce.Int16()) != nil {
@@ -58,7 +58,7 @@ func produceOverlap(table *dispatch.Table) string {
 	// serialBy names the middleware or replacement that limits a connection to one request at a time, if any does.
 	switch overlaps, serialBy := table.Overlap(kmsg.Produce.Int16()); {
 	case overlaps:
-		return fmt.Sprintf("up to %d at once, or %d small ones with storage.sync and no plugin around Produce", handler.MaxOverlap, sharedsync.MaxOverlap(1))
+		return fmt.Sprintf("up to %d at once, or %d small ones with storage.sync and no plugin around Produce", handler.MaxOverlap, requests.MaxSharedSyncOverlap(1))
 	case serialBy != "":
 		return fmt.Sprintf("one at a time, because %s has not opted in to more", shortName(serialBy))
 	}
@@ -86,7 +86,7 @@ func checkRows(table *dispatch.Table) [][]string {
 		rows[0] = append(rows[0], strings.ToUpper(column))
 	}
 	for _, spec := range table.Specs() {
-		key := []string{fmt.Sprint(spec.Key), apikey.Name(spec.Key)}
+		key := []string{fmt.Sprint(spec.Key), protocol.APIName(spec.Key)}
 		for _, c := range spec.Checks {
 			rows = append(rows, slices.Concat(key, c.Row()))
 		}

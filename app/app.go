@@ -22,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/app/internal/systemd"
 	"github.com/iggykafka/gateway/app/tuning"
-	"github.com/iggykafka/gateway/internal/common/errorname"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Exit codes of the program.
@@ -123,6 +123,6 @@ func (p program) printError(err error) {
 	}
 	for line := range strings.Lines(err.Error()) {
 		line = strings.ReplaceAll(strings.TrimSpace(line), "\t", " ")
-		fmt.Fprintf(p.err, "%s%s\n", prefix, cli.Printable(errorname.Current(line)))
+		fmt.Fprintf(p.err, "%s%s\n", prefix, cli.Printable(protocol.WithCurrentErrorNames(line)))
 	}
 }

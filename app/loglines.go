@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/iggykafka/gateway/internal/common/errorname"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // truncatingCore truncates long log fields, whose content may come from clients.
@@ -54,7 +54,7 @@ func truncateFields(fields []zapcore.Field) []zapcore.Field {
 	kept := slices.Clone(fields) // the slice belongs to the caller
 	for i, f := range kept {
 		text := textOf(f)
-		if current := errorname.Current(text); current != text && f.Type == zapcore.ErrorType {
+		if current := protocol.WithCurrentErrorNames(text); current != text && f.Type == zapcore.ErrorType {
 			text, kept[i] = current, zap.String(f.Key, current)
 		}
 		if len(text) > maxField {

@@ -50,8 +50,8 @@ find . -name deprecated.go -not -path './.*' | while read -r file; do
 done >"$tmp/aliases.sed"
 # tracing.Tracer is an alias of a type in another package. core/tracing/api_test.go checks that type.
 cat >>"$tmp/aliases.sed" <<EOF
-s#$module/core/tracing\\.Tracer#$module/internal/common/tracer.Tracer#g
-\\#^- \\./core/tracing\\.#s#\\([ *]\\)Tracer#\\1$module/internal/common/tracer.Tracer#g
+s#$module/core/tracing\\.Tracer#$module/internal/requests/tracer.Tracer#g
+\\#^- \\./core/tracing\\.#s#\\([ *]\\)Tracer#\\1$module/internal/requests/tracer.Tracer#g
 EOF
 
 "$tmp/apidiff" -m -w "$tmp/current" "$module"

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/errorname"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // maxForm is the size of a submitted form, in bytes. It fits a record of 1 MiB in URL encoding.
@@ -184,7 +184,9 @@ type refusal struct {
 	message string
 }
 
-func (r *refusal) Error() string { return errorname.Current(r.code.Message) + ": " + r.message }
+func (r *refusal) Error() string {
+	return protocol.WithCurrentErrorNames(r.code.Message) + ": " + r.message
+}
 func (r *refusal) Unwrap() error { return r.code }
 
 func (p *actionPage) failedWith(causes ...error) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/common/errorname"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
@@ -28,7 +28,7 @@ func functions(now func() time.Time, links openable) template.FuncMap {
 		"percent":    func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
 		"took":       tookText,
 		"visible":    visible,
-		"message":    func(s string) string { return visible(errorname.Current(s)) },
+		"message":    func(s string) string { return visible(protocol.WithCurrentErrorNames(s)) },
 		"link":       link,
 		"tabs":       links.tabs,
 		"may":        links.may,

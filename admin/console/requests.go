@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // requestPages builds the pages of request rates and of the supported APIs.
@@ -68,7 +68,7 @@ func (rp requestPages) apis(_ context.Context, r *http.Request) (any, error) {
 	for _, s := range rp.specs {
 		a := s.Advertised()
 		p.APIs = append(p.APIs, apiRow{
-			Key: s.Key, Name: apikey.Name(s.Key), Versions: versions(s.Min, s.Max), Advertised: versions(a.Min, a.Max),
+			Key: s.Key, Name: protocol.APIName(s.Key), Versions: versions(s.Min, s.Max), Advertised: versions(a.Min, a.Max),
 			Policy: s.BadRequest.String(), Who: strings.TrimSuffix(strings.ReplaceAll(s.Origin, modulePath, ""), "-fm"),
 			Total: totals[s.Key],
 		})

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/common/errorname"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
@@ -64,7 +64,7 @@ func (o *options) print(w io.Writer, output result) error {
 func Printable(text string) string { return escape.Text(text) }
 
 // printableMessage is [Printable] for text that may quote an error, and is no record.
-func printableMessage(text string) string { return Printable(errorname.Current(text)) }
+func printableMessage(text string) string { return Printable(protocol.WithCurrentErrorNames(text)) }
 
 // WriteJSON writes a value as indented JSON. Control and invisible characters are written as JSON
 // escapes, which does not change the decoded value.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/app/cli"
-	"github.com/iggykafka/gateway/internal/common/errorname"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Setup describes what to check. Checks whose fields are unset are skipped.
@@ -104,7 +104,7 @@ func (r Report) Healthy() bool {
 func (r Report) Text(w io.Writer) error {
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, f := range r {
-		fmt.Fprintf(columns, "%s\t%s\t%s\n", strings.ToUpper(string(f.Status)), f.Check, cli.Printable(errorname.Current(f.Text)))
+		fmt.Fprintf(columns, "%s\t%s\t%s\n", strings.ToUpper(string(f.Status)), f.Check, cli.Printable(protocol.WithCurrentErrorNames(f.Text)))
 		if f.Remedy != "" {
 			fmt.Fprintf(columns, "\t\t→ %s\n", cli.Printable(f.Remedy))
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // decision is what an authorizer has said to a request of a key.
@@ -47,7 +47,7 @@ func (d *decided) reportMissing(t *testing.T) {
 		switch kmsg.Key(spec.Key) {
 		case kmsg.DescribeACLs, kmsg.CreateACLs, kmsg.DeleteACLs: // see TestACLsOfAUserAgainstKafka
 			continue
-		case kmsg.Key(apikey.ImportRecords): // Kafka does not have it
+		case kmsg.Key(protocol.ImportRecordsKey): // Kafka does not have it
 			continue
 		}
 		for _, c := range spec.Checks {

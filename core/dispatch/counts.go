@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Count holds the totals for one API since the gateway started.
@@ -28,7 +28,7 @@ type Count struct {
 func (d *Dispatcher) Counts() []Count {
 	byName := make(map[string]*Count, len(d.routes))
 	for key := range d.routes {
-		name := apikey.Name(key)
+		name := protocol.APIName(key)
 		byName[name] = &Count{Key: key, Name: name}
 	}
 	each := func(from prometheus.Collector, add func(*Count, *dto.Metric)) {

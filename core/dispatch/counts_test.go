@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch/dispatchtest"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Counts sums over versions and error codes, for the APIs that were used.
@@ -39,7 +39,7 @@ func TestCounts(t *testing.T) {
 
 // Metrics and counts go by the name.
 func TestEachAPIOfAPluginHasItsOwnName(t *testing.T) {
-	require.Equal(t, "ImportRecords", apikey.Name(20000))
-	require.Equal(t, "Key20001", apikey.Name(20001))
-	require.Equal(t, "Key21000", apikey.Name(21000))
+	require.Equal(t, "ImportRecords", protocol.APIName(20000))
+	require.Equal(t, "Key20001", protocol.APIName(20001))
+	require.Equal(t, "Key21000", protocol.APIName(21000))
 }

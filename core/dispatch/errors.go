@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Reason classifies why a request closes its connection. It is used as a metric
@@ -51,7 +51,7 @@ func (e *Error) Error() string {
 	if e.Reason == BadHeader {
 		return e.Err.Error()
 	}
-	return fmt.Sprintf("%s (key %d) v%d: %v", apikey.Name(e.Key), e.Key, e.Version, e.Err)
+	return fmt.Sprintf("%s (key %d) v%d: %v", protocol.APIName(e.Key), e.Key, e.Version, e.Err)
 }
 
 // Unwrap returns the cause.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
@@ -77,7 +77,7 @@ type route struct {
 }
 
 func (m *metrics) route(e entry) *route {
-	name := apikey.Name(e.spec.Key)
+	name := protocol.APIName(e.spec.Key)
 	return &route{
 		entry:       e,
 		name:        name,

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/apikey"
 	"github.com/iggykafka/gateway/internal/common/replacement"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -148,7 +148,7 @@ func (probs problems) err() error {
 			lines = append(lines, x.text)
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("key %d (%s): %s", x.key, apikey.Name(x.key), x.text))
+		lines = append(lines, fmt.Sprintf("key %d (%s): %s", x.key, protocol.APIName(x.key), x.text))
 	}
 	return errors.New(strings.Join(lines, "\n  "))
 }

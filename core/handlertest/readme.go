@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // The sections of a README whose text is compared with the handler's Spec.
@@ -54,8 +54,8 @@ func Readme(t *testing.T, h handler.Handler, path string) {
 // checkReadme returns the first way in which text breaks the rules of [Readme].
 func checkReadme(spec handler.Spec, text string) error {
 	title, _, _ := strings.Cut(text, "\n")
-	name := apikey.Name(spec.Key)
-	if apikey.ForPlugins(spec.Key) {
+	name := protocol.APIName(spec.Key)
+	if protocol.IsPluginKey(spec.Key) {
 		name, _, _ = strings.Cut(strings.TrimPrefix(title, "# "), " (")
 	}
 	if want := fmt.Sprintf("# %s (%d)", name, spec.Key); title != want {

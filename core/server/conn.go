@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/common/connection"
 	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
@@ -82,7 +82,7 @@ func (c *conn) begin() {
 	}
 	c.setCallerAddress()
 	c.nextCaller = &c.caller
-	numbered := connection.With(c.s.base, connection.Number(c.s.accepted.Add(1)))
+	numbered := requests.WithConnection(c.s.base, requests.Connection(c.s.accepted.Add(1)))
 	c.ctx, c.cancel = context.WithCancel(cause.WithNotes(numbered))
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)
 	c.watch.timer.Stop()

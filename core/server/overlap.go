@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/common/sharedsync"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // Read-ahead and overlap
@@ -165,7 +165,7 @@ func (c *conn) makeRoom(t *turn) error {
 // limitOverlap waits until t may be one more request in progress.
 func (c *conn) limitOverlap(t *turn) error {
 	if c.pipeline.last().more {
-		if err := c.pipeline.shrink(sharedsync.MaxOverlap(t.size) - 1); err != nil {
+		if err := c.pipeline.shrink(requests.MaxSharedSyncOverlap(t.size) - 1); err != nil {
 			return err
 		}
 		if t.extra = len(c.pipeline) >= handler.MaxOverlap && c.s.extraSlots.TryAcquire(1); t.extra {
@@ -179,9 +179,9 @@ func (c *conn) limitOverlap(t *turn) error {
 // It keeps the memory for which they are not charged to an eighth of the budget.
 func extraSlots(cfg Config) int64 { return cfg.MemoryBudget / 8 / freeMemory }
 
-var _ sharedsync.Overlap = (*turn)(nil)
+var _ requests.SharedSyncOverlap = (*turn)(nil)
 
-// AllowMore implements sharedsync.Overlap.
+// AllowMore implements requests.SharedSyncOverlap.
 func (t *turn) AllowMore() { t.more = true }
 
 // Yield implements handler.Overlap.

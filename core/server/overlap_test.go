@@ -15,7 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch/dispatchtest"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/sharedsync"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // gated is a Produce handler whose requests yield, and end when the test says so. They are
@@ -49,7 +49,7 @@ func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request)
 	g.mu.Unlock()
 	time.Sleep(g.checks)
 	if g.more {
-		call.Overlap.(sharedsync.Overlap).AllowMore()
+		call.Overlap.(requests.SharedSyncOverlap).AllowMore()
 	}
 	if call.Overlap != nil {
 		call.Overlap.Yield([]uint64{number})

@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/requests/outcome"
 )
 
 // AuditCreation records the automatic creation of a topic, unless its error code shows that it

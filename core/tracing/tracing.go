@@ -10,7 +10,7 @@ package tracing
 import (
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/iggykafka/gateway/internal/common/tracer"
+	"github.com/iggykafka/gateway/internal/requests/tracer"
 )
 
 // Tracer begins spans with its method Start. Where there is no tracing there is a nil *Tracer, which

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/common/budget"
+	"github.com/iggykafka/gateway/internal/requests/budget"
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a

@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/common/budget"
+	"github.com/iggykafka/gateway/internal/requests/budget"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 

@@ -24,8 +24,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/groups/groupview"
+	"github.com/iggykafka/gateway/internal/requests/budget"
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a

@@ -14,14 +14,14 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
-	"github.com/iggykafka/gateway/internal/common/connection"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // sendOn sends a batch of one producer, and returns its error or the one that closes the connection.
-func sendOn(h handler.Handler, on connection.Number, epoch int16, sequence int32) error {
+func sendOn(h handler.Handler, on requests.Connection, epoch int16, sequence int32) error {
 	b := recordtest.Values("v")
 	b.ProducerID, b.ProducerEpoch, b.BaseSequence = 7, epoch, sequence
-	resp, err := h.Handle(connection.With(context.Background(), on), handler.Call{}, request(9, -1, topic("stamped", part(0, b.Bytes()))))
+	resp, err := h.Handle(requests.WithConnection(context.Background(), on), handler.Call{}, request(9, -1, topic("stamped", part(0, b.Bytes()))))
 	if err != nil {
 		return err
 	}

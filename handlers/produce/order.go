@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/connection"
 	"github.com/iggykafka/gateway/internal/health/problem"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // Producer ordering
@@ -188,7 +188,7 @@ func (o order) recordResults(ctx context.Context, batches []sentBatch, resp *kms
 			if p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && o.postpone(b) {
 				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr(problem.AwaitsEarlierBatch)
 			}
-			if !o.recordResult(b, p.ErrorCode, connection.Of(ctx)) {
+			if !o.recordResult(b, p.ErrorCode, requests.ConnectionOf(ctx)) {
 				// handler.Refusal is unrelated to the table. It makes the server log the error at
 				// debug level only.
 				err = &handler.Refusal{Err: errTooManyRefusals}
@@ -224,7 +224,7 @@ func (o order) postpone(b *sentBatch) (postponed bool) {
 
 // recordResult records a batch's error code in the table. It returns false if the batch will be
 // sent again, in this epoch or the next, and the table has no space to remember that.
-func (o order) recordResult(b *sentBatch, code int16, on connection.Number) bool {
+func (o order) recordResult(b *sentBatch, code int16, on requests.Connection) bool {
 	recorded := o.refusals.update(b.key, func(f *failedBatches) {
 		switch {
 		case code == 0:
@@ -300,7 +300,7 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
 			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
 		if anyRefusals && slices.ContainsFunc(scopes, func(scope uint64) bool {
-			return o.refusals.get(keyIn(scope)).rejected.rulesOut(e.batch.ProducerEpoch, connection.Of(ctx))
+			return o.refusals.get(keyIn(scope)).rejected.rulesOut(e.batch.ProducerEpoch, requests.ConnectionOf(ctx))
 		}) {
 			return &handler.Refusal{Err: errSuperseded}
 		}

@@ -35,8 +35,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/budget"
-	"github.com/iggykafka/gateway/internal/common/sharedsync"
+	"github.com/iggykafka/gateway/internal/requests"
+	"github.com/iggykafka/gateway/internal/requests/budget"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
@@ -88,7 +88,7 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 	concurrency := backend.ConcurrencyOf(store)
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
-			if overlap, ok := call.Overlap.(sharedsync.Overlap); ok && concurrency.SharedSyncs {
+			if overlap, ok := call.Overlap.(requests.SharedSyncOverlap); ok && concurrency.SharedSyncs {
 				overlap.AllowMore()
 			}
 			return next.Handle(ctx, call, req)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/common/connection"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // This file holds the refusals table, which remembers the batches of idempotent producers that
@@ -67,11 +67,11 @@ func (r refusal) exists() bool { return !r.at.IsZero() }
 // rejection is a permanent failure, and the newest connection that has had one in that epoch.
 type rejection struct {
 	refusal
-	on connection.Number
+	on requests.Connection
 }
 
 // rulesOut reports whether a batch may have been sent before the rejected one.
-func (r rejection) rulesOut(epoch int16, on connection.Number) bool {
+func (r rejection) rulesOut(epoch int16, on requests.Connection) bool {
 	return epoch == r.epoch && 0 < on && on < r.on
 }
 
@@ -118,7 +118,7 @@ func (f *failedBatches) markStored(s span) {
 }
 
 // markRejected records that the batch s got a non-retriable error on a connection.
-func (f *failedBatches) markRejected(s span, on connection.Number, now time.Time) {
+func (f *failedBatches) markRejected(s span, on requests.Connection, now time.Time) {
 	if on > 0 && (s.epoch > f.rejected.epoch || s.epoch == f.rejected.epoch && on >= f.rejected.on) {
 		f.rejected = rejection{refusal{s, now}, on}
 	}

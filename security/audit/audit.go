@@ -21,7 +21,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Audit implements security.Audit with a logger.
@@ -87,14 +87,14 @@ func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, rea
 
 // Denied implements security.Audit.
 func (a *Audit) Denied(who security.Requester, api kmsg.Key, op kmsg.ACLOperation, resource security.Resource) {
-	a.deniedOperations.WithLabelValues(apikey.Name(api.Int16())).Inc()
+	a.deniedOperations.WithLabelValues(protocol.APIName(api.Int16())).Inc()
 	fields, ok := a.denied.allow(who.Host)
 	if !ok {
 		return
 	}
 	a.log.Info("an operation was denied", append(fields,
 		clientText("principal", who.Principal.String()), zap.Stringer("operation", op),
-		zap.Stringer("resource_type", resource.Type), clientText("resource", resource.Name), zap.String("api", apikey.Name(api.Int16())),
+		zap.Stringer("resource_type", resource.Type), clientText("resource", resource.Name), zap.String("api", protocol.APIName(api.Int16())),
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 
@@ -122,7 +122,7 @@ func (a *Audit) Changed(who security.Requester, api kmsg.Key, c security.Change)
 		}
 	}
 	a.log.Info("a change was requested", append(fields,
-		clientText("principal", who.Principal.String()), zap.String("api", apikey.Name(api.Int16())),
+		clientText("principal", who.Principal.String()), zap.String("api", protocol.APIName(api.Int16())),
 		zap.String("resource_type", c.ResourceType), clientText("resource", c.Resource), list("details", c.Details, sanitize),
 		zap.String("outcome", string(c.Outcome)), list("errors", c.Errors, func(code int16) string { return kerr.TypedErrorForCode(code).Message }),
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)

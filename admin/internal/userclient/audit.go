@@ -11,7 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/requests/outcome"
 )
 
 // maxDetails is how many partitions one line of the audit log lists.

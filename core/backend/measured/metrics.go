@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/tracer"
+	"github.com/iggykafka/gateway/internal/requests/tracer"
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 

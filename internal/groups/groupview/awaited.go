@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // This file lets a client learn which members a rebalance waits for, and for how long.
@@ -42,7 +42,7 @@ func AskForAwaited(req *kmsg.ConsumerGroupDescribeRequest) {
 
 // AsksForAwaited reports whether a request asks for the members.
 func AsksForAwaited(req *kmsg.ConsumerGroupDescribeRequest) bool {
-	_, found := tagged.Field(&req.UnknownTags, awaitedTag)
+	_, found := protocol.TaggedField(&req.UnknownTags, awaitedTag)
 	return found
 }
 
@@ -55,7 +55,7 @@ func (m Awaited) AddTo(g *kmsg.ConsumerGroupDescribeResponseGroup) int {
 
 // AwaitedIn returns the members in a group of a response. It has none if the server does not report them.
 func AwaitedIn(g *kmsg.ConsumerGroupDescribeResponseGroup) (m Awaited) {
-	if value, _ := tagged.Field(&g.UnknownTags, awaitedTag); json.Unmarshal(value, &m) != nil {
+	if value, _ := protocol.TaggedField(&g.UnknownTags, awaitedTag); json.Unmarshal(value, &m) != nil {
 		return nil
 	}
 	return m

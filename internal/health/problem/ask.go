@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // tag is the tagged field of DescribeCluster that asks for a gateway's problems, and that has them
@@ -16,7 +16,7 @@ const tag = 20001
 
 // Asked reports whether a request comes from [Ask].
 func Asked(req *kmsg.DescribeClusterRequest) bool {
-	_, found := tagged.Field(&req.UnknownTags, tag)
+	_, found := protocol.TaggedField(&req.UnknownTags, tag)
 	return found
 }
 
@@ -36,7 +36,7 @@ func Ask(ctx context.Context, broker kmsg.Requestor) (problems []Problem, listed
 	if err != nil {
 		return nil, false, err
 	}
-	value, found := tagged.Field(&resp.UnknownTags, tag)
+	value, found := protocol.TaggedField(&resp.UnknownTags, tag)
 	if !found {
 		return nil, false, kerr.ErrorForCode(resp.ErrorCode)
 	}

@@ -3,7 +3,7 @@ package problem
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // This file lets a client learn which partitions have records that cannot be read. Such a
@@ -21,6 +21,6 @@ func MarkDamage(tags *kmsg.Tags) { tags.Set(damageTag, []byte{0}) }
 
 // DamageMarked reports whether the field is present.
 func DamageMarked(tags *kmsg.Tags) bool {
-	_, found := tagged.Field(tags, damageTag)
+	_, found := protocol.TaggedField(tags, damageTag)
 	return found
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // CredentialPolicy says whom a gateway gives its users' credentials, and what it tells them beside those.
@@ -55,7 +55,7 @@ func AskForExport(req *kmsg.DescribeUserSCRAMCredentialsRequest) { req.UnknownTa
 
 // AsksForExport reports whether a request for all users has been through [AskForExport].
 func AsksForExport(req *kmsg.DescribeUserSCRAMCredentialsRequest) bool {
-	_, asks := tagged.Field(&req.UnknownTags, exportTag)
+	_, asks := protocol.TaggedField(&req.UnknownTags, exportTag)
 	return asks && len(req.Users) == 0
 }
 
@@ -69,7 +69,7 @@ func (e Export) AddTo(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (size int
 
 // ExportOf returns the export in a response.
 func ExportOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (e Export, _ error) {
-	value, exists := tagged.Field(&resp.UnknownTags, exportTag)
+	value, exists := protocol.TaggedField(&resp.UnknownTags, exportTag)
 	if !exists {
 		return Export{Refusal: "only a gateway of a release after 0.5.0 does"}, nil
 	}

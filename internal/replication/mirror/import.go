@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // ImportKey is the API key of [ImportRequest].
-const ImportKey = apikey.ImportRecords
+const ImportKey = protocol.ImportRecordsKey
 
 // ImportRequest appends batches to mirrors, and moves their log start offsets. It has one version,
 // which is not flexible. The fields are encoded in their order, as Kafka's types.

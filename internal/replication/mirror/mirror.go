@@ -8,7 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // SourceConfig is the topic config that makes a new topic a mirror.
@@ -67,7 +67,7 @@ func Mark(tags *kmsg.Tags, source string) {
 
 // Marked returns the source that [Mark] has set, or "".
 func Marked(tags *kmsg.Tags) (source string) {
-	value, _ := tagged.Field(tags, sourceTag)
+	value, _ := protocol.TaggedField(tags, sourceTag)
 	return string(value)
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // State says whether a replica follows its source.
@@ -132,7 +132,7 @@ const tag = 20000
 
 // Asked reports whether a request comes from [Ask].
 func Asked(req *kmsg.DescribeClusterRequest) bool {
-	_, found := tagged.Field(&req.UnknownTags, tag)
+	_, found := protocol.TaggedField(&req.UnknownTags, tag)
 	return found
 }
 
@@ -151,7 +151,7 @@ func Ask(ctx context.Context, cluster kmsg.Requestor) (s *Status, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if value, found := tagged.Field(&resp.UnknownTags, tag); found {
+	if value, found := protocol.TaggedField(&resp.UnknownTags, tag); found {
 		err = json.Unmarshal(value, &s)
 		return s, err
 	}

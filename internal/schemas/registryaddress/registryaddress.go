@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/util/tagged"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 const tag = 20002
@@ -34,7 +34,7 @@ type Source func() string
 
 // Answer adds the URL to a response, if the request asks for it. s may be nil.
 func (s Source) Answer(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	if _, asked := tagged.Field(&req.UnknownTags, tag); asked && s != nil {
+	if _, asked := protocol.TaggedField(&req.UnknownTags, tag); asked && s != nil {
 		resp.UnknownTags.Set(tag, []byte(s()))
 	}
 }
@@ -54,7 +54,7 @@ func Ask(ctx context.Context, broker kmsg.Requestor, host string) (_ *url.URL, d
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, "", err
 	}
-	value, _ := tagged.Field(&resp.UnknownTags, tag)
+	value, _ := protocol.TaggedField(&resp.UnknownTags, tag)
 	bound, err := url.Parse(string(value))
 	if err != nil || bound.Port() == "" {
 		return nil, "", ErrNone

@@ -82,7 +82,7 @@ var forbidden = []struct {
 	{"coordinator", []string{modulePath, modulePath + "/app/...", modulePath + "/core/...", modulePath + "/security/...", modulePath + "/handlers/...", "github.com/twmb/franz-go/...", "net", "net/..."},
 		"the coordinator knows values alone"},
 	{"core", []string{modulePath + "/core/tracing"},
-		"its exporter links gRPC into every test above; use internal/common/tracer"},
+		"its exporter links gRPC into every test above; use internal/requests/tracer"},
 	{"core", features, featuresAreOnTop},
 	{"coordinator", features, featuresAreOnTop},
 	{"security", features, featuresAreOnTop},
