@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/httpserver"
+	"github.com/iggykafka/gateway/internal/program/httpserver"
 )
 
 var errNoPasswords = errors.New("admin.basic_auth: the gateway accepts no passwords; offer PLAIN or a SCRAM mechanism in sasl.mechanisms, and on a SASL listener if there is one")

@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/iggykafka/gateway/internal/common/httpserver"
+	"github.com/iggykafka/gateway/internal/program/httpserver"
 )
 
 // Endpoint is the socket and the HTTP server behind a [Listener]. A program that replaces its fx

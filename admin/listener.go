@@ -17,7 +17,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/common/httpserver"
+	"github.com/iggykafka/gateway/internal/program/httpserver"
 	"github.com/iggykafka/gateway/internal/util/gate"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"

@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"github.com/iggykafka/gateway/internal/common/httpserver"
+	"github.com/iggykafka/gateway/internal/program/httpserver"
 )
 
 // protect wraps all routes with security headers, request checks and panic recovery.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/devmode"
 	"github.com/iggykafka/gateway/internal/configs/config"
+	"github.com/iggykafka/gateway/internal/program/devmode"
 )
 
 // This file implements the key "dev". It changes only keys that the user has not set, which are

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/core/pluginconfig"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/devmode"
+	"github.com/iggykafka/gateway/internal/program/devmode"
 )
 
 func TestDevChangesOnlyDefaults(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
-	"github.com/iggykafka/gateway/internal/common/pod"
 	"github.com/iggykafka/gateway/internal/configs/config"
+	"github.com/iggykafka/gateway/internal/program/pod"
 	"github.com/iggykafka/gateway/internal/standby/relay"
 )
 

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/program/release"
 )
 
 // version is set by release builds:

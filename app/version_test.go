@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/program/release"
 )
 
 func TestVersionNamesGatewayAndCustomBinary(t *testing.T) {

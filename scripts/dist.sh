@@ -9,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
 
-latest=$(sed -n 's/^const Latest = "\(.*\)"$/\1/p' internal/common/release/release.go)
+latest=$(sed -n 's/^const Latest = "\(.*\)"$/\1/p' internal/program/release/release.go)
 version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo "$latest+g$(git describe --always --dirty --exclude '*')")}
 version=${version#v}
 if [[ ! $version =~ ^[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.+-]+)?$ ]]; then

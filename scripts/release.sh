@@ -32,7 +32,7 @@ else
 	prerelease=false
 	entry=$version
 	help='see "Recording a release" in internal/storage/format/README.md'
-	grep -qxF "const Latest = \"$version\"" internal/common/release/release.go || fail "this source is not release $version; $help"
+	grep -qxF "const Latest = \"$version\"" internal/program/release/release.go || fail "this source is not release $version; $help"
 	[ -z "$(notes Unreleased)" ] || fail "this source is newer than release $version, because the changelog has unreleased changes; $help"
 	commit=$(notes "$version" | sed -n 's/^Commit \([0-9a-f]*\)\.$/\1/p')
 	[ -n "$commit" ] || fail "the changelog names no commit for release $version; $help"

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/pod"
+	"github.com/iggykafka/gateway/internal/program/pod"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/common/httpserver"
+	"github.com/iggykafka/gateway/internal/program/httpserver"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 

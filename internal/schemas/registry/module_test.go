@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/iggykafka/gateway/internal/common/devmode"
+	"github.com/iggykafka/gateway/internal/program/devmode"
 	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
 	"github.com/iggykafka/gateway/internal/util/network"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/program/release"
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/program/release"
 )
 
 const releaseScript = "GITHUB_REPOSITORY=Example/gateway GH_TOKEN=secret scripts/release.sh "
@@ -16,7 +16,7 @@ const releaseScript = "GITHUB_REPOSITORY=Example/gateway GH_TOKEN=secret scripts
 const latestEntry = "## " + release.Latest + "\nCommit abc123.\n[Page](README.md#install)\n"
 
 func newRelease(t *testing.T) checkout {
-	c := newCheckout(t, "scripts/release.sh", "internal/common/release/release.go", "deploy/helm/kafka-gateway/values.yaml")
+	c := newCheckout(t, "scripts/release.sh", "internal/program/release/release.go", "deploy/helm/kafka-gateway/values.yaml")
 	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n")
 	c.write("internal/test/compat/testdata/abc123/api.gz", "")
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
@@ -62,7 +62,7 @@ func TestPrereleaseIsNotTheLatest(t *testing.T) {
 
 func TestPatchOfAnOlderReleaseIsNotTheLatest(t *testing.T) {
 	c := newRelease(t)
-	c.write("internal/common/release/release.go", `const Latest = "1.9.1"`)
+	c.write("internal/program/release/release.go", `const Latest = "1.9.1"`)
 	c.write("CHANGELOG.md", "## 1.9.1\nCommit abc123.\n")
 	c.write("../published", "v1.10.0\nv1.9.0\n")
 	calls := c.publish("1.9.1")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/program/release"
 )
 
 // route is one method of one path.
