@@ -13,11 +13,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 	"github.com/iggykafka/gateway/internal/replication/replica"
 	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
-	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
 // Options provides the dependencies of a gateway's modules: their configuration sections, the

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/configs/config"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 )
 
 // inspect obtains values that the modules provide, without running the gateway. It builds their fx

@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/internal/util/wiring"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 // Several gateways that use the same Iggy streams should have the same configuration. This file

@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/chain"
-	"github.com/iggykafka/gateway/internal/util/wiring"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 var validName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)

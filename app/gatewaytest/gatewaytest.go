@@ -29,9 +29,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 	"github.com/iggykafka/gateway/internal/schemas/registry"
-	"github.com/iggykafka/gateway/internal/util/chain"
-	"github.com/iggykafka/gateway/internal/util/wiring"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 )

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/util/chain"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 )
 
 // Candidate is a coordinator that groups.coordinator may name.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
 )
 
 // This file wraps each API's handler in two kinds of middleware. A request first passes through the

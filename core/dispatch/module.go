@@ -10,10 +10,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/health/problem"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/replacement"
 	"github.com/iggykafka/gateway/internal/requests/tracer"
-	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // This file wires the package into the gateway with fx, the dependency injection framework. Other

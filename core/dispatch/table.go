@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/replacement"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/replacement"
 	"github.com/iggykafka/gateway/internal/protocol"
-	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // Middleware wraps the handler of every API, for cross-cutting concerns such as

@@ -6,7 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 )
 
 // Out adds a mechanism to those that sasl.mechanisms can select.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 

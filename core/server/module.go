@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/health/problem"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 	"github.com/iggykafka/gateway/internal/standby/relay"
-	"github.com/iggykafka/gateway/internal/util/choice"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 

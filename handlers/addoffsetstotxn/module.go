@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/optional"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 )
 
 // Module adds the handler to the gateway.

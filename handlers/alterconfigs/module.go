@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/util/optional"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 )
 
 // Module serves AlterConfigs.

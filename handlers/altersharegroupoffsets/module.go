@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
-	"github.com/iggykafka/gateway/internal/util/optional"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 )
 
 // Module adds the handler to the gateway. The API is not advertised if share groups are off.

@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
-	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module serves ApiVersions. The parameter imports reports whether the gateway serves

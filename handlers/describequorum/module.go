@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
-	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module adds the handler to the gateway.

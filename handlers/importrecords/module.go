@@ -10,12 +10,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 	"github.com/iggykafka/gateway/internal/replication/importguard"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/storage"
-	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 type params struct {

@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/share"
-	"github.com/iggykafka/gateway/internal/util/optional"
+	"github.com/iggykafka/gateway/internal/plugins/optional"
 )
 
 // Module adds the handler to the gateway. ApiVersions omits the API if share groups are off.

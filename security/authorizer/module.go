@@ -5,8 +5,8 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
-	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Out adds an authorizer to those that authorization.authorizer can select.

@@ -4,7 +4,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/sasl"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 	"github.com/iggykafka/gateway/security/scram"
 )
 

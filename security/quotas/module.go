@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 )
 
 // Candidate is a quota manager that the setting quotas.keeper (Config.Keeper)

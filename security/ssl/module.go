@@ -7,7 +7,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 )
 
 // Module adds SSL and SASL_SSL to the protocols that listeners can use. It

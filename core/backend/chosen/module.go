@@ -12,10 +12,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/internal/health/problem"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/choice"
 	"github.com/iggykafka/gateway/internal/requests/tracer"
 	"github.com/iggykafka/gateway/internal/storage"
-	"github.com/iggykafka/gateway/internal/util/chain"
-	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Candidate is an additional backend that storage.backend may name.

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
 	"github.com/iggykafka/gateway/internal/scaleout"
-	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/downtime"
 )
 

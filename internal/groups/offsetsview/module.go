@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
 )
 
 // Module adds the view outside the decorators of the chosen backend, so that they see only stored topics.

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/replacement"
-	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/replacement"
 )
 
 // bypassed lists the code around or in place of Fetch that has not opted in to share groups. It

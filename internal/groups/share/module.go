@@ -8,11 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
+	"github.com/iggykafka/gateway/internal/plugins/replacement"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
-	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // Module provides the *Service, also as coordinator.SharePartitions. Both are nil if share groups

@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/plugins/chain"
 )
 
 // BuiltinProduce marks a gateway that has the Produce handler's own module.
