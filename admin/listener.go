@@ -18,9 +18,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/program/httpserver"
-	"github.com/iggykafka/gateway/internal/util/gate"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -38,7 +38,7 @@ type Listener struct {
 	cfg  Config
 	log  *zap.Logger
 	mux  *http.ServeMux
-	gate gate.Gate
+	gate tasks.Gate
 	// Module sets these. Each is nil if it is not configured.
 	tls     *tls.Config
 	auth    *basicAuth

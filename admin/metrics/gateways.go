@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/util/gate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // scaleOut reports this gateway's role among several. As in Kafka, only the controller
@@ -16,13 +16,13 @@ type scaleOut struct {
 	descriptions
 	gateways backend.Gateways
 	store    store
-	running  *gate.Gate
+	running  *tasks.Gate
 	moves    leaders.Moves
 
 	controller, members, led, leaderless, moved *prometheus.Desc
 }
 
-func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
+func newScaleOut(g backend.Gateways, s store, running *tasks.Gate) *scaleOut {
 	m := &scaleOut{gateways: g, store: s, running: running}
 	m.controller = m.declare("scale_out_controller", "1 on the controller, 0 on the other gateways. Present with scale_out.enabled.")
 	m.members = m.declare("scale_out_gateways", "Active gateways that accept clients. Only the controller reports it.")

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/iggykafka/gateway/internal/util/gate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // storeTimeout limits one scan of the store, because an Iggy server may be slow.
@@ -24,7 +24,7 @@ type stored struct {
 	shares shares
 	live   liveGroups
 	config Config
-	gate   gate.Gate
+	gate   tasks.Gate
 
 	mu     sync.Mutex
 	last   found

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/iggykafka/gateway/internal/topics/traffic"
-	"github.com/iggykafka/gateway/internal/util/gate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // topicTraffic collects the traffic of the busiest topics, while the store is running.
@@ -16,12 +16,12 @@ type topicTraffic struct {
 	descriptions
 	meter     *traffic.Meter
 	maxTopics int
-	gate      *gate.Gate
+	gate      *tasks.Gate
 
 	records, bytes, omitted *prometheus.Desc
 }
 
-func newTopicTraffic(m *traffic.Meter, maxTopics int, g *gate.Gate) *topicTraffic {
+func newTopicTraffic(m *traffic.Meter, maxTopics int, g *tasks.Gate) *topicTraffic {
 	t := &topicTraffic{meter: m, maxTopics: maxTopics, gate: g}
 	t.records = t.declare("topic_records_total",
 		"Records that this gateway has accepted from clients (in) or sent to them (out), by topic and direction.", "topic", "direction")

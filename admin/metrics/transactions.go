@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/unstable"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/util/gate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // transactions reports the transaction coordinator's state and the lag of the last stable
@@ -19,12 +19,12 @@ type transactions struct {
 	coordinator transaction.Describer
 	topics      backend.Topics
 	// running is open between the start and the stop of the store.
-	running *gate.Gate
+	running *tasks.Gate
 
 	ids, open, oldest, lag, expired *prometheus.Desc
 }
 
-func newTransactions(c transaction.Describer, topics backend.Topics, running *gate.Gate) *transactions {
+func newTransactions(c transaction.Describer, topics backend.Topics, running *tasks.Gate) *transactions {
 	t := &transactions{coordinator: c, topics: topics, running: running}
 	t.ids = t.declare("transactional_ids", "Transactional IDs, by state.", "state")
 	t.open = t.declare("transactions_open", "Transactions that have begun and are not complete.")

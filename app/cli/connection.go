@@ -24,7 +24,6 @@ import (
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
-	"github.com/iggykafka/gateway/internal/util/redial"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/ssl"
 )
@@ -121,7 +120,7 @@ func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kg
 }
 
 func (a *connectionAttempt) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
-	return redial.IfRefused(a.dialOnce)(ctx, protocol, a.shortcut.resolve(address))
+	return network.RedialIfRefused(a.dialOnce)(ctx, protocol, a.shortcut.resolve(address))
 }
 
 func (a *connectionAttempt) dialOnce(ctx context.Context, protocol, address string) (net.Conn, error) {

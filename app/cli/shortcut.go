@@ -12,7 +12,6 @@ import (
 
 	"github.com/iggykafka/gateway/internal/health/clusterhealth"
 	"github.com/iggykafka/gateway/internal/util/network"
-	"github.com/iggykafka/gateway/internal/util/redial"
 )
 
 // shortcut keeps a command that runs beside a single gateway at its bootstrap address. In a
@@ -54,7 +53,7 @@ func (s *shortcut) warnings(ctx context.Context) (findings []clusterhealth.Findi
 	dialer := net.Dialer{Timeout: time.Second}
 	for key := range s.seeds.Range {
 		advertised := key.(string)
-		if conn, err := redial.IfRefused(dialer.DialContext)(ctx, "tcp", advertised); err == nil {
+		if conn, err := network.RedialIfRefused(dialer.DialContext)(ctx, "tcp", advertised); err == nil {
 			_ = conn.Close() // nothing was written
 			continue
 		}

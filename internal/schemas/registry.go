@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/iggykafka/gateway/internal/util/redial"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Limits on one schema together with the schemas that it refers to.
@@ -44,7 +44,7 @@ func Open(s Settings) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: redial.IfRefused(new(net.Dialer).DialContext), IdleConnTimeout: time.Minute}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: network.RedialIfRefused(new(net.Dialer).DialContext), IdleConnTimeout: time.Minute}
 	if transport.TLSClientConfig, err = s.tls(); err != nil {
 		return nil, err
 	}

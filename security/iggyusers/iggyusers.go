@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/backoff"
-	"github.com/iggykafka/gateway/internal/util/passwordcache"
 	"github.com/iggykafka/gateway/internal/util/tasks"
+	"github.com/iggykafka/gateway/security/internal/passwordcache"
 	"github.com/iggykafka/gateway/security/plain"
 )
 

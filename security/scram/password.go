@@ -6,7 +6,7 @@ import (
 	"crypto/subtle"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/passwordcache"
+	"github.com/iggykafka/gateway/security/internal/passwordcache"
 )
 
 // Passwords checks plaintext passwords, as PLAIN sends them, against SCRAM

@@ -19,7 +19,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -130,7 +129,7 @@ func (e *environment) partitionDeps(held fence.Lease, meta *metastore.Store, top
 
 func (e *environment) leaseLost() bool {
 	lost := e.lost.Load()
-	return lost != nil && notify.Closed(*lost)
+	return lost != nil && tasks.Closed(*lost)
 }
 
 // openAsHolder checks a journal that this gateway has acquired, and stores the gateway's settings

@@ -18,10 +18,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // gateway is the life of a store among several active gateways. It joins as a member, and stands
@@ -152,8 +152,8 @@ func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
 
 // fail gives the leases up. The program then closes the store.
 func (g *gateway) fail(cause error) {
-	explained := g.alive.Err() != nil || notify.Closed(g.member.Journal().Lost())
-	if !explained && notify.Closed(g.announced) { // before that, Start or Announce returns it
+	explained := g.alive.Err() != nil || tasks.Closed(g.member.Journal().Lost())
+	if !explained && tasks.Closed(g.announced) { // before that, Start or Announce returns it
 		g.log.Error("the gateway cannot continue", zap.Error(cause))
 	}
 	g.lose(cause)
@@ -317,7 +317,7 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 // Leave implements scaleout.Roles.
 func (g *gateway) Leave(ctx context.Context) error {
 	g.leaving.Store(true)
-	if !notify.Closed(g.announced) {
+	if !tasks.Closed(g.announced) {
 		return nil
 	}
 	ctx, cancel := g.whileAlive(ctx)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/iggykafka/gateway/internal/util/redial"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
@@ -138,11 +138,11 @@ func handshake(ctx context.Context, u *url.URL, config *tls.Config) ([][]*x509.C
 	var err error
 	if u.Scheme == "tls" {
 		var conn net.Conn
-		if conn, err = redial.IfRefused((&tls.Dialer{Config: config}).DialContext)(ctx, "tcp", u.Host); err == nil {
+		if conn, err = network.RedialIfRefused((&tls.Dialer{Config: config}).DialContext)(ctx, "tcp", u.Host); err == nil {
 			_ = conn.Close()
 		}
 	} else { // only an HTTP client finds the way through a proxy; "OPTIONS *" asks for nothing
-		transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: redial.IfRefused(new(net.Dialer).DialContext), TLSClientConfig: config, DisableKeepAlives: true}
+		transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: network.RedialIfRefused(new(net.Dialer).DialContext), TLSClientConfig: config, DisableKeepAlives: true}
 		defer transport.CloseIdleConnections()
 		request := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: u.Scheme, Host: u.Host, Opaque: "*"}, Header: http.Header{}}
 		var response *http.Response

@@ -1,4 +1,5 @@
-// Package network lets a simulation replace the operating system's TCP, and recognizes local hosts.
+// Package network dials and listens. It lets a simulation replace the operating system's TCP, repeats
+// refused connections, and recognizes local hosts.
 package network
 
 import (

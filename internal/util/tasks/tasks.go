@@ -1,4 +1,4 @@
-// Package tasks runs background goroutines, and ends them together.
+// Package tasks runs background goroutines, wakes them, and ends them together.
 package tasks
 
 import (

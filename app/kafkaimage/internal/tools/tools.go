@@ -17,8 +17,8 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
-	"github.com/iggykafka/gateway/internal/util/redial"
 )
 
 // tool is one of Kafka's tools.
@@ -163,7 +163,7 @@ const (
 
 func (c *call) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	opts = append(opts, kgo.Dialer(redial.IfRefused(dialer.DialContext)))
+	opts = append(opts, kgo.Dialer(network.RedialIfRefused(dialer.DialContext)))
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.seeds...), kgo.ClientID(c.flags.Name()), kgo.MetadataMinAge(retryDelay))...)
 }
 

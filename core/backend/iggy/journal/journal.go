@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -79,7 +78,7 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 	h.refused = j.queue.noteRefusal
 	go j.run(running)
 	if opts.Standby { // the loop may be waiting for the server when the lease expires
-		go tasks.Every(running, opts.LeaseTime/25, func() bool { return !notify.Closed(j.done) && !j.expired() })
+		go tasks.Every(running, opts.LeaseTime/25, func() bool { return !tasks.Closed(j.done) && !j.expired() })
 	}
 	return j, nil
 }

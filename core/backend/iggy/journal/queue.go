@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -112,7 +112,7 @@ func (q *commitQueue) notify() {
 func (q *commitQueue) abandon(c *commit, cause error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if notify.Closed(c.done) {
+	if tasks.Closed(c.done) {
 		return c.err
 	}
 	if c.taken {
@@ -219,7 +219,7 @@ func (q *commitQueue) stallError() error {
 func (q *commitQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !notify.Closed(q.closing) {
+	if !tasks.Closed(q.closing) {
 		close(q.closing)
 		q.ended = cmp.Or(q.ended, errClosed)
 	}
@@ -242,7 +242,7 @@ func (q *commitQueue) lose(cause error) {
 	close(q.lost)
 }
 
-func (q *commitQueue) isLost() bool { return notify.Closed(q.lost) }
+func (q *commitQueue) isLost() bool { return tasks.Closed(q.lost) }
 
 // err returns why commits are rejected for good, or nil.
 func (q *commitQueue) err() error {

@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // errResync makes a standby read the journal from the start.
@@ -34,7 +34,7 @@ type Deployment interface {
 type Follower struct {
 	last     atomic.Pointer[sighting]
 	polled   atomic.Pointer[time.Time]
-	replaced notify.Signal
+	replaced tasks.Signal
 }
 
 // sighting is a successful poll of the journal.

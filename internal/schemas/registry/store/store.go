@@ -26,7 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/util/backoff"
-	"github.com/iggykafka/gateway/internal/util/gate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // TopicName is the topic in which Confluent's registry and Karapace keep their schemas too.
@@ -69,7 +69,7 @@ type Store struct {
 	logger *zap.Logger
 
 	// open admits the calls that use the log, until Close.
-	open   gate.Gate
+	open   tasks.Gate
 	closed atomic.Bool
 
 	current atomic.Pointer[replayed]

@@ -5,9 +5,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 
 // feed is the part of the journal that members cache, and its latest commits.
 type feed struct {
-	grown notify.Signal
+	grown tasks.Signal
 
 	mu       sync.Mutex
 	content  *pairs.Map

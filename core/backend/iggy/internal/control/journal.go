@@ -8,9 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // amend is Journal.Amend for a decision that can fail. After an error of the journal, decide may
@@ -32,7 +32,7 @@ func amend(ctx context.Context, j metastore.Journal, decide func() ([]journal.Ch
 // retry repeats an idempotent change while the journal may recover.
 func retry(ctx context.Context, j metastore.Journal, change func() error) error {
 	return backoff.Policy{First: retryInterval}.Retry(ctx, func(err error) bool {
-		return !notify.Closed(j.Lost()) && (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown))
+		return !tasks.Closed(j.Lost()) && (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown))
 	}, change)
 }
 

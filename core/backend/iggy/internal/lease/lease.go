@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -35,7 +35,7 @@ type Lease struct {
 	duration, usual    time.Duration
 	grace              atomic.Int64
 	granted, confirmed moment
-	advanced           notify.Signal
+	advanced           tasks.Signal
 }
 
 // New returns a lease that has not been granted.

@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // cache is the member's copy of the journal. One goroutine at a time changes it, and any may read it.
@@ -22,7 +22,7 @@ type cache struct {
 	state atomic.Pointer[cacheState]
 	// published is how far changed has been called. advanced is notified after it.
 	published atomic.Pointer[cursor]
-	advanced  notify.Signal
+	advanced  tasks.Signal
 }
 
 type cacheState struct {

@@ -13,9 +13,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -163,7 +163,7 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 				return err
 			}
 		}
-		if notify.Closed(s.Partition.Meta.Lost()) { // only a successor can find the outcome
+		if tasks.Closed(s.Partition.Meta.Lost()) { // only a successor can find the outcome
 			break
 		}
 	}

@@ -1,4 +1,4 @@
-package gate_test
+package tasks_test
 
 import (
 	"context"
@@ -6,16 +6,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
-	"github.com/iggykafka/gateway/internal/util/gate"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestGate(t *testing.T) {
 	t.Parallel()
-	var g gate.Gate
+	var g tasks.Gate
 	_, _, ok := g.Enter(t.Context())
 	require.False(t, ok, "before it is opened")
 	require.NoError(t, g.Shut(t.Context()))
@@ -36,7 +33,7 @@ func TestGate(t *testing.T) {
 // Every caller that entered has left when Shut returns.
 func TestManyAtOnce(t *testing.T) {
 	t.Parallel()
-	var g gate.Gate
+	var g tasks.Gate
 	g.Open()
 	var inside, work sync.WaitGroup
 	shut := make(chan struct{})

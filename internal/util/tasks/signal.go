@@ -1,5 +1,4 @@
-// Package notify wakes goroutines that wait for a change of state.
-package notify
+package tasks
 
 import "sync"
 

@@ -1,4 +1,4 @@
-package redial
+package network
 
 import (
 	"context"
@@ -9,10 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestIfRefused(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -27,7 +24,7 @@ func TestIfRefused(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dials := 0
-			_, err := IfRefused(func(context.Context, string, string) (net.Conn, error) {
+			_, err := RedialIfRefused(func(context.Context, string, string) (net.Conn, error) {
 				time.Sleep(c.roundTrip)
 				dials++
 				if dials <= c.failures {

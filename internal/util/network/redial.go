@@ -1,5 +1,4 @@
-// Package redial lets a client reach the active gateway through a load balancer.
-package redial
+package network
 
 import (
 	"context"
@@ -11,6 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file lets a client reach the active gateway through a load balancer.
+
 // Each attempt is a new draw among a balancer's servers, so their number matters, and not the time
 // between them. Keeping that short lets a client soon give up on a server that is really down.
 const (
@@ -19,12 +20,12 @@ const (
 	maxTime     = time.Second // ends the attempts early on a slow link
 )
 
-// Func has the signature of net.Dialer's DialContext.
-type Func = func(ctx context.Context, protocol, address string) (net.Conn, error)
+// DialFunc has the signature of net.Dialer's DialContext.
+type DialFunc = func(ctx context.Context, protocol, address string) (net.Conn, error)
 
-// IfRefused returns a function that repeats dial for a moment while the connection is refused. One
+// RedialIfRefused returns a function that repeats dial for a moment while the connection is refused. One
 // address can lead to a gateway and to its standbys, which refuse connections.
-func IfRefused(dial Func) Func {
+func RedialIfRefused(dial DialFunc) DialFunc {
 	return func(ctx context.Context, protocol, address string) (conn net.Conn, err error) {
 		began := time.Now()
 		for attempt := range (backoff.Policy{First: delay}).Attempts(ctx) {

@@ -1,13 +1,12 @@
-// Package gate admits work while a resource is usable, and drains that work
-// before the resource is closed.
-package gate
+package tasks
 
 import (
 	"context"
 	"sync"
 )
 
-// Gate admits work only between Open and Shut. The zero Gate is ready for use.
+// Gate admits work while a resource is usable, between Open and Shut, and drains that work before
+// the resource is closed. The zero Gate is ready for use.
 type Gate struct {
 	mu     sync.Mutex
 	within context.Context // canceled by Shut; nil while the gate is shut

@@ -1,13 +1,10 @@
-package notify
+package tasks
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestNotifyWakesOnlyEarlierWaiters(t *testing.T) {
 	var s Signal
