@@ -15,11 +15,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -37,7 +37,7 @@ type environment struct {
 
 	tasks       *tasks.Group
 	guard       *diskguard.Guard
-	failedReads *failedreads.Recorder
+	failedReads *stored.FailedReads
 	cache       *batchcache.Cache
 	follower    journal.Follower
 	withdrawn   context.Context
@@ -63,7 +63,7 @@ type environment struct {
 func newEnvironment(cfg Config, configs Resolver, opts Options) *environment {
 	e := &environment{cfg: cfg, configs: configs, opts: opts, log: opts.Log, id: uuid.New(), tasks: tasks.New(), cache: batchcache.New(cfg.CacheBytes)}
 	e.withdrawn, e.withdraw = context.WithCancel(context.Background())
-	e.guard, e.failedReads = diskguard.New(e.log, e.tasks), failedreads.New(e.log)
+	e.guard, e.failedReads = diskguard.New(e.log, e.tasks), stored.NewFailedReads(e.log)
 	return e
 }
 

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/space"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
@@ -25,7 +25,7 @@ type Rewriter interface {
 	Remember(ctx context.Context, m Measured) (Measured, error)
 	Recall(ctx context.Context) (*Measured, error)
 	// Copy writes a complete base for a state, of about so many bytes. It returns ErrMiscounted unless that
-	// has the records which the last pass has kept, and a space.Error if the disk gets too full.
+	// has the records which the last pass has kept, and a diskguard.SpaceError if the disk gets too full.
 	Copy(ctx context.Context, state *State, estimate int64, throttle *compaction.Throttle) (rewrite.Base, error)
 	// Delete deletes measured segments that the base of a state replaces, and Collect other bases.
 	Delete(ctx context.Context, state *State, m Measured) error
@@ -378,7 +378,7 @@ func (r *rewriteRound) pass(ctx context.Context, forced bool) error {
 func (r *rewriteRound) copy(ctx context.Context, estimate int64) error {
 	r.collected = false
 	base, err := r.p.Rewriter.Copy(ctx, r.state, estimate, r.throttle())
-	if full, ok := errors.AsType[space.Error](err); ok {
+	if full, ok := errors.AsType[diskguard.SpaceError](err); ok {
 		r.leastBytes, r.leastAt = full.Least, r.opts.Now()
 	}
 	if r.miscounted = errors.Is(err, ErrMiscounted); err != nil {

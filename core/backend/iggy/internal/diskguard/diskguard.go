@@ -1,4 +1,6 @@
-// Package diskguard stops writes to a server that has failed to write to its disk and
+// Package diskguard protects Iggy from a full disk. [CheckSpace] keeps rewrites from filling it.
+//
+// A [Guard] stops writes to a server that has failed to write to its disk and
 // would damage them (see driver.FailedWrites). With other servers it never trips.
 //
 // A failed send affects one partition. A failed topic change affects all of them: the

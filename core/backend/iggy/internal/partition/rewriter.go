@@ -9,9 +9,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/space"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
@@ -44,12 +44,12 @@ func (w *rewriter) Measure(ctx context.Context) (cleaner.Measured, error) {
 }
 
 func (w *rewriter) CheckSpace(ctx context.Context, bytes int64) error {
-	return space.Check(ctx, w.p.env.Server, bytes)
+	return diskguard.CheckSpace(ctx, w.p.env.Server, bytes)
 }
 
 func (w *rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (cleaner.Measured, error) {
 	before, err := w.Measure(ctx)
-	now, size, disk := before, min(segmentSize/4, maxFillerBytes), space.Meter{Server: w.p.env.Server}
+	now, size, disk := before, min(segmentSize/4, maxFillerBytes), diskguard.SpaceMeter{Server: w.p.env.Server}
 	// No segment is deleted while the log has native messages.
 	for filled := int64(0); err == nil && now.Sealed <= before.Sealed && w.p.bounds.Marks.NativeMessages() == 0; filled += size {
 		if filled > segmentSize+size {

@@ -10,10 +10,10 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/space"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
@@ -47,7 +47,7 @@ type Writer struct {
 	store    *Store
 	at       driver.Topic
 	throttle *compaction.Throttle
-	space    space.Meter
+	space    diskguard.SpaceMeter
 	segment  int64 // its size in bytes
 	trailer  trailer
 
@@ -69,7 +69,7 @@ func (s *Store) Create(ctx context.Context, b rewrite.Base, estimate int64, thro
 	segment := min(max(estimate/usualSegments, minSegmentBytes), maxSegmentBytes)
 	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: durability, SegmentSize: uint64(segment)}) // #nosec G115 -- positive
 	s.Listing.note(ctx, b.Name, true)
-	return &Writer{store: s, at: at, throttle: throttle, space: space.Meter{Server: s.Server}, segment: segment, trailer: trailer{Base: b}}, rejected(at, err)
+	return &Writer{store: s, at: at, throttle: throttle, space: diskguard.SpaceMeter{Server: s.Server}, segment: segment, trailer: trailer{Base: b}}, rejected(at, err)
 }
 
 // Add appends a batch, and clears its producer in place. Offsets must ascend.

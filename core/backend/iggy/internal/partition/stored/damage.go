@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -38,7 +37,7 @@ type Damage struct {
 	Salvager      Salvager
 	SparseOffsets bool // the server's capability
 	// FailedReads gets the failed reads that the server does not report as such.
-	FailedReads *failedreads.Recorder
+	FailedReads *FailedReads
 	Skipped     *atomic.Int64 // counts messages
 }
 

@@ -8,7 +8,6 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -45,7 +44,7 @@ func (l *Log) send(ctx context.Context, from iggcon.PollingStrategy, count uint3
 	if from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET {
 		at := message.Position(min(from.Value, bounds.PastEnd))
 		if h, _ := l.Hidden.Holes.At(max(at, l.knownStart())); h.Accepted {
-			ctx = failedreads.Expected(ctx)
+			ctx = ExpectFailure(ctx)
 		}
 	}
 	return l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)

@@ -1,4 +1,4 @@
-package space
+package diskguard
 
 import (
 	"testing"

@@ -1,9 +1,4 @@
-// Package space keeps the copies and the filler of rewrites from filling Iggy's disk. That would stop all
-// topics, and Iggy 0.9 until it is restarted.
-//
-// The size of a copy is only an estimate, and others write to the disk too. So the free space is checked
-// before a copy begins, and again and again while it grows.
-package space
+package diskguard
 
 import (
 	"context"
@@ -17,6 +12,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
+// This file keeps the copies and the filler of rewrites from filling Iggy's disk. That would stop all
+// topics, and Iggy 0.9 until it is restarted.
+//
+// The size of a copy is only an estimate, and others write to the disk too. So the free space is checked
+// before a copy begins, and again and again while it grows.
+
 const (
 	// A copy leaves other topics a share of the disk, but at most maxReserve. A smaller copy leaves only
 	// its own size, because it does little harm and may free much.
@@ -28,45 +29,45 @@ const (
 	creditTime  = time.Second
 )
 
-// Server is the part of driver.Driver that shows the disk.
-type Server interface {
+// SpaceServer is the part of driver.Driver that shows the disk.
+type SpaceServer interface {
 	Stats(ctx context.Context) (*iggcon.Stats, error)
 }
 
-// Error means that the disk is too full.
-type Error struct {
+// SpaceError means that the disk is too full.
+type SpaceError struct {
 	// Least is a size that the copy is known to have, or 0.
 	Least                 int64
 	written, needed, free int64
 }
 
-func (e Error) Error() string {
+func (e SpaceError) Error() string {
 	if e.written > 0 {
 		return fmt.Sprintf("a rewrite needs more of Iggy's disk than is left, and has given up after %d bytes, with %d left for other topics", e.written, e.free)
 	}
 	return fmt.Sprintf("a rewrite needs %d bytes of Iggy's disk before it frees any, and only %d are left", e.needed, e.free)
 }
 
-// Check returns an [Error] unless there is room for about so many bytes. It asks for at least an eighth more.
-func Check(ctx context.Context, server Server, bytes int64) error {
+// CheckSpace returns a [SpaceError] unless there is room for about so many bytes. It asks for at least an eighth more.
+func CheckSpace(ctx context.Context, server SpaceServer, bytes int64) error {
 	free, reserve, err := measure(ctx, server)
 	if needed := bytes + max(bytes/8, min(bytes, reserve)); err == nil && free < needed {
-		return Error{needed: needed, free: free}
+		return SpaceError{needed: needed, free: free}
 	}
 	return err
 }
 
-// Meter accounts for the writes of one copy.
-type Meter struct {
-	Server Server
+// SpaceMeter accounts for the writes of one copy.
+type SpaceMeter struct {
+	Server SpaceServer
 
 	written int64
 	credit  int64 // may be written without a check, until it expires
 	expires time.Time
 }
 
-// Take returns an [Error] if a write of so many bytes would leave too little.
-func (m *Meter) Take(ctx context.Context, bytes int64) error {
+// Take returns a [SpaceError] if a write of so many bytes would leave too little.
+func (m *SpaceMeter) Take(ctx context.Context, bytes int64) error {
 	if now := time.Now(); bytes > m.credit || now.After(m.expires) {
 		free, reserve, err := measure(ctx, m.Server)
 		if err != nil {
@@ -74,7 +75,7 @@ func (m *Meter) Take(ctx context.Context, bytes int64) error {
 		}
 		needed := bytes + min(m.written+bytes, reserve)
 		if free < needed {
-			return Error{m.written + bytes, m.written, needed, free}
+			return SpaceError{m.written + bytes, m.written, needed, free}
 		}
 		m.credit, m.expires = bytes+min((free-needed)/creditShare, maxCredit), now.Add(creditTime)
 	}
@@ -83,7 +84,7 @@ func (m *Meter) Take(ctx context.Context, bytes int64) error {
 }
 
 // measure takes a disk to be unlimited if the server never shows it, as to a user without the permission read_servers.
-func measure(ctx context.Context, server Server) (free, reserve int64, _ error) {
+func measure(ctx context.Context, server SpaceServer) (free, reserve int64, _ error) {
 	stats, err := server.Stats(ctx)
 	if driver.Code(err) == ierror.UnauthorizedCode || err == nil && stats.TotalDiskSpace == 0 {
 		return math.MaxInt64, 0, nil

@@ -1,6 +1,4 @@
-// Package failedreads counts and logs the reads that an Iggy server fails. Readers wait for
-// such messages, so nothing else shows an operator why they make no progress.
-package failedreads
+package stored
 
 import (
 	"context"
@@ -16,65 +14,68 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
+// This file counts and logs the reads that an Iggy server fails. Readers wait for
+// such messages, so nothing else shows an operator why they make no progress.
+
 // logInterval is the time between two log lines about one partition.
 const logInterval = time.Minute
 
-// Recorder is safe for concurrent use.
-type Recorder struct {
+// FailedReads is safe for concurrent use.
+type FailedReads struct {
 	log   *zap.Logger
 	count atomic.Int64
 
 	mu       sync.Mutex
-	loggedAt map[partition]time.Time
+	loggedAt map[failingPartition]time.Time
 }
 
-type partition struct {
+type failingPartition struct {
 	topic driver.Topic
 	id    uint32
 }
 
-// New returns a Recorder that has counted nothing.
-func New(log *zap.Logger) *Recorder {
-	return &Recorder{log: log, loggedAt: map[partition]time.Time{}}
+// NewFailedReads returns a count of zero.
+func NewFailedReads(log *zap.Logger) *FailedReads {
+	return &FailedReads{log: log, loggedAt: map[failingPartition]time.Time{}}
 }
 
 // Count returns the number of failed reads.
-func (r *Recorder) Count() int64 { return r.count.Load() }
+func (r *FailedReads) Count() int64 { return r.count.Load() }
 
 // Record counts a failed read, and logs it unless the partition was logged recently.
-func (r *Recorder) Record(t driver.Topic, id uint32) {
+func (r *FailedReads) Record(t driver.Topic, id uint32) {
 	r.count.Add(1)
-	if !r.due(partition{t, id}) {
+	if !r.due(failingPartition{t, id}) {
 		return
 	}
 	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/troubleshooting/recovery.md",
 		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id))
 }
 
-func (r *Recorder) due(p partition) bool {
+func (r *FailedReads) due(p failingPartition) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.loggedAt[p]) < logInterval {
 		return false
 	}
-	maps.DeleteFunc(r.loggedAt, func(_ partition, at time.Time) bool { return time.Since(at) >= logInterval })
+	maps.DeleteFunc(r.loggedAt, func(_ failingPartition, at time.Time) bool { return time.Since(at) >= logInterval })
 	r.loggedAt[p] = time.Now()
 	return true
 }
 
 type expectedKey struct{}
 
-// Expected returns a context for a poll whose failure is no news, and makes no reader wait.
-func Expected(ctx context.Context) context.Context {
+// ExpectFailure returns a context for a poll whose failure is no news, and makes no reader wait.
+func ExpectFailure(ctx context.Context) context.Context {
 	return context.WithValue(ctx, expectedKey{}, true)
 }
 
 // Watch returns a driver that records each driver.ErrFailedRead of d, unless it is Expected.
-func (r *Recorder) Watch(d driver.Driver) driver.Driver { return watched{d, r} }
+func (r *FailedReads) Watch(d driver.Driver) driver.Driver { return watched{d, r} }
 
 type watched struct {
 	driver.Driver
-	recorder *Recorder
+	recorder *FailedReads
 }
 
 func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
