@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
@@ -104,11 +104,11 @@ func (e *ends) learnFromLeaders(ctx context.Context, gateways backend.Gateways, 
 	}
 	bounded, cancel := context.WithDeadline(ctx, e.deadline)
 	defer cancel()
-	for i, found := range leaders.AskBounds(bounded, gateways, e.store, ps) {
+	for i, found := range survey.AskBounds(bounded, gateways, e.store, ps) {
 		switch {
 		case found.Err == nil:
 			e.known[ps[i]] = &found.Bounds
-		case leaders.Unreachable(found.Err):
+		case survey.Unreachable(found.Err):
 			e.unreachable[ps[i]] = true
 		case !gone(found.Err):
 			return found.Err

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
@@ -50,7 +50,7 @@ var gatewayColumns = columns[gatewayRow]{
 	"partitions": by(func(g gatewayRow) int { return g.Partitions }),
 }
 
-// newGatewayTable takes the result of leaders.Count, or nil.
+// newGatewayTable takes the result of survey.CountLed, or nil.
 func newGatewayTable(r *http.Request, m backend.Membership, led map[int32]int) *gatewayTable {
 	t := &gatewayTable{Counted: led != nil}
 	for _, g := range m.Gateways {
@@ -118,7 +118,7 @@ func (d deployment) fromPeers(ctx context.Context, ask func(context.Context) err
 	}
 	bounded, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	if err = ask(bounded); leaders.Unreachable(err) && ctx.Err() == nil {
+	if err = ask(bounded); survey.Unreachable(err) && ctx.Err() == nil {
 		return true, nil
 	}
 	return false, err

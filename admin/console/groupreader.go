@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/iggykafka/gateway/admin/internal/livegroups"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/security"
@@ -32,7 +32,7 @@ func (gr groupReader) allGroups(ctx context.Context) ([]coordinator.Listing, err
 	if err != nil {
 		return nil, err
 	}
-	all, err := groupview.List(ctx, livegroups.Of(gr.coordinator), gr.shares, coordinator.Filter{})
+	all, err := groupview.List(ctx, survey.LiveGroups(gr.coordinator), gr.shares, coordinator.Filter{})
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/admin/internal/leaders"
-	"github.com/iggykafka/gateway/admin/internal/livegroups"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -141,7 +140,7 @@ func (op overviewPages) overview(ctx context.Context, r *http.Request) (any, err
 	for _, l := range op.node.Listeners() {
 		p.Listeners = append(p.Listeners, shownListener{Name: l.Name, Protocol: l.Protocol, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))})
 	}
-	counts := livegroups.Of(op.groups.coordinator).Count()
+	counts := survey.LiveGroups(op.groups.coordinator).Count()
 	p.Members, p.GroupBytes, p.Rebalances = counts.Members, counts.Bytes, counts.Rebalances
 	shown := map[coordinator.State]int{}
 	if p.Cluster {
@@ -201,7 +200,7 @@ func (op overviewPages) fromStore(ctx context.Context, p *overviewPage, groups m
 		return err
 	}
 	if op.deployment.gateways != nil {
-		p.led = leaders.Count(op.deployment.gateways, p.topics)
+		p.led = survey.CountLed(op.deployment.gateways, p.topics)
 	}
 	if p.Elsewhere == nil {
 		p.groups, err = op.groups.allGroups(ctx)

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/iggykafka/gateway/admin/internal/unstable"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -34,7 +34,7 @@ type transactionsPage struct {
 	Open           []transaction.Description
 	OpenSort       sorting
 	OpenPager      pager
-	Partitions     []unstable.Partition
+	Partitions     []survey.Unstable
 	PartitionSort  sorting
 	PartitionPager pager
 	// PartitionsUnknown is set if the leader of some partition has not responded.
@@ -51,12 +51,12 @@ var (
 		"partitions": by(func(d transaction.Description) int { return len(d.Partitions) }),
 		"groups":     by(func(d transaction.Description) int { return len(d.Groups) }),
 	}
-	unstableColumns = columns[unstable.Partition]{
-		"topic":     by(func(p unstable.Partition) string { return p.Topic }),
-		"partition": by(func(p unstable.Partition) int32 { return p.Index }),
-		"lag":       by(unstable.Partition.Lag),
-		"stable":    by(func(p unstable.Partition) int64 { return p.LastStable }),
-		"end":       by(func(p unstable.Partition) int64 { return p.End }),
+	unstableColumns = columns[survey.Unstable]{
+		"topic":     by(func(p survey.Unstable) string { return p.Topic }),
+		"partition": by(func(p survey.Unstable) int32 { return p.Index }),
+		"lag":       by(survey.Unstable.Lag),
+		"stable":    by(func(p survey.Unstable) int64 { return p.LastStable }),
+		"end":       by(func(p survey.Unstable) int64 { return p.End }),
 	}
 )
 
@@ -68,15 +68,15 @@ func (tp transactionPages) list(ctx context.Context, r *http.Request) (any, erro
 	if code != transaction.None {
 		return nil, fmt.Errorf("%w: list transactions: %v", backend.ErrUnavailable, code)
 	}
-	var partitions []unstable.Partition
+	var partitions []survey.Unstable
 	unknown, err := tp.deployment.fromPeers(ctx, func(ctx context.Context) (err error) {
-		partitions, err = unstable.Find(ctx, tp.transactions.Topics)
+		partitions, err = survey.FindUnstable(ctx, tp.transactions.Topics)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	partitions = viewer.Filter(ctx, partitions, func(p unstable.Partition) security.Resource { return viewer.Topic(p.Topic) })
+	partitions = viewer.Filter(ctx, partitions, func(p survey.Unstable) security.Resource { return viewer.Topic(p.Topic) })
 	all = viewer.Filter(ctx, all, transactionalID)
 	topics, err := loadTopicIndex(ctx, tp.store)
 	if err != nil {

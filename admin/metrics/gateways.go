@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -17,7 +17,7 @@ type scaleOut struct {
 	gateways backend.Gateways
 	store    store
 	running  *tasks.Gate
-	moves    leaders.Moves
+	moves    survey.Moves
 
 	controller, members, led, leaderless, moved *prometheus.Desc
 }
@@ -56,7 +56,7 @@ func (s *scaleOut) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	out <- prometheus.MustNewConstMetric(s.moved, prometheus.CounterValue, float64(s.moves.Observe(s.gateways, topics)))
-	counts := leaders.Count(s.gateways, topics)
+	counts := survey.CountLed(s.gateways, topics)
 	out <- gauge(s.led, float64(counts[m.Self]))
 	if isController {
 		out <- gauge(s.leaderless, float64(counts[backend.NoGateway]))

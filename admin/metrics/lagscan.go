@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/lag"
@@ -25,14 +25,14 @@ type lagScan struct {
 	maxSeries int              // of each metric
 	names     map[uuid.UUID]string
 	topics    map[string]backend.Topic
-	bounds    map[backend.Partition]leaders.Bounds
+	bounds    map[backend.Partition]survey.Bounds
 	omitted   map[string]bool // the groups that lack series
 }
 
 func newLagScan(s store, topics []backend.Topic, maxSeries int) *lagScan {
 	scan := &lagScan{
 		store: s, gateways: topology.GatewaysOf(s), maxSeries: maxSeries, names: map[uuid.UUID]string{}, topics: map[string]backend.Topic{},
-		bounds: map[backend.Partition]leaders.Bounds{}, omitted: map[string]bool{},
+		bounds: map[backend.Partition]survey.Bounds{}, omitted: map[string]bool{},
 	}
 	for _, t := range topics {
 		scan.names[t.ID], scan.topics[t.Name] = escape.Unique(t.Name), t
@@ -83,7 +83,7 @@ func (s *lagScan) collect(ctx context.Context, groups []string, seriesOf func(gr
 			continue
 		}
 		found, err := seriesOf(group)
-		if s.gateways != nil && leaders.Unreachable(err) && ctx.Err() == nil {
+		if s.gateways != nil && survey.Unreachable(err) && ctx.Err() == nil {
 			s.omitted[group], unreachable = true, err
 			continue
 		}
@@ -140,7 +140,7 @@ func (s *lagScan) askLeaders(ctx context.Context, partitions []backend.Partition
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)*3/4)
 	defer cancel()
-	for i, bounds := range leaders.AskBounds(ctx, s.gateways, s.store, partitions) {
+	for i, bounds := range survey.AskBounds(ctx, s.gateways, s.store, partitions) {
 		s.bounds[partitions[i]] = bounds
 	}
 }
@@ -159,7 +159,7 @@ func (s *lagScan) seriesOf(ctx context.Context, label string, at positions) ([]s
 	return found, nil
 }
 
-func (s *lagScan) boundsOf(ctx context.Context, p backend.Partition) leaders.Bounds {
+func (s *lagScan) boundsOf(ctx context.Context, p backend.Partition) survey.Bounds {
 	b, known := s.bounds[p]
 	switch {
 	case known:

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/admin"
-	"github.com/iggykafka/gateway/admin/internal/livegroups"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -34,13 +34,13 @@ type optional struct {
 // backend's and stops before it.
 func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, meter *traffic.Meter, opt optional) (admin.Out, error) {
 	s := newStored(offsetsview.Stored(b), c)
-	s.shares, s.live = shares{groups, opt.Shares}, liveGroups{livegroups.Of(groups), groups}
+	s.shares, s.live = shares{groups, opt.Shares}, liveGroups{survey.LiveGroups(groups), groups}
 	lc.Append(fx.Hook{
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,
 	})
 	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, opt.Fallback, s), Always: true, Audience: admin.Everyone}}
-	err := errors.Join(r.Register(s), r.Register(newGroups(livegroups.Of(groups))), r.Register(newTopicTraffic(meter, c.TrafficTopicsMax, &s.gate)))
+	err := errors.Join(r.Register(s), r.Register(newGroups(survey.LiveGroups(groups))), r.Register(newTopicTraffic(meter, c.TrafficTopicsMax, &s.gate)))
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
 	}

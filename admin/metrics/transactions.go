@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/iggykafka/gateway/admin/internal/unstable"
+	"github.com/iggykafka/gateway/admin/internal/survey"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -50,7 +50,7 @@ func (t *transactions) Collect(out chan<- prometheus.Metric) {
 	if all, code := t.coordinator.List(ctx); code == transaction.None {
 		t.collectStates(out, all)
 	}
-	if partitions, err := unstable.FindLed(ctx, t.topics); err == nil {
+	if partitions, err := survey.FindUnstableLed(ctx, t.topics); err == nil {
 		lags := map[string]int64{}
 		for _, p := range partitions {
 			lags[p.Topic] += p.Lag()

@@ -1,5 +1,4 @@
-// Package leaders queries partitions that several gateways share.
-package leaders
+package survey
 
 import (
 	"context"
@@ -11,12 +10,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file queries partitions that several gateways share.
+
 // callsPerLeader is how many calls AskBounds has in flight for each gateway.
 const callsPerLeader = 16
 
-// Count returns the number of partitions that each gateway leads. Those without a leader count
+// CountLed returns the number of partitions that each gateway leads. Those without a leader count
 // for backend.NoGateway.
-func Count(g backend.Gateways, topics []backend.Topic) map[int32]int {
+func CountLed(g backend.Gateways, topics []backend.Topic) map[int32]int {
 	counts := map[int32]int{}
 	for i := range topics {
 		for index := range topics[i].Partitions {

@@ -1,6 +1,4 @@
-// Package livegroups hides the groups whose sessions have all run out. A coordinator may keep such a
-// group in its last state until a request names it. Observing it here changes nothing.
-package livegroups
+package survey
 
 import (
 	"context"
@@ -10,14 +8,17 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// This file hides the groups whose sessions have all run out. A coordinator may keep such a
+// group in its last state until a request names it. Observing it here changes nothing.
+
 // Groups lists and counts groups.
 type Groups interface {
 	coordinator.Lister
 	coordinator.Counter
 }
 
-// Of returns a view of all that leaves out abandoned groups and their members.
-func Of(all Groups) Groups {
+// LiveGroups returns a view of all that leaves out abandoned groups and their members.
+func LiveGroups(all Groups) Groups {
 	if finder, ok := coordinator.As[coordinator.AbandonedFinder](all); ok {
 		return live{all, finder}
 	}

@@ -1,6 +1,4 @@
-// Package unstable finds the partitions in which open transactions hold back
-// read_committed consumers.
-package unstable
+package survey
 
 import (
 	"cmp"
@@ -11,19 +9,22 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Partition is a partition with an open transaction.
-type Partition struct {
+// This file finds the partitions in which open transactions hold back
+// read_committed consumers.
+
+// Unstable is a partition with an open transaction.
+type Unstable struct {
 	Topic           string
 	Index           int32
 	LastStable, End int64
 }
 
 // Lag returns how many offsets read_committed consumers cannot read yet.
-func (p Partition) Lag() int64 { return p.End - p.LastStable }
+func (p Unstable) Lag() int64 { return p.End - p.LastStable }
 
-// Find returns the partitions with an open transaction, the largest lag first. A backend
+// FindUnstable returns the partitions with an open transaction, the largest lag first. A backend
 // without transactions has none.
-func Find(ctx context.Context, topics backend.Topics) ([]Partition, error) {
+func FindUnstable(ctx context.Context, topics backend.Topics) ([]Unstable, error) {
 	logs, ok := backend.As[backend.Transactions](topics)
 	if !ok {
 		return nil, nil
@@ -32,7 +33,7 @@ func Find(ctx context.Context, topics backend.Topics) ([]Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found []Partition
+	var found []Unstable
 	seen := map[backend.Partition]bool{}
 	for _, t := range open {
 		if seen[t.Partition] {
@@ -46,17 +47,17 @@ func Find(ctx context.Context, topics backend.Topics) ([]Partition, error) {
 		case err != nil:
 			return nil, err
 		default:
-			found = append(found, Partition{Topic: topic.Name, Index: t.Partition.Index, LastStable: stable.LastStable, End: stable.End})
+			found = append(found, Unstable{Topic: topic.Name, Index: t.Partition.Index, LastStable: stable.LastStable, End: stable.End})
 		}
 	}
-	slices.SortFunc(found, func(a, b Partition) int {
+	slices.SortFunc(found, func(a, b Unstable) int {
 		return cmp.Or(cmp.Compare(b.Lag(), a.Lag()), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
 	})
 	return found, nil
 }
 
-// FindLed is Find for the partitions that this gateway leads. It calls no other gateway.
-func FindLed(ctx context.Context, topics backend.Topics) ([]Partition, error) {
+// FindUnstableLed is FindUnstable for the partitions that this gateway leads. It calls no other gateway.
+func FindUnstableLed(ctx context.Context, topics backend.Topics) ([]Unstable, error) {
 	// The wrapper that adds the gateways is the one that routes calls to them.
 	if router, ok := backend.As[interface {
 		backend.Gateways
@@ -64,5 +65,5 @@ func FindLed(ctx context.Context, topics backend.Topics) ([]Partition, error) {
 	}](topics); ok {
 		topics = router.Unwrap()
 	}
-	return Find(ctx, topics)
+	return FindUnstable(ctx, topics)
 }
