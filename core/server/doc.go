@@ -27,7 +27,7 @@
 // once does not yield.
 //
 //   - At most five requests are in progress. An idempotent producer sends no more. With storage.sync and no
-//     plugin around Produce, up to 256 small ones are; package sharedsync has the reason.
+//     plugin around Produce, up to 256 small ones are; requests.MaxSharedSyncOverlap has the reason.
 //   - Any other API waits until their responses are sent. It sees their effects, and a SASL re-authentication
 //     overlaps nothing.
 //   - A request that begins before its turn uses the eighth of memory_budget that is reserved for reading

@@ -28,7 +28,7 @@ import (
 //   - A request begins only when every earlier one has ended or yielded. At most
 //     handler.MaxOverlap are in progress, and a request for an API that does not
 //     overlap waits until all earlier ones have ended.
-//   - Only small requests that share a sync exceed that number (package sharedsync).
+//   - Only small requests that share a sync exceed that number (requests.MaxSharedSyncOverlap).
 //     Each needs one of the server's extra slots, and never waits for one.
 //   - A request writes its response only after the previous one has ended, so
 //     responses are in order and never interleave. After an error, the responses to

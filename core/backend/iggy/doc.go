@@ -24,14 +24,11 @@
 //	internal/gaps        offsets that readers skip
 //	internal/fence       writer epochs, which hide late writes
 //	internal/epochs      leader epochs
-//	internal/failedreads counts and logs the reads that the server fails
-//	internal/diskguard   stops writes after the server failed to write to its disk
-//	internal/space       keeps rewrites from filling the server's disk
+//	internal/diskguard   keeps rewrites from filling the server's disk, and stops writes after it has failed
 //	internal/inspect     checks of the server's configuration
 //	internal/selftest    checks of the server's behavior, in a scratch stream
 //	internal/apache      reads the topic map and the offsets of Apache Iggy's own Kafka gateway
 //	internal/clock       the skew between the server's clock and the gateway's
-//	internal/notify      wakes goroutines that wait for a change
 //	internal/lease       when a gateway may act, and when another may replace it
 //	internal/agreement   compares the settings of the gateways that share a journal
 //	internal/member      a gateway's lease and its cache of the journal, among several active ones

@@ -91,10 +91,10 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	}
 }
 
-// The package map covers every top-level directory and every directory of core and internal.
+// The package map covers every top-level directory and every directory of internal. core has its own overview.
 func TestArchitectureListsEveryPackage(t *testing.T) {
 	table := pagetest.Read(t, Path("docs/architecture.md")).Section(t, "Packages")
-	for _, pattern := range []string{"[a-z]*", "core/*", "internal/*"} {
+	for _, pattern := range []string{"[a-z]*", "internal/*"} {
 		for _, folder := range glob(t, pattern) {
 			info, err := os.Stat(Path(folder))
 			require.NoError(t, err)

@@ -36,17 +36,14 @@ var notForSecurity = []string{modulePath + "/core/server/...", modulePath + "/co
 
 // schemaLibraries are large, and a program that uses only the gateway's lower packages does without them.
 var schemaLibraries = []string{
-	modulePath + "/internal/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
+	modulePath + "/internal/schemas", modulePath + "/internal/schemas/registry/...",
+	"github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
 }
 
 const decodersAreOptional = "only the command line, the console and " + validationPlugin + " decode records"
 
 // validationPlugin is the one package in plugin that may import them.
 const validationPlugin = "plugin/schemaregistry"
-
-var features = []string{modulePath + "/internal/feature/..."}
-
-const featuresAreOnTop = "a feature builds on this package; move what both need to internal/common"
 
 // forbidden lists what the packages in a directory and below it must not
 // import. A path that ends in "..." stands for the directory and all below it.
@@ -83,11 +80,6 @@ var forbidden = []struct {
 		"the coordinator knows values alone"},
 	{"core", []string{modulePath + "/core/tracing"},
 		"its exporter links gRPC into every test above; use internal/requests/tracer"},
-	{"core", features, featuresAreOnTop},
-	{"coordinator", features, featuresAreOnTop},
-	{"security", features, featuresAreOnTop},
-	{"internal/common", features, featuresAreOnTop},
-	{"internal/util", features, featuresAreOnTop},
 	{"core", schemaLibraries, decodersAreOptional},
 	{"handlers", schemaLibraries, decodersAreOptional},
 	{"coordinator", schemaLibraries, decodersAreOptional},
@@ -134,7 +126,7 @@ func TestUtilKnowsNothingOfTheGateway(t *testing.T) {
 		}
 		for _, imported := range importsOf(t, file) {
 			if within(imported, modulePath) && !within(imported, modulePath+"/internal/util") {
-				t.Errorf("%s imports %s: a helper that needs the gateway belongs in internal/common", file, imported)
+				t.Errorf("%s imports %s: a helper that needs the gateway belongs with its subject", file, imported)
 			}
 		}
 	}

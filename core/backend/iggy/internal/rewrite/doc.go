@@ -67,7 +67,7 @@
 // the records that a pass has kept and all later ones, and may keep a quarter of the limit more.
 //
 // A base has about 4 segments of 8 to 128 MiB. A copy that reaches 16 smaller ones is begun again with the
-// largest size. Package space checks the free disk space before a copy, and at least every second or 64 MiB
+// largest size. Package diskguard checks the free disk space before a copy, and at least every second or 64 MiB
 // during it.
 //
 // # The stream of bases
