@@ -38,7 +38,7 @@ func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
 	return handler.New(0, 6, guard.SchemaOf(new(kmsg.DescribeGroupsRequest)), handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
-		handler.Sized(estimateSize), handler.Authorizes(
+		handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
 				Code: kerr.GroupAuthorizationFailed.Code,
@@ -140,20 +140,4 @@ func notFoundMessage(version int16, id, groupType string, state coordinator.Stat
 		return nil
 	}
 	return groupapi.NotFound(id, groupType, coordinator.TypeClassic)
-}
-
-// estimateSize slightly overestimates the encoded length of most responses, so that the buffer for
-// a large one does not have to grow.
-func estimateSize(resp *kmsg.DescribeGroupsResponse) int {
-	const overhead = 64 // bytes for the fixed fields and length prefixes of a group or member
-	n := overhead
-	for i := range resp.Groups {
-		g := &resp.Groups[i]
-		n += overhead + len(g.Group) + len(g.ProtocolType) + len(g.Protocol)
-		for j := range g.Members {
-			m := &g.Members[j]
-			n += overhead + len(m.MemberID) + len(m.ProtocolMetadata) + len(m.MemberAssignment)
-		}
-	}
-	return n
 }

@@ -37,7 +37,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code in
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(estimateSize), handler.Authorizes(
+	return handler.New(0, 5, guard.SchemaOf(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))
@@ -97,16 +97,4 @@ func buildResponse(found []coordinator.Listing) *kmsg.ListGroupsResponse {
 		to.GroupState, to.GroupType = string(from.State), from.GroupType()
 	}
 	return resp
-}
-
-// estimateSize slightly overestimates the encoded length of a response, so that the buffer for a
-// large one does not have to grow.
-func estimateSize(resp *kmsg.ListGroupsResponse) int {
-	const overhead = 12 // bytes for a group's length prefixes and tags
-	n := 2 * overhead   // for the header and the top-level fields
-	for i := range resp.Groups {
-		g := &resp.Groups[i]
-		n += overhead + len(g.Group) + len(g.ProtocolType) + len(g.GroupState) + len(g.GroupType)
-	}
-	return n
 }
