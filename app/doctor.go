@@ -128,10 +128,10 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 	progress := terminal.StartProgress(p.err, "checking")
 	var report doctor.Report
 	if setup.Local {
-		// Warn about settings that have no effect: keys of a backend that is not selected, and
-		// environment variables meant for Apache Iggy's own gateway or for Kafka. Then check the
-		// secret files, and the external servers that plugins and the web console use.
-		report = append(l.otherBackendSettings(), l.environmentWarnings(p.environ)...)
+		// Warn about settings that have no effect: keys of a backend that is not selected or of a
+		// missing module, and environment variables meant for Apache Iggy's own gateway or for Kafka.
+		// Then check the secret files, and the external servers that plugins and the web console use.
+		report = slices.Concat(l.otherBackendSettings(), l.settingsWithoutModules(p.modules), l.environmentWarnings(p.environ))
 		report = slices.Concat(report, trailingBlanks(setup.Files), l.diagnoseDependencies(ctx), l.diagnoseExpiries(ctx))
 		// tableOf builds the gateway without starting it, which finds the errors that would prevent
 		// a start. Its result, the table of APIs, is not needed.

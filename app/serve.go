@@ -80,6 +80,7 @@ func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option)
 }
 
 func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) error {
+	logFindings(log, l.settingsWithoutModules(p.modules))
 	if l.Iggy.Standby || l.ScaleOut.Enabled {
 		// Such a gateway is rebuilt when it loses its lease. Create here what must outlive a
 		// rebuild: the secrets with which gateways authenticate each other, the settings that must

@@ -152,7 +152,7 @@
 // your own backend or coordinator. Decorators need the standard Backend() or Coordinator(), so register yours
 // by name to decorate it.
 //
-//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), gateway.Coordinator(), mybackend.Module)
+//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), gateway.Coordinator(), mybackend.Module, gateway.Registry())
 //
 // An admin page is any http.Handler, with a pattern that no other route has. With admin.basic_auth it needs
 // ALTER on the cluster, unless its Audience says otherwise. Provide it as an admin.Out.
