@@ -1,5 +1,7 @@
 // Package clienttest runs the gateway against real Kafka clients.
 //
+// This package is for contributors, who test the gateway with it or add a client.
+//
 // Each folder below holds one family of clients, pinned to exact versions. A family adapts its library to
 // Client and Member, says in Traits what the library cannot do, and calls Run: the scenarios and every
 // expected value stand here, once, so that all clients are held to the same behaviour. Clients in other

@@ -1,5 +1,8 @@
 // Package metrics serves the gateway's Prometheus metrics, and collects those
 // that the request path does not: groups and consumer lag.
+//
+// This package is for programs that list their modules themselves. A plugin adds its metrics
+// through the prometheus.Registerer that fx supplies.
 package metrics
 
 import (

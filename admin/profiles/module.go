@@ -1,5 +1,7 @@
 // Package profiles serves Go runtime profiles under /debug/pprof/ for go tool
 // pprof, if admin.pprof is on.
+//
+// This package is for programs that list their modules themselves, instead of gateway.Admin().
 package profiles
 
 import (

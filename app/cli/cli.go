@@ -2,6 +2,9 @@
 // topics, groups, offsets, transactions, ACLs, users, quotas and schemas. Its commands are ordinary
 // Kafka clients, so they work against the gateway and against any Kafka broker.
 //
+// This package is for package app, which adds these commands to every program; plugins do not need
+// it.
+//
 // Each command prints a table, or one JSON document with --json. If the cluster rejects a request,
 // the command returns an error and exits with code 1. The parts of the request that succeeded are
 // still printed.

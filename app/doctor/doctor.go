@@ -3,6 +3,8 @@
 // which settings can lose data, that clocks agree, and that the machine's limits fit the
 // configuration.
 //
+// This package is for the doctor command of package app; plugins do not need it.
+//
 // All checks are read-only.
 package doctor
 

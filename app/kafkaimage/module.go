@@ -1,5 +1,7 @@
 // Package kafkaimage lets a program replace Kafka's container image in development and CI. The image
 // is deploy/Dockerfile.dev.
+//
+// This package is for programs that are built into such an image.
 package kafkaimage
 
 import (

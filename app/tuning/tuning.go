@@ -1,5 +1,8 @@
 // Package tuning configures when Go's garbage collector runs. It does not override what
 // the user has set in the environment (GOGC, GOMEMLIMIT).
+//
+// This package is for app.Main, and for programs that embed a gateway and want the same
+// settings.
 package tuning
 
 import (

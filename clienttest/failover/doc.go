@@ -3,6 +3,8 @@
 // package history. The workload also runs against one gateway on the embedded store.
 // The tests that wait for a lease to end need the tag clients.
 //
+// This package is for contributors, who run its tests.
+//
 // The stress tests inject KAFKA_GATEWAY_TEST_FAULTS faults (default 50), which they choose with
 // KAFKA_GATEWAY_TEST_SEED (default 1). They check the clients' history and log failover times.
 // The tag clients adds librdkafka and Java. IGGY_TEST_VERSION selects a version of Iggy, and

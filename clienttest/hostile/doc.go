@@ -5,6 +5,8 @@
 //	gate := hostile.Open(t, nil)          // a gateway with a listener of each protocol
 //	for _, door := range gate.Doors() { … }  // the ways in: how far a connection has got
 //
+// This package is for contributors, who run its tests.
+//
 // What is sent is made from a seed, 1 unless it is set. Another one tries other things, and so does a longer run:
 //
 //	KAFKA_GATEWAY_HOSTILE=10m KAFKA_GATEWAY_HOSTILE_SEED=7 go test -race -timeout 20m -tags stress -run TestStress ./clienttest/hostile

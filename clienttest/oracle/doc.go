@@ -4,6 +4,8 @@
 // is listed, with the reason, in allowed_test.go; an entry that no longer
 // occurs fails the test as well, so that the list stays true.
 //
+// This package is for contributors, who run its tests.
+//
 // A stream is a list of steps. A step builds its request for each side anew,
 // because ids (of topics, members, producers) differ from side to side: what an
 // answer hands out is captured and shown by a symbol in the comparison.

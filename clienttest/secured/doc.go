@@ -5,6 +5,8 @@
 //	for _, login := range server.Logins() { … }     // each way in that there is
 //	for _, fault := range server.Faults() { … }     // and each way to stay outside
 //
+// This package is for the client tests of this repository.
+//
 // A Login says where to connect and what to show; it knows how Java, librdkafka and Go's TLS want to be told.
 // Settings of one library alone stand with the tests of that library.
 //

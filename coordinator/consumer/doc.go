@@ -1,6 +1,9 @@
 // Package consumer is the state machine of the consumer group protocol (KIP-848),
 // including the online migration from and to the classic protocol of package group.
 //
+// This package is for the built-in coordinators, and for authors of a coordinator that runs the
+// state machines itself.
+//
 // A [Group] takes the time and a request and returns the response. It has no clock,
 // lock or goroutine, so the same input always gives the same output. The caller
 // makes one call at a time, with times that never go back. The scenario files in

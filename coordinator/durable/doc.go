@@ -13,6 +13,8 @@
 //   - Offsets expire (KIP-211), and an empty group without offsets is deleted.
 //   - Client ids and hosts are retained unless the configuration says otherwise.
 //
+// This package is for programs that list their modules themselves, and for coordinators that build on this one.
+//
 // # Loading
 //
 // [Coordinator.Start] loads all groups, and keeps retrying while the metadata

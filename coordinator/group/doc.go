@@ -2,6 +2,9 @@
 // SyncGroup, Heartbeat, LeaveGroup and the membership check of OffsetCommit, and provides the
 // data for DescribeGroups and ListGroups.
 //
+// This package is for the built-in coordinators, and for authors of a coordinator that runs the
+// state machines itself.
+//
 // # Contract
 //
 // A [Group] takes the time and an [Event] and returns [Effect] values, which are the responses

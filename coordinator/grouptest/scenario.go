@@ -1,6 +1,9 @@
 // Package grouptest implements the language of the scenario files: the input is events with
 // explicit times, and the output is responses and states. Package group runs the files through
 // its state machine, and coordinators run the same files through their interface.
+//
+// This package is for the tests of the built-in coordinators. Other coordinators use
+// coordinatortest.Conform.
 package grouptest
 
 import (

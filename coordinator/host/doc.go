@@ -3,6 +3,9 @@
 // and, for persistent groups, saving. A [Host] is a [coordinator.Coordinator]; the packages memory
 // and durable each configure a Host.
 //
+// This package is for the built-in coordinators. To build on it, embed the coordinator of package memory or
+// durable.
+//
 // # Locks
 //
 // One lock guards the map of groups, and is held only for lookup, insert and delete. Each

@@ -2,6 +2,8 @@
 // AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn, DescribeTransactions,
 // ListTransactions and transactional Produce requests.
 //
+// This package is for authors of handlers that take part in transactions.
+//
 // Requests and results are plain values. An error is a [Code], which handlers translate for
 // old request versions. A coordinator copies any arguments that it retains, and callers must
 // not modify its results. All methods are safe for concurrent use.

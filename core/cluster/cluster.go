@@ -1,5 +1,7 @@
 // Package cluster holds what several handlers tell clients about the cluster:
 // its id and its brokers.
+//
+// This package is for authors of handlers that describe the cluster, as Metadata does.
 package cluster
 
 import (

@@ -2,6 +2,9 @@
 // response. It parses the header, looks up the handler, checks the version,
 // validates and decodes the body, calls the handler and encodes the result.
 //
+// This package is for the gateway's own server, and for programs that list their modules
+// themselves. Plugins add middleware with plugin.Around.
+//
 // What the dispatcher needs to know about an API is in its handler's Spec,
 // collected once into a [Table]. The main exception is roles.go. For handlers that
 // declare no role, it lists which gateway of a cluster serves their API. Concerns

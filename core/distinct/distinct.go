@@ -1,6 +1,9 @@
 // Package distinct numbers the topics and the partitions that a request names, each
 // once, in the order in which they first appear. A client may name one of them
 // several times; Kafka's broker keeps them in maps, so that the last entry counts.
+//
+// This package is for authors of handlers whose requests list partitions, as those of Produce
+// and Fetch do.
 package distinct
 
 import "github.com/google/uuid"

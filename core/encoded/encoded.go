@@ -1,5 +1,7 @@
 // Package encoded computes how long parts of a response are on the wire, so
 // that an answer can be priced from lengths before anything is built.
+//
+// This package is for authors of handlers whose responses can be large.
 package encoded
 
 import "math/bits"

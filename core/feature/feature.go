@@ -1,6 +1,8 @@
 // Package feature describes the cluster features of KIP-584, which ApiVersions
 // reports and clients use to choose a protocol.
 //
+// This package is for authors of handlers whose protocol clients discover through a feature.
+//
 // The module that implements a feature declares it by providing an [Out]. Levels are
 // fixed while the gateway runs.
 package feature

@@ -1,5 +1,8 @@
 // Package permissions looks whether files that decide who may do what can be read, or
 // changed, by users of the machine who have nothing to do with the gateway.
+//
+// This package is for the gateway's own checks of key files and users files; plugins do not
+// need it.
 package permissions
 
 import (

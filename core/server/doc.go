@@ -2,6 +2,8 @@
 // frames, passes each to the dispatcher and writes the response. It owns all
 // goroutines of the request path.
 //
+// This package is for programs that configure listeners in Go, or need the addresses that a gateway has bound.
+//
 // # Connections
 //
 // A connection has one request in flight at a time, and responses are sent in

@@ -1,6 +1,8 @@
 // Package settings holds the settings that handlers are given. Each struct is a
 // section of the configuration file; the tag is the key's name in it. Their
 // values have been checked before anyone sees them.
+//
+// This package is for authors of handlers, whose constructors get these sections from fx.
 package settings
 
 import (

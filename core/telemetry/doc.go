@@ -1,6 +1,9 @@
 // Package telemetry receives the metrics of clients (KIP-714) and shows them as
 // Prometheus series, bounded in number.
 //
+// This package is for the handlers of the two telemetry APIs, and for programs that list their
+// modules themselves.
+//
 // A client asks for a subscription, which names the metrics that the operator
 // wants and how often, and pushes them then. A [Store] decides who may ask and
 // push now, as a Kafka 4.4 broker does, reads what is pushed, and is a

@@ -3,6 +3,8 @@
 // nothing of response layouts; each handler puts a [Fault] where its key has
 // room for it.
 //
+// This package is for authors of handlers that create, change or delete topics.
+//
 // # Errors
 //
 // Nothing here closes a connection: whatever goes wrong is a Fault, a Kafka

@@ -1,6 +1,8 @@
 // Package topicconfig holds the topic configs of Kafka 4.4: names, types,
 // ranges and defaults, and the effective values of those that the gateway acts
 // on.
+//
+// This package is for authors of backends, and of handlers that read or change topic configs.
 package topicconfig
 
 import "github.com/iggykafka/gateway/core/record"

@@ -1,6 +1,8 @@
 //lint:file-ignore ST1005 the texts are Kafka's own, and go to clients
 
 // Package topicname holds the rules for the names of topics.
+//
+// This package is for authors of handlers and backends that accept the name of a new topic.
 package topicname
 
 import (

@@ -2,6 +2,8 @@
 // tracing.endpoint names one: a span for each request, and below it one for each
 // call to the backend. Where it names none, nothing is done at all.
 //
+// This package is for programs that list their modules themselves, instead of gateway.Admin().
+//
 // A collector that cannot be reached costs clients nothing: spans wait in a queue
 // of fixed length, what does not fit is dropped, and the log says so once a
 // minute.

@@ -1,6 +1,9 @@
 // Package wire knows frames and headers: how requests are cut out of a stream
 // of bytes, and what stands before a body. It knows no handler and no socket.
 //
+// This package is for the gateway's own server and dispatcher, and for tools that write raw
+// frames. Handlers never see a frame.
+//
 // # Errors
 //
 // All of them mean that nothing can be answered and the connection must close:

@@ -5,6 +5,9 @@
 // too. It is not counted as a failure, so that an outage of the service that
 // verifies passwords does not look like a brute-force attack.
 //
+// This package is for programs that list their modules themselves, instead of
+// gateway.Security().
+//
 // Clients control how often these events occur, and much of their content. Lines
 // are therefore rate limited, per event type and per IP address. Changes that
 // may have taken effect are always logged. Strings from clients are truncated,

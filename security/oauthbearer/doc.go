@@ -1,6 +1,8 @@
 // Package oauthbearer implements SASL/OAUTHBEARER (RFC 7628, KIP-255, KIP-768):
 // the client presents a signed JSON Web Token from an identity provider.
 //
+// This package is for programs that list their modules themselves, instead of gateway.Security().
+//
 // A token is valid if it is signed with an allowed algorithm and a key from the
 // provider's JSON Web Key Set (JWKS), has not expired, and has the expected
 // issuer, audience and scopes. One of its claims names the user. The session

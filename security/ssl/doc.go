@@ -1,5 +1,7 @@
 // Package ssl provides TLS for listeners: the protocols SSL and SASL_SSL.
 //
+// This package is for programs that list their modules themselves, instead of gateway.Security().
+//
 // A listener presents a certificate and, depending on tls.client_auth, requests
 // one from clients (mutual TLS). Kafka's mapping rules turn the subject of a
 // client's certificate into its principal (KIP-371,

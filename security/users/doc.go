@@ -3,6 +3,9 @@
 // operator lists them in a users file, which bootstraps the first
 // administrator.
 //
+// This package is for programs that list their modules themselves, and for plugins that replace
+// the store of credentials.
+//
 // The [Store] serves authentication from memory. A client's change takes effect
 // only after it is written to the backend. That write is atomic, so after a
 // restart either all of the change is in effect or none of it.

@@ -1,6 +1,8 @@
 // Package host is the gateway's [transaction.Coordinator]. It runs one state machine for
 // each transactional ID on a [Store].
 //
+// This package is for gateway.Core(), which runs it. Handlers use the interface in package transaction.
+//
 // A transaction ends in these steps:
 //
 //  1. The decision to commit or abort is saved, together with the partitions and the

@@ -1,6 +1,9 @@
 // Package embedded is a backend that keeps its data in a local directory. One
 // gateway owns the directory, and no other process is needed.
 //
+// This package is for programs that choose their backend in code, and for backends that build on this
+// one.
+//
 // # Durability
 //
 // An acknowledged write has been handed to the operating system, so it survives

@@ -6,6 +6,8 @@
 //   - In the batch format, a record batch is a message, which holds the batch's Kafka offsets.
 //     Native consumers have to decode it, and Kafka clients never get a native producer's messages.
 //
+// This package is for programs that choose their backend in code, instead of with storage.backend.
+//
 // # Packages
 //
 // [Store] is a facade. store.go builds its parts, and backend.go delegates to them:

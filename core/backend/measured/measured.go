@@ -1,6 +1,9 @@
 // Package measured puts around a backend what measures it: how long each of its
 // operations takes, which errors it returns, and how many records and bytes go in
 // and out. With a tracer each operation is a span below that of its request.
+//
+// This package is for package chosen, which applies it to every backend, and for programs that
+// provide a backend without that package.
 package measured
 
 import (

@@ -10,6 +10,9 @@
 //
 // A line may name its format version in the field version. Export leaves it out,
 // which means 1.
+//
+// This package is for the commands that export and import offsets, and for tools that use
+// their files.
 package offsetfile
 
 import (

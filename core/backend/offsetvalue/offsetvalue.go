@@ -1,6 +1,8 @@
 // Package offsetvalue is the form in which both stores keep a committed offset: a
 // version byte, then offset, leader epoch and time of the commit (ms since the epoch),
 // big-endian, then the metadata.
+//
+// This package is for the built-in backends; plugins do not need it.
 package offsetvalue
 
 import (

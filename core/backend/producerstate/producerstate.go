@@ -2,6 +2,8 @@
 // and how it decides about their batches: Kafka's rules of KIP-98. It keeps the
 // last five batches of each producer, does no I/O, and is not safe for
 // concurrent use.
+//
+// This package is for authors of a backend, which must deduplicate batches as Kafka does.
 package producerstate
 
 import (

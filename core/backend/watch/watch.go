@@ -1,5 +1,7 @@
 // Package watch tells those who wait for partitions that something has happened
 // there. It is what backends make Watch of.
+//
+// This package is for authors of a backend.
 package watch
 
 import (

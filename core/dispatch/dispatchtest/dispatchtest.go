@@ -3,6 +3,8 @@
 // supplies. Together they cover both policies for malformed requests, flexible and non-flexible
 // versions, a response to unsupported versions, messages that carry records, and requests without a
 // response.
+//
+// This package is for the tests of this repository. To test a handler, use package handlertest.
 package dispatchtest
 
 import (

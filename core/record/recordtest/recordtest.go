@@ -1,6 +1,8 @@
 // Package recordtest builds record batches for tests: any codec, headers, null
 // keys and values, idempotent producers, and broken ones by writing over the
 // bytes of a good one.
+//
+// This package is for tests of backends, decorators and handlers.
 package recordtest
 
 import (

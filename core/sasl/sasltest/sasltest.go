@@ -1,5 +1,8 @@
 // Package sasltest provides SASL sessions for tests: a scripted one, and a real
 // one with mechanisms that need no configuration.
+//
+// This package is for the tests of the SASL handlers. To test a mechanism, use
+// securitytest.Mechanisms.
 package sasltest
 
 import (

@@ -1,6 +1,8 @@
 // Package admintest helps to test the handlers that manage topics: a store of
 // topics in memory with ids that do not change from run to run, and commands
 // for scenario files.
+//
+// This package is for authors of such handlers.
 package admintest
 
 import (

@@ -1,5 +1,7 @@
 // Package aclstest provides ACL stores (acls.List) and datadriven commands for the tests of the ACL
 // handlers.
+//
+// This package is for authors of those handlers.
 package aclstest
 
 import (

@@ -4,6 +4,8 @@
 //	server := ca.Issue(t, ssltest.Server())
 //	files := server.Write(t, t.TempDir())             // files.Certificate, files.Key
 //	client := &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{ca.Issue(t, ssltest.Client("alice")).Pair(t)}}
+//
+// This package is for tests that start a gateway with TLS.
 package ssltest
 
 import (

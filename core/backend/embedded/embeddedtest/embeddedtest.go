@@ -1,4 +1,6 @@
 // Package embeddedtest opens embedded stores for tests.
+//
+// This package is for tests of handlers and decorators that need a real backend.
 package embeddedtest
 
 import (

@@ -1,6 +1,8 @@
 // Package client is a connection pool for an Iggy 0.8 server, with timeouts, reconnection and
 // limits on the size of responses. It is a facade of the gateway's own driver for that server.
 //
+// This package is for the gateway's own Iggy backend and its tests. Applications use Apache Iggy's SDK.
+//
 // # Guarantees
 //
 // Every call returns within request_timeout after a connection takes it. Creating or deleting partitions

@@ -2,6 +2,8 @@
 // of its own, and a stand-in that speaks enough of the protocol for the gateway
 // and injects faults.
 //
+// This package is for tests that run a gateway or a plugin on the Iggy backend.
+//
 // Each, EachVersion and EachCluster run a test against both, and skip a real server that has no binary. Package
 // standintest is the fake server with its faults. AsRelease makes a 0.9 prerelease behave like the release. A
 // real server's SmallDisk needs unshare, and skips the test where that is not allowed.

@@ -3,6 +3,8 @@
 // atomic commits. In Iggy, it is a log of changes to that map. One gateway at a time, the owner,
 // writes the log and serves reads from a copy of the map in memory.
 //
+// This package is for the gateway's own Iggy backend; plugins do not need it.
+//
 // Iggy has no conditional append and no log compaction, so the journal provides both itself. Any
 // gateway can append a record, and rules that every reader applies decide whether the record is
 // valid (state.go). To compact the log, the owner copies the map to a new topic. Each such topic is

@@ -3,6 +3,8 @@
 // of Apache Iggy writes, so that data written by either is read by both.
 // Each file in testdata has a record, the bytes of its message, and what is read back.
 //
+// This package is for the Iggy backend, and for native Iggy programs that read or write the gateway's records.
+//
 // The paths that carry data are [Stream], from a producer's batch to a request, and
 // [Batcher], from a response to batches for consumers. Both copy a record's value once
 // and allocate nothing per record.

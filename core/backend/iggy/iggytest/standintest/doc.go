@@ -2,6 +2,8 @@
 // enough of the TCP protocol for the gateway's backend, answers as Iggy 0.8, 0.9 or
 // 0.10 does (Options.Build), and makes mistakes on demand.
 //
+// This package is for the tests of the Iggy backend. Other tests start it through package iggytest.
+//
 // The state is in memory and survives Kill and Start, as that of a server does
 // that saves every message. What a server can lose or break is set up with the
 // methods of Server (Lose, Tear, Expire), and what can happen to a connection

@@ -4,6 +4,8 @@
 //	request: u32 length of what follows · u32 code · body
 //	reply:   u32 status, 0 when it went well · u32 length · body
 //
+// This package is for the tests of the Iggy backend.
+//
 // All numbers are little-endian.
 package wiretest
 
