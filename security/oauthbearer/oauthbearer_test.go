@@ -221,6 +221,25 @@ func TestTokens(t *testing.T) {
 	}
 }
 
+func TestRefusalNamesAnAlgorithmThatIsNotListed(t *testing.T) {
+	t.Parallel()
+	mine, other := newIssuer(t, "mine", jwt.SigningMethodRS256), newIssuer(t, "mine", jwt.SigningMethodRS256)
+	m := open(t, file(t, set(mine)), nil)
+	for want, token := range map[string]string{
+		"RS512 is not in sasl.oauthbearer.algorithms (RS256, ES256)": unsigned(t, jwt.SigningMethodRS512, mine.key),
+		"PS256 is not in sasl.oauthbearer.algorithms (RS256, ES256)": unsigned(t, jwt.SigningMethodPS256, mine.key),
+		"HS256 is not supported":                                     unsigned(t, jwt.SigningMethodHS256, []byte("secret")),
+		"none is not supported":                                      unsigned(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType),
+		"signature is invalid":                                       other.token(t, jwt.MapClaims{"sub": "alice"}),
+	} {
+		_, err := login(t, m, message(token))
+		var why *sasl.Refused
+		require.ErrorAs(t, err, &why)
+		require.ErrorContains(t, why.Cause, want)
+		require.Equal(t, `{"status":"invalid_token"}`, why.Message, "the client learns no more")
+	}
+}
+
 // A session lasts as long as the token.
 func TestUntil(t *testing.T) {
 	t.Parallel()

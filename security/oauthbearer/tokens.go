@@ -122,6 +122,10 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 	}
 	loadsBefore := t.keys.loads.Load() // how often the keys have been replaced so far
 	parsed, err := t.parser.ParseWithClaims(token, tokenClaims, keyOf)
+	// The parser refuses an algorithm that is not listed, but calls that an invalid signature.
+	if parsed != nil && parsed.Method != nil && !slices.Contains(t.cfg.Algorithms, parsed.Method.Alg()) {
+		return nil, fmt.Errorf("%w: %w", errToken, t.unlisted(parsed.Method))
+	}
 	// Reload the keys, and try again if they were replaced. For a token that names its key,
 	// Keys.KeyRead has already done that.
 	if lacksKeyID && keyUnknown(err) {
@@ -136,6 +140,15 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 		return nil, fmt.Errorf("%w: %w", errToken, safeError(err))
 	}
 	return parsed, nil
+}
+
+// unlisted explains why a signing method is refused. Its name comes from the jwt library, not from the token.
+func (t *Tokens) unlisted(method jwt.SigningMethod) error {
+	name, listed := method.Alg(), strings.Join(t.cfg.Algorithms, ", ")
+	if !slices.Contains(algorithms, name) {
+		return fmt.Errorf("its algorithm %s is not supported; have the issuer sign with one of sasl.oauthbearer.algorithms (%s)", name, listed)
+	}
+	return fmt.Errorf("its algorithm %s is not in sasl.oauthbearer.algorithms (%s); add it if the issuer signs with it", name, listed)
 }
 
 // keysFor returns every key that may have signed a token. A key set can list one key ID several
