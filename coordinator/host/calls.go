@@ -2,11 +2,9 @@ package host
 
 import (
 	"context"
-	"errors"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
-	"github.com/iggykafka/gateway/internal/health/cause"
 )
 
 // This file has the host's methods for the classic group protocol. Each one locks the group's
@@ -14,9 +12,6 @@ import (
 // event. Join and Sync first reserve the capacity that the request may need, and pass it in the
 // event's Room field. The result is a pendingCall, which holds either the response (an "effect") or
 // a channel on which to wait for it. A call number ties each response to its request.
-
-// errAtCapacity explains a code of the classic protocol, whose responses have no message.
-var errAtCapacity = errors.New("the coordinator has reached groups.max_groups, groups.max_total_members or groups.memory_budget")
 
 // Join handles JoinGroup; see [coordinator.Joiner].
 func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
@@ -29,10 +24,10 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 	}
 	// If a capacity limit is reached, remove the expired members of all groups and try once more.
 	pending := c.join(join)
-	if pending.ready && pending.effect.Join.Code == coordinator.CoordinatorNotAvailable {
+	if pending.refusedBy() != "" {
 		c.sweepExpired()
-		cause.Note(ctx, errAtCapacity)
 		pending = c.join(join)
+		c.limits.report(ctx, r.Group, pending.refusedBy())
 	}
 	// Only the member ID is used from here on, so the request's memory can be freed during the wait.
 	if eff, ok := c.wait(ctx, pending); ok {
@@ -51,8 +46,8 @@ func (c *Host) join(join group.Join) pendingCall {
 			return c.respondAbsent(r.Group, join)
 		}
 	} else if e = c.lockOrCreateGroup(r.Group); e == nil {
-		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable} // groups.max_groups is reached
-		return pendingCall{ready: true, effect: group.Effect{Join: refusal}}
+		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
+		return pendingCall{ready: true, effect: group.Effect{Join: refusal}, atMaxGroups: true}
 	}
 	if r.MemberID == "" {
 		c.convertEmptyToClassic(e) // a classic member may take over an empty streams group
@@ -67,10 +62,10 @@ func (c *Host) join(join group.Join) pendingCall {
 // Sync handles SyncGroup; see [coordinator.Syncer].
 func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	pending := c.sync(r)
-	if pending.ready && pending.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
+	if pending.refusedBy() != "" {
 		c.sweepExpired()
-		cause.Note(ctx, errAtCapacity)
 		pending = c.sync(r)
+		c.limits.report(ctx, r.Group, pending.refusedBy())
 	}
 	if eff, ok := c.wait(ctx, pending); ok {
 		return eff.Sync
@@ -104,33 +99,34 @@ func (c *Host) Leave(ctx context.Context, id string, identities []coordinator.Id
 // are persistent, a commit by a non-member (generation -1) creates a missing group.
 func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	if c.persister != nil && r.Generation < 0 {
-		code := c.commitByNonMember(r)
-		if code == coordinator.CoordinatorNotAvailable {
+		pending := c.commitByNonMember(r)
+		if pending.refusedBy() != "" {
 			c.sweepExpired()
-			cause.Note(ctx, errAtCapacity)
-			code = c.commitByNonMember(r)
+			pending = c.commitByNonMember(r)
+			c.limits.report(ctx, r.Group, pending.refusedBy())
 		}
-		return code
+		return pending.effect.Code
 	}
 	return c.applyImmediate(ctx, r.Group, func(n group.Call) group.Event { return group.CheckCommit{Call: n, Request: r} }).Code
 }
 
 // commitByNonMember makes one attempt at a commit by a non-member, which may create its group.
-func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Code {
+func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) pendingCall {
 	commit := group.CheckCommit{Request: r}
 	if e := c.lockGroup(r.Group); e != nil {
-		return c.stepAndUnlock(e, group.Usage{}, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
+		return c.stepAndUnlock(e, group.Usage{}, func(n group.Call) group.Event { commit.Call = n; return commit })
 	}
+	refusal := group.Effect{Code: coordinator.CoordinatorNotAvailable}
 	reserved := c.totals.reserve(&c.cfg, commit.Cost())
 	if reserved.Bytes == 0 {
-		return coordinator.CoordinatorNotAvailable
+		return pendingCall{ready: true, effect: refusal}
 	}
 	e := c.lockOrCreateGroup(r.Group)
 	if e == nil {
 		c.totals.add(group.Usage{Bytes: -reserved.Bytes}) // gives the reservation back
-		return coordinator.CoordinatorNotAvailable
+		return pendingCall{ready: true, effect: refusal, atMaxGroups: true}
 	}
-	return c.stepAndUnlock(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
+	return c.stepAndUnlock(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit })
 }
 
 // applyImmediate applies an event that never waits for other members, such as a heartbeat.

@@ -64,6 +64,7 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	if result.Code == coordinator.CoordinatorNotAvailable { // a limit on groups, members or memory was hit
 		c.sweepExpired() // frees the capacity that expired members of all groups still hold
 		result, saved = c.heartbeat(&h)
+		c.limits.report(ctx, r.Group, limit(result.Message))
 	}
 	if result.Code != coordinator.None {
 		return result
@@ -125,7 +126,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 		return nil, nil, response.ConsumerHeartbeatResult
 	} else if e == nil {
 		if e = c.lockOrCreateGroup(id); e == nil {
-			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups))
+			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, string(tooManyGroups)))
 		}
 	}
 	// The ID may belong to a share or streams group. Apply that group's timeouts first: if all its

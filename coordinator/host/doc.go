@@ -25,7 +25,7 @@
 // group grows, so the limits hold exactly, however many groups grow at once. If a request would
 // exceed a limit, the host removes the expired members of all groups (a "sweep", which runs at
 // most once a second) and retries the request. If it still does not fit, it fails with
-// COORDINATOR_NOT_AVAILABLE.
+// COORDINATOR_NOT_AVAILABLE, and the host logs the limit, at most once a minute.
 //
 // The keys under groups give these errors:
 //

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
@@ -209,10 +210,24 @@ func (c *Host) tickAndUnlock(e *entry) {
 type pendingCall struct {
 	ready  bool         // the response is available
 	effect group.Effect // the response, if ready is true
+	// atMaxGroups is set if the response is a refusal, because the group could not be created.
+	atMaxGroups bool
 
 	entry    *entry
 	call     group.Call
 	response <-chan group.Effect
+}
+
+// refusedBy returns the limit on all groups that has refused the call, or "".
+func (p pendingCall) refusedBy() limit {
+	const refused = coordinator.CoordinatorNotAvailable
+	switch {
+	case p.atMaxGroups:
+		return tooManyGroups
+	case p.ready && (p.effect.Code == refused || p.effect.Join.Code == refused || p.effect.Sync.Code == refused):
+		return atCapacity
+	}
+	return ""
 }
 
 // stepAndUnlock applies an event with a new call number to a locked entry, and unlocks it. The

@@ -22,6 +22,7 @@ type Host struct {
 	newID     func(coordinator.JoinRequest) string
 	persister *persister // saves the groups; nil if they are not persistent
 	totals    totals
+	limits    *limitReporter
 	sweeps    singleflight.Group
 	lastSweep time.Time // when the last sweep ran
 
@@ -58,6 +59,7 @@ func New(cfg coordinator.Config, opts ...Option) *Host {
 		newID:    func(r coordinator.JoinRequest) string { return group.MemberID(r, uuid.New()) },
 		groups:   make(map[string]*entry),
 	}
+	c.limits = newLimitReporter(&c.cfg, &c.totals)
 	c.env = consumer.Env{
 		Config:         &c.cfg,
 		Assignors:      builtInAssignors(),

@@ -40,7 +40,10 @@ func (p Plugins) Options(cfg coordinator.Config) ([]Option, error) {
 		options = append(options, WithDowntime(p.Downtime))
 	}
 	if p.Log != nil {
-		options = append(options, func(h *Host) { h.env.AssignorFailed, h.env.OnOverdue = p.logFailure, p.logOverdue })
+		options = append(options, func(h *Host) {
+			h.env.AssignorFailed, h.env.OnOverdue = p.logFailure, p.logOverdue
+			h.limits.log = p.Log.Named("groups")
+		})
 	}
 	return options, nil
 }

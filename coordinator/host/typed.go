@@ -134,6 +134,7 @@ func applyHeartbeat[M machine.Machine](
 	if outcome.Code == coordinator.CoordinatorNotAvailable {
 		c.sweepExpired()
 		outcome, saved = attemptHeartbeat(c, t, id, epoch, step)
+		c.limits.report(ctx, id, limit(outcome.Message))
 	}
 	if outcome.Code != coordinator.None {
 		return outcome
@@ -158,8 +159,6 @@ func awaitSave(ctx context.Context, saved <-chan bool, epoch int32) machine.Outc
 	}
 }
 
-const tooManyGroups = "The coordinator has reached groups.max_groups."
-
 // attemptHeartbeat makes one attempt at a heartbeat. If the response must wait for a save, the
 // channel reports whether that succeeded.
 func attemptHeartbeat[M machine.Machine](
@@ -171,7 +170,7 @@ func attemptHeartbeat[M machine.Machine](
 		return c.respondUnknownGroup(t, id, epoch), nil
 	} else if e == nil {
 		if e = c.lockOrCreateGroup(id); e == nil {
-			return machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups), nil
+			return machine.Refuse(coordinator.CoordinatorNotAvailable, string(tooManyGroups)), nil
 		}
 	}
 	defer e.mu.Unlock()

@@ -56,8 +56,11 @@ func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 	if code == coordinator.GroupMaxSizeReached {
 		return Refuse(code, "The %s group has reached its maximum capacity of %d members, or its maximum size in bytes.", c.Type, c.Env.Config.MaxMembers)
 	}
-	return Refuse(code, "The coordinator has reached groups.max_total_members or groups.memory_budget.")
+	return Refuse(code, AtCapacity)
 }
+
+// AtCapacity is the message for a request that exceeds the members or the memory of all groups.
+const AtCapacity = "The coordinator has reached groups.max_total_members or groups.memory_budget."
 
 // RefuseClassic rejects a request of the classic protocol or an offset commit, with the code that
 // Kafka uses. It returns the response to the event. Share and streams groups call it from
