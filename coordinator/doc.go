@@ -64,8 +64,8 @@
 //
 // Both built-in coordinators differ from Kafka 4.4 in these cases. Their own packages list further ones.
 //
-//   - A member rejoins with different protocols. Here: They are checked against the other members only, so a
-//     sole member can change them. In Kafka: They are also checked against its own previous protocols.
+//   - A member rejoins with different protocols. Here: They are checked against the other members only, so it
+//     can switch to any that they support. In Kafka: They are also checked against its own previous protocols.
 //   - The protocol vote is tied. Here: The leader's preference wins. In Kafka: Any tied protocol wins.
 //   - The leader is gone. Here: The member with the smallest ID becomes leader. In Kafka: Any member becomes
 //     leader.
