@@ -35,21 +35,29 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterSh
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
-	// Admit authorizes the caller and checks that the group has no members. Its last argument,
-	// true, makes it create a group that does not exist.
-	if err := a.Admit(ctx, call, kmsg.ACLOperationRead, req.GroupID, true); err != nil {
+	// AdmitMissing authorizes the caller and checks that the group has no members.
+	missing, err := a.AdmitMissing(ctx, call, kmsg.ACLOperationRead, req.GroupID)
+	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
 		return resp, nil
 	}
+	g := &group{offsets: a.Offsets, id: req.GroupID, missing: missing}
+	defer g.removeIfUnused(ctx)
 	for _, t := range req.Topics {
-		resp.Topics = append(resp.Topics, a.alterTopic(ctx, call, req.GroupID, t))
+		result := a.alterTopic(ctx, call, g, t)
+		if g.createErr != nil {
+			resp.Topics = nil
+			resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(g.createErr)
+			break
+		}
+		resp.Topics = append(resp.Topics, result)
 	}
 	return resp, nil
 }
 
 // alterTopic sets the start offsets of the requested partitions that exist, and returns a result
 // for every requested partition.
-func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string, t kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
+func (a alterer) alterTopic(ctx context.Context, call handler.Call, g *group, t kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
 	topic, lookupErr := a.Topic(ctx, call, t.Topic) // looks the topic up, and checks READ permission
 	starts := map[int32]int64{}
 	for _, p := range t.Partitions {
@@ -62,7 +70,7 @@ func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string
 		// Fenced normally just calls the function. But the gateway's migration tool names a source
 		// cluster in a tagged field. Fenced then resets the offsets only if the topic is still a
 		// mirror (a read-only copy) of that cluster's topic.
-		resetErr = mirror.Fenced(ctx, a.Topics, topic, &t.UnknownTags, func() error { return a.Service.Reset(ctx, group, topic, starts) })
+		resetErr = mirror.Fenced(ctx, a.Topics, topic, &t.UnknownTags, func() error { return g.reset(ctx, topic, starts) })
 	}
 	result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: topic.ID}
 	for _, p := range t.Partitions {

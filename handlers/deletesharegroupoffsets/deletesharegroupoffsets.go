@@ -34,9 +34,8 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		return nil, err
 	}
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	// Admit authorizes the caller and checks that the group has no members. Its last argument,
-	// false, means that a group that does not exist is an error and is not created.
-	if err := d.Admit(ctx, call, kmsg.ACLOperationDelete, req.GroupID, false); err != nil {
+	// Admit authorizes the caller and checks that the group exists and has no members.
+	if err := d.Admit(ctx, call, kmsg.ACLOperationDelete, req.GroupID); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
 		return resp, nil
 	}

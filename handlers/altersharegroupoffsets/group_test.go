@@ -1,0 +1,102 @@
+package altersharegroupoffsets
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/host"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/groups/share/sharetest"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+type (
+	topic     = kmsg.AlterShareGroupOffsetsRequestTopic
+	partition = kmsg.AlterShareGroupOffsetsRequestTopicPartition
+)
+
+var (
+	valid   = topic{Topic: "jobs", Partitions: make([]partition, 1)}
+	unknown = topic{Topic: "nope", Partitions: make([]partition, 1)}
+)
+
+// persistent is the handler over a coordinator that keeps empty groups, and has capacity for one.
+type persistent struct {
+	t      *testing.T
+	env    sharetest.Env
+	groups *host.Host
+}
+
+func openPersistent(t *testing.T) persistent {
+	cfg := coordinator.DefaultConfig()
+	cfg.InitialRebalanceDelay, cfg.MaxGroups = 0, 1
+	groups := host.New(cfg, host.WithPersistence(func(context.Context, string, []byte) error { return nil }))
+	t.Cleanup(func() { groups.Close(context.Background()) })
+	env := sharetest.Open(t)
+	env.Groups, env.Remover = groups, groups
+	return persistent{t, env, groups}
+}
+
+func (p persistent) alter(group string, topics ...topic) *kmsg.AlterShareGroupOffsetsResponse {
+	resp, err := alterer{p.env.Offsets}.alter(p.t.Context(), handler.Call{}, &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: topics})
+	require.NoError(p.t, err)
+	return resp
+}
+
+func (p persistent) joinClassic(group string) coordinator.Code {
+	return p.groups.Join(p.t.Context(), coordinator.JoinRequest{
+		Group: group, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
+		ProtocolType: "consumer", Protocols: []coordinator.Protocol{{Name: "range"}},
+	}).Code
+}
+
+func TestRefusedRequestCreatesNoGroup(t *testing.T) {
+	promoted := valid
+	mirror.Mark(&promoted.UnknownTags, "source")
+	for name, topics := range map[string][]topic{
+		"no topic":          nil,
+		"no partition":      {{Topic: "jobs"}},
+		"unknown topic":     {unknown},
+		"unknown partition": {{Topic: "jobs", Partitions: []partition{{Partition: 7}}}},
+		"promoted mirror":   {promoted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := openPersistent(t)
+			resp := p.alter("g", topics...)
+			require.Zero(t, resp.ErrorCode)
+			require.Len(t, resp.Topics, len(topics))
+			require.Empty(t, p.groups.IDs())
+			require.Equal(t, coordinator.None, p.joinClassic("g"))
+			require.Equal(t, kerr.GroupIDNotFound.Code, p.alter("g", topics...).ErrorCode, "the group has another type")
+		})
+	}
+}
+
+func TestOneValidTopicCreatesTheGroup(t *testing.T) {
+	p := openPersistent(t)
+	resp := p.alter("g", unknown, valid)
+	require.Equal(t, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t, resp.Topics[1].Partitions[0].ErrorCode)
+	p.alter("g", unknown)
+	require.Equal(t, []string{"g"}, p.groups.IDs())
+
+	resp = p.alter("one too many", unknown, valid)
+	require.Equal(t, kerr.CoordinatorNotAvailable.Code, resp.ErrorCode)
+	require.Empty(t, resp.Topics)
+	stored, err := p.env.Service.Groups(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"g"}, stored)
+}
+
+func TestNewGroupIsRemovedIfNoOffsetIsStored(t *testing.T) {
+	p := openPersistent(t)
+	p.env.Service.Stop()
+	require.NotZero(t, p.alter("g", valid).Topics[0].Partitions[0].ErrorCode)
+	require.Equal(t, coordinator.None, p.joinClassic("g"))
+}
