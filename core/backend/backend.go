@@ -84,6 +84,10 @@ type NewTopic struct {
 	Name       string
 	Partitions int32
 	Overrides  map[string]string
+	// RefuseCollision asks for ErrTopicCollides if another topic's name differs only in dots and
+	// underscores. The caller has checked that, but only the backend can exclude a concurrent
+	// creation. A backend may ignore it.
+	RefuseCollision bool
 }
 
 // Topics stores topics and their configs.

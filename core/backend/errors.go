@@ -14,6 +14,9 @@ var (
 	ErrUnknownPartition = errors.New("unknown partition")
 	// ErrTopicExists means that a topic cannot be created because its name is in use.
 	ErrTopicExists = errors.New("topic already exists")
+	// ErrTopicCollides means that a topic cannot be created because another name differs from
+	// its own only in dots and underscores; see [NewTopic.RefuseCollision].
+	ErrTopicCollides = errors.New("topic collides with an existing topic")
 	// ErrTooManyTopics means that the backend's limit on topics or partitions would be
 	// exceeded.
 	ErrTooManyTopics = errors.New("topic or partition limit reached")

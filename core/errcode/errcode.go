@@ -73,6 +73,7 @@ var plain = []struct {
 	{backend.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
 	{backend.ErrInternalTopic, kerr.InvalidTopicException},
 	{backend.ErrTopicExists, kerr.TopicAlreadyExists},
+	{backend.ErrTopicCollides, kerr.InvalidTopicException},
 	{backend.ErrTooManyTopics, kerr.PolicyViolation},
 	{backend.ErrPartitionCount, kerr.InvalidPartitions},
 	{backend.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},

@@ -170,7 +170,7 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 		return refused(kerr.InvalidTopicException.Code)
 	}
 
-	a, code := s.creator.start(ctx, c.call, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions}, c.latest)
+	a, code := s.creator.start(ctx, c.call, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions, RefuseCollision: true}, c.latest)
 	if a == nil {
 		return refused(code)
 	}

@@ -88,6 +88,7 @@ var causes = []struct {
 	{backend.ErrUnknownTopic, "unknown_topic"},
 	{backend.ErrUnknownPartition, "unknown_partition"},
 	{backend.ErrTopicExists, "topic_exists"},
+	{backend.ErrTopicCollides, "topic_collides"},
 	{backend.ErrTooManyTopics, "too_many_topics"},
 	{backend.ErrPartitionCount, "partition_count"},
 	{backend.ErrOffsetOutOfRange, "offset_out_of_range"},

@@ -120,7 +120,9 @@ func (c creator) create(ctx context.Context, t wanted) error {
 	case other != "":
 		return fmt.Errorf("it collides with the existing topic %s", other)
 	}
-	created, err := c.topics.CreateTopic(ctx, backend.NewTopic{Name: t.name, Partitions: cmp.Or(t.partitions, c.defaultPartitions), Overrides: t.configs})
+	created, err := c.topics.CreateTopic(ctx, backend.NewTopic{
+		Name: t.name, Partitions: cmp.Or(t.partitions, c.defaultPartitions), Overrides: t.configs, RefuseCollision: true,
+	})
 	if err == nil {
 		c.log.Info("created a topic of startup_topics", zap.String("topic", t.name), zap.Int32("partitions", created.Partitions))
 	}

@@ -3,6 +3,7 @@
 package topiccreate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -30,20 +31,33 @@ type Creator struct {
 	// collisions looks at the topics from before the request, as Kafka does:
 	// topics of one request may collide.
 	collisions topicadmin.Collisions
+	created    map[string]bool // the [topicname.Key] of each topic that the request has created
 }
 
 // New returns a creator for one request.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) *Creator {
-	return &Creator{topics: topics, catalog: catalog, node: node, cfg: cfg, collisions: topicadmin.Collisions{Topics: topics}}
+	return &Creator{
+		topics: topics, catalog: catalog, node: node, cfg: cfg,
+		collisions: topicadmin.Collisions{Topics: topics}, created: map[string]bool{},
+	}
 }
 
 // Create creates a topic, given the overrides that [Creator.Check] returned for it.
 func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, overrides map[string]string) (backend.Topic, topicadmin.Fault) {
 	ctx = backend.WithReplicationFactor(ctx, min(t.ReplicationFactor, c.replicas()))
-	topic, err := c.topics.CreateTopic(ctx, backend.NewTopic{Name: t.Topic, Partitions: c.Partitions(t), Overrides: overrides})
-	if err != nil {
+	key := topicname.Key(t.Topic)
+	topic, err := c.topics.CreateTopic(ctx, backend.NewTopic{
+		Name: t.Topic, Partitions: c.Partitions(t), Overrides: overrides, RefuseCollision: !c.created[key],
+	})
+	switch {
+	case errors.Is(err, backend.ErrTopicCollides): // another request has created that topic since Check
+		current := topicadmin.Collisions{Topics: c.topics}
+		other, _ := current.Find(ctx, t.Topic) // only for the message
+		return topic, collides(t.Topic, cmp.Or(other, "(unknown)"))
+	case err != nil:
 		return topic, failed(t.Topic, err)
 	}
+	c.created[key] = true
 	leaders := topicadmin.Reassignment{}
 	for _, a := range t.ReplicaAssignment {
 		leaders.Add(backend.Partition{Topic: topic.ID, Index: a.Partition}, a.Replicas)
@@ -109,9 +123,13 @@ func (c *Creator) name(ctx context.Context, name string) topicadmin.Fault {
 	case err != nil:
 		return failed(name, err)
 	case other != "":
-		return topicadmin.Refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
+		return collides(name, other)
 	}
 	return topicadmin.Fault{}
+}
+
+func collides(name, existing string) topicadmin.Fault {
+	return topicadmin.Refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, existing)
 }
 
 // configs returns the configs as overrides. Of a config that is given twice the

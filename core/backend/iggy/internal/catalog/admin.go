@@ -72,6 +72,9 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 	if c.cache.byName(n.Name) != nil {
 		return backend.ErrTopicExists
 	}
+	if n.RefuseCollision && c.cache.hasKey(n.Name) {
+		return backend.ErrTopicCollides
+	}
 	if err := c.deps.Names.CheckNew(n.Name); err != nil {
 		return &backend.ConfigError{Name: "iggy.topic_map", Reason: "leaves no place for this topic: " + err.Error()}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/topicname"
 )
 
 // cache holds the result of the last refresh, and the refresh that is in flight.
@@ -78,6 +79,19 @@ func (c *cache) byName(name string) *Topic {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.names[name]
+}
+
+// hasKey reports whether a topic has the same [topicname.Key] as name.
+func (c *cache) hasKey(name string) bool {
+	key := topicname.Key(name)
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for other := range c.names {
+		if len(other) == len(key) && topicname.Key(other) == key {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *cache) age() time.Duration {

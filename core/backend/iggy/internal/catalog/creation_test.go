@@ -76,3 +76,20 @@ func TestCreationEndsWithTheStore(t *testing.T) {
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
 	})
 }
+
+func TestCollidingCreationWaitsForOneThatHasOutlastedItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakes(t)
+		f.create("first", 1)
+		f.deps.Server = &slowCreator{Driver: f.deps.Server, up: true}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := f.CreateTopic(ctx, backend.NewTopic{Name: "a.b", Partitions: 1, RefuseCollision: true})
+		require.ErrorIs(t, err, errStillCreating)
+
+		_, err = f.CreateTopic(t.Context(), backend.NewTopic{Name: "a_b", Partitions: 1, RefuseCollision: true})
+		require.ErrorIs(t, err, backend.ErrTopicCollides)
+		_, err = f.CreateTopic(t.Context(), backend.NewTopic{Name: "a_b", Partitions: 1})
+		require.NoError(t, err, "the names of one request may collide")
+	})
+}

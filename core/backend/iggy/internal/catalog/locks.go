@@ -8,13 +8,15 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/topicname"
 )
 
 // Iggy can take minutes to create or delete partitions. The lookup of a missing topic needs a refresh,
 // and the client's later requests wait behind it, so that work must not exclude refreshes. A change
 // takes up to three locks, in this order:
 //
-//  1. The topic's name, throughout. Changes of one topic never overlap.
+//  1. The topic's name, throughout. Changes of one topic never overlap. Names that differ only in dots
+//     and underscores share a lock, so that a creation sees an earlier one that it collides with.
 //  2. A permit, throughout, if it creates or deletes partitions. The permits leave connections for
 //     other requests. A change of the topic defaults concerns every topic, and takes them all.
 //  3. admin, except while Iggy works on the partitions.
@@ -95,7 +97,7 @@ func (c *Catalog) beginChange(ctx context.Context, permits int64) (end func(), _
 
 // beginChangeNamed is beginChange for one topic, which need not exist.
 func (c *Catalog) beginChangeNamed(ctx context.Context, name string, permits int64) (end func(), _ error) {
-	unlockName, err := c.names.lock(ctx, name)
+	unlockName, err := c.names.lock(ctx, topicname.Key(name))
 	if err != nil {
 		return nil, err
 	}
