@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
@@ -53,6 +54,8 @@ type Host struct {
 	// expiredEarly counts the idle IDs that were removed before their expiry, to make room for new
 	// ones under transactions.max_ids.
 	expiredEarly atomic.Uint64
+	// expiryWarnings limits the log further, because at the limit every new ID expires another.
+	expiryWarnings rate.Sometimes
 	// started is when the states were loaded. It is set before the flag loaded becomes true.
 	started time.Time
 	// evidence is set with started. It stays nil if no state was loaded.
@@ -83,6 +86,7 @@ func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
 		cfg: cfg, store: store, log: log, table: newTable(cfg),
 		outages: Outages{Downtime: func() time.Duration { return 0 }},
 		tasks:   background, ctx: background.Context(), workers: make(chan struct{}, backgroundWorkers),
+		expiryWarnings: rate.Sometimes{Interval: time.Minute},
 	}
 }
 

@@ -60,6 +60,17 @@ func (f *fixture) start() {
 	synctest.Wait()
 }
 
+// observe replaces the host with one whose warnings are recorded.
+func (f *fixture) observe() *observer.ObservedLogs {
+	require.NoError(f, f.host.Stop(f.Context()))
+	core, logs := observer.New(zap.WarnLevel)
+	h := host.New(f.cfg, f.store, zap.New(core))
+	require.NoError(f, h.Start(f.Context()))
+	f.Cleanup(func() { require.NoError(f, h.Stop(context.Background())) })
+	f.host = h
+	return logs
+}
+
 func (f *fixture) wait(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -375,16 +386,14 @@ func TestUnreadableStates(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	run(t, func(f *fixture) {
-		require.NoError(f, f.host.Stop(f.Context()))
-		core, logs := observer.New(zap.WarnLevel)
 		f.cfg.MaxIDs, f.cfg.MaxOpen, f.cfg.MaxPartitions = 2, 1, 1
-		f.host = host.New(f.cfg, f.store, zap.New(core))
-		require.NoError(f, f.host.Start(f.Context()))
-		defer func() { require.NoError(f, f.host.Stop(f.Context())) }()
+		logs := f.observe()
 		refused := func(want, code transaction.Code, reason string) {
 			f.Helper()
 			require.Equal(f, want, code)
-			require.Contains(f, fmt.Sprint(logs.TakeAll()[0].ContextMap()), reason)
+			logged := logs.TakeAll()
+			require.Len(f, logged, 1)
+			require.Contains(f, fmt.Sprint(logged[0].Message, logged[0].ContextMap()), reason)
 		}
 
 		other := transaction.AddRequest{ID: "other", Producer: f.mustInit("other"), Partitions: []transaction.Partition{p0}}
@@ -395,7 +404,9 @@ func TestLimits(t *testing.T) {
 		_, code = f.init("third")
 		refused(transaction.CoordinatorNotAvailable, code, "transactions.max_ids")
 		_, code = f.init(strings.Repeat("x", host.MaxIDLength+1))
-		require.Equal(f, transaction.InvalidRequest, code)
+		refused(transaction.InvalidRequest, code, "max_bytes:1024")
+		_, code = f.host.Init(f.Context(), transaction.InitRequest{ID: id, Timeout: f.cfg.MaxTimeout + 1, Current: transaction.NoProducer()})
+		refused(transaction.InvalidTransactionTimeout, code, "transactions.max_timeout")
 
 		refused(transaction.PolicyViolation, f.write(p1), "transactions.max_partitions")
 		refused(transaction.CoordinatorNotAvailable, f.host.Add(f.Context(), other), "transactions.max_open")
@@ -409,6 +420,29 @@ func TestLimits(t *testing.T) {
 		f.ok(f.host.Add(f.Context(), other))
 		f.wait(f.cfg.IDExpiration)
 		f.mustInit("third")
+		refused(transaction.InvalidProducerIDMapping, f.write(p0), "transactions.id_expiration")
+	})
+}
+
+func TestLimitOnTheStateOfAllOpenTransactions(t *testing.T) {
+	run(t, func(f *fixture) {
+		logs := f.observe()
+		f.store.Intercept(func(operation string, apply func()) error {
+			if operation != "save" { // the store would keep a copy of each state
+				apply()
+			}
+			return nil
+		})
+		large := f.offsets(1)
+		large.Offsets[0].Metadata = strings.Repeat("x", host.MaxStateSize-1000)
+		code := transaction.None
+		for n := 0; n <= host.MaxOpenSize>>20 && code == transaction.None; n++ {
+			large.ID = fmt.Sprint(n)
+			large.Producer = f.mustInit(large.ID)
+			code = f.host.CommitOffsets(f.Context(), large)
+		}
+		require.Equal(f, transaction.CoordinatorNotAvailable, code)
+		require.Contains(f, fmt.Sprint(logs.All()[0].ContextMap()), fmt.Sprint("the open transactions would take more than ", host.MaxOpenSize))
 	})
 }
 

@@ -44,34 +44,28 @@ func (q *idleIDs) update(e *entry, next *state.State) {
 }
 
 // lockOldest locks and returns the entry that should expire first, or returns nil. An ID is old if
-// it has been idle since before idleBefore. Old unused IDs come first, and then old used IDs. A
+// it has been idle since before idleBefore. Old IDs come first, in the order of their last use. A
 // recent unused ID is the last choice, because its producer is probably about to use it. A recent
-// used ID is never chosen.
+// used ID is never chosen, and neither is a locked entry, which is in use.
 func (q *idleIDs) lockOldest(idleBefore time.Time) *entry {
-	old := func(since time.Time) bool { return since.Before(idleBefore) }
-	if e := lockFirst(&q.unused, old); e != nil {
-		return e
+	unused, used := q.unused.Front(), q.used.Front()
+	for {
+		var candidate *list.Element
+		switch {
+		case used != nil && idleSince(used).Before(idleBefore) && (unused == nil || idleSince(used).Before(idleSince(unused))):
+			candidate, used = used, used.Next()
+		case unused != nil:
+			candidate, unused = unused, unused.Next()
+		default:
+			return nil
+		}
+		if e := candidate.Value.(idleID).entry; e.tryLock() {
+			return e
+		}
 	}
-	if e := lockFirst(&q.used, old); e != nil {
-		return e
-	}
-	return lockFirst(&q.unused, func(time.Time) bool { return true })
 }
 
-// lockFirst locks and returns the first unlocked entry of a list. It skips locked entries, which are
-// in use. It returns nil as soon as it reaches an entry that does not qualify.
-func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry {
-	for element := ids.Front(); element != nil; element = element.Next() {
-		id := element.Value.(idleID)
-		if !qualifies(id.since) {
-			break
-		}
-		if id.entry.tryLock() {
-			return id.entry
-		}
-	}
-	return nil
-}
+func idleSince(element *list.Element) time.Time { return element.Value.(idleID).since }
 
 // evictIdle expires idle IDs until there are fewer than MaxIDs, so that the new ID whose locked
 // entry is e can be added. Some applications, such as Flink, take a new ID for each transaction, and
@@ -88,14 +82,43 @@ func (h *Host) evictIdle(ctx context.Context, e *entry) transaction.Code {
 		case oldest == nil:
 			return h.overLimit(ctx, e, fmt.Errorf("%w: transactions.max_ids is %d, and no ID can expire yet", errSharedLimit, h.cfg.MaxIDs))
 		}
-		h.expiredEarly.Add(1)
-		h.log.Info("expiring an idle transactional ID early, because transactions.max_ids is reached", zap.String("transactional_id", oldest.id))
+		h.reportEarlyExpiry(oldest)
 		code := h.transition(ctx, oldest, nil) // a nil state deletes the ID
 		h.scheduleAndUnlock(oldest)
 		if code != transaction.None {
 			return code
 		}
 	}
+}
+
+// reportEarlyExpiry counts the expiry of a locked entry, and logs it at a limited rate.
+func (h *Host) reportEarlyExpiry(e *entry) {
+	total := h.expiredEarly.Add(1)
+	h.expiryWarnings.Do(func() {
+		h.log.Warn("idle transactional IDs expire early, because transactions.max_ids is reached; make applications reuse their IDs, "+
+			"as Flink's POOLING naming does, or restore any stopped Flink jobs and then raise the limit",
+			zap.String("transactional_id", e.id), zap.Duration("idle", time.Since(e.state.Load().Updated).Round(time.Second)),
+			zap.Int("max_ids", h.cfg.MaxIDs), zap.Uint64("expired_early", total))
+	})
+}
+
+// refuseUnknownProducer returns the code for an EndTxn request whose producer the locked entry does
+// not know.
+//
+// A Flink job that is restored repeats the last commits of its checkpoint. Kafka confirms them for
+// seven days, but at transactions.max_ids their IDs may have expired much earlier. Nothing is left of
+// such an ID, so the commit cannot be confirmed. Flink fails on InvalidProducerIDMapping, restores
+// the same checkpoint and fails again, whereas it logs ProducerFenced and continues.
+//
+// The ID may also exist again with a new producer ID, if the job reuses its IDs and is restored from
+// that checkpoint a second time. Kafka would have kept the producer ID, and fenced the old epoch.
+func (h *Host) refuseUnknownProducer(e *entry, commit bool) transaction.Code {
+	if !commit || !h.table.atLimit(e) {
+		return transaction.InvalidProducerIDMapping
+	}
+	h.log.Warn("cannot confirm a commit, because its transactional ID may have expired early at transactions.max_ids; "+
+		"the producer gets PRODUCER_FENCED, which a restored Flink job logs and accepts", zap.String("transactional_id", e.id))
+	return transaction.ProducerFenced
 }
 
 // ExpiredEarly implements transaction.ExpiryCounter.

@@ -36,8 +36,9 @@ func TestIdleIDsExpireInOrderAtTheLimit(t *testing.T) {
 			f.crash()
 			f.use(id)
 			f.use("used 1")
-			f.use("used 2")
 			f.mustInit("unused 1")
+			f.wait(time.Second)
+			f.use("used 2")
 			f.wait(f.cfg.MaxTimeout + time.Second)
 			f.use("recent")
 			f.use("new instance")
@@ -51,7 +52,7 @@ func TestIdleIDsExpireInOrderAtTheLimit(t *testing.T) {
 				f.crash()
 			}
 
-			for _, expired := range []string{"unused 1", "used 1", "used 2", "unused 2"} {
+			for _, expired := range []string{"used 1", "unused 1", "used 2", "unused 2"} {
 				require.Contains(f, f.ids(), expired)
 				f.use("after " + expired)
 				require.NotContains(f, f.ids(), expired)
@@ -131,5 +132,94 @@ func TestConcurrentNewIDsStayWithinTheLimit(t *testing.T) {
 		clients.Wait()
 		require.LessOrEqual(f, len(f.ids()), 4)
 		require.EqualValues(f, 1+8*50, int(f.host.ExpiredEarly())+len(f.ids()))
+	})
+}
+
+// expireCommitted commits a transaction, and lets another ID take its place in a table of one. It
+// returns the request that has committed.
+func (f *fixture) expireCommitted() transaction.EndRequest {
+	commit := transaction.EndRequest{ID: id, Producer: f.producer, Commit: true, BumpEpoch: true}
+	f.ok(f.write(p0))
+	f.ok(f.repeat(commit))
+	f.wait(f.cfg.MaxTimeout + time.Second)
+	f.ok(f.repeat(commit))
+	f.mustInit("other")
+	return commit
+}
+
+func (f *fixture) repeat(r transaction.EndRequest) transaction.Code {
+	_, code := f.host.End(f.Context(), r)
+	return code
+}
+
+func TestOnlyACommitOfAnUnknownIDIsFencedAtTheLimit(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 1
+		logs := f.observe()
+		commit := f.expireCommitted()
+		require.Equal(f, transaction.ProducerFenced, f.repeat(commit))
+		require.Equal(f, 1, logs.FilterMessageSnippet("cannot confirm a commit").FilterMessageSnippet("transactions.max_ids").Len())
+		f.crash()
+		require.Equal(f, transaction.ProducerFenced, f.repeat(commit))
+		require.Equal(f, []string{"other"}, f.ids())
+
+		require.Equal(f, transaction.InvalidProducerIDMapping, f.end(false, true))
+		require.Equal(f, transaction.InvalidProducerIDMapping, f.write(p0))
+		require.Equal(f, transaction.InvalidProducerIDMapping, f.sendOffset(1))
+
+		f.cfg.MaxIDs = 2
+		f.crash()
+		require.Equal(f, transaction.InvalidProducerIDMapping, f.repeat(commit), "below the limit, as in Kafka")
+	})
+}
+
+func TestCommitOfAnIDThatWasTakenAgainIsFencedAtTheLimit(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 1
+		f.crash()
+		commit := f.expireCommitted()
+		f.producer = f.mustInit(id)
+		f.ok(f.write(p1))
+		require.Equal(f, transaction.ProducerFenced, f.repeat(commit))
+		require.Equal(f, transaction.Ongoing, f.state(), "the new producer's transaction")
+
+		f.cfg.MaxIDs = 2
+		f.crash()
+		require.Equal(f, transaction.InvalidProducerIDMapping, f.repeat(commit), "below the limit, as in Kafka")
+	})
+}
+
+func TestTableIsAtItsLimitWhileOneIDReplacesAnother(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 1
+		f.crash()
+		commit := f.expireCommitted()
+		f.store.Intercept(func(_ string, apply func()) error {
+			time.Sleep(time.Second)
+			apply()
+			return nil
+		})
+		var replacing sync.WaitGroup
+		replacing.Go(func() { f.init("third") })
+		for range 8 {
+			require.Equal(f, transaction.ProducerFenced, f.repeat(commit))
+			f.wait(400 * time.Millisecond)
+		}
+		replacing.Wait()
+		require.Equal(f, []string{"third"}, f.ids())
+	})
+}
+
+func TestEarlyExpiryIsLoggedOnceAMinute(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 1
+		logs := f.observe()
+		for n := range 90 {
+			f.mustInit(fmt.Sprint(n))
+			f.wait(time.Second)
+		}
+		require.EqualValues(f, 90, f.host.ExpiredEarly())
+		require.Equal(f, 2, logs.Len())
+		require.Equal(f, 2, logs.FilterMessageSnippet("transactions.max_ids").FilterMessageSnippet("raise the limit").Len())
 	})
 }

@@ -25,6 +25,8 @@ import (
 // Init implements transaction.Coordinator.
 func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {
 	if validID(r.ID) && (r.Timeout <= 0 || r.Timeout > h.cfg.MaxTimeout) {
+		h.log.Warn("a producer's transaction.timeout.ms is not positive, or exceeds transactions.max_timeout; change one of them",
+			zap.String("transactional_id", r.ID), zap.Duration("timeout", r.Timeout), zap.Duration("max_timeout", h.cfg.MaxTimeout))
 		return transaction.NoProducer(), transaction.InvalidTransactionTimeout
 	}
 	producer := transaction.NoProducer()
@@ -179,7 +181,7 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 	code := h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		s := e.state.Load()
 		if s == nil {
-			return transaction.InvalidProducerIDMapping // before transitionEnv allocates a producer ID
+			return h.refuseUnknownProducer(e, r.Commit) // before transitionEnv allocates a producer ID
 		}
 		// librdkafka sends an abort even if a limit kept the transaction from beginning (e.hitLimit).
 		// There is nothing to abort, so report success.
@@ -192,6 +194,9 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 			return h.unavailable(ctx, e, err)
 		}
 		next, code := s.End(env, r)
+		if code == transaction.InvalidProducerIDMapping {
+			return h.refuseUnknownProducer(e, r.Commit)
+		}
 		if code = cmp.Or(code, h.transition(ctx, e, next)); code == transaction.None {
 			producer = next.NextProducer()
 		}
@@ -236,6 +241,9 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 	return h.pending.partitions(group, false), transaction.None
 }
 
+// loggedIDPrefix is how many bytes the log shows of an ID that is too long.
+const loggedIDPrefix = 64
+
 func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }
 
 // withEntry does the work that all requests share. It validates the ID, locks its entry, finishes any
@@ -243,7 +251,11 @@ func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }
 // with the locked entry.
 func (h *Host) withEntry(ctx context.Context, id string, request func(context.Context, *entry) transaction.Code) transaction.Code {
 	switch {
-	case !validID(id):
+	case id == "":
+		return transaction.InvalidRequest
+	case len(id) > MaxIDLength:
+		h.log.Warn("a transactional ID exceeds the maximum length; shorten the producer's transactional.id",
+			zap.String("prefix", id[:loggedIDPrefix]), zap.Int("bytes", len(id)), zap.Int("max_bytes", MaxIDLength))
 		return transaction.InvalidRequest
 	case !h.loaded.Load():
 		if err := h.recoveryError.Load(); err != nil {
@@ -263,7 +275,13 @@ func (h *Host) withEntry(ctx context.Context, id string, request func(context.Co
 	if code := h.finishOutstanding(ctx, e); code != transaction.None {
 		return code
 	}
-	return request(ctx, e)
+	code := request(ctx, e)
+	if code == transaction.InvalidProducerIDMapping && e.state.Load() == nil {
+		h.log.Warn("a producer uses an unknown transactional ID, which may have been idle for transactions.id_expiration, "+
+			"or have expired early at transactions.max_ids; the application must create a new producer",
+			zap.String("transactional_id", id), zap.Duration("id_expiration", h.cfg.IDExpiration))
+	}
+	return code
 }
 
 // transitionEnv returns the current time and, if the ID is new or its epochs are exhausted, a new

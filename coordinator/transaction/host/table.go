@@ -210,6 +210,21 @@ func (t *table) lockEvictable(usedBefore time.Time) (oldest *entry, full bool) {
 	return t.idle.lockOldest(usedBefore), true
 }
 
+// atLimit reports whether the table has reached transactions.max_ids. The caller has locked own.
+//
+// It counts entries rather than states. A new ID first expires an idle one, which takes a write to
+// the store, and only then gets its state. Meanwhile the total is below the limit, but the new ID
+// already has its entry.
+func (t *table) atLimit(own *entry) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ids := len(t.entries)
+	if own.state.Load() == nil { // the entry exists only for the caller's request
+		ids--
+	}
+	return ids >= t.cfg.MaxIDs
+}
+
 // setUsage changes what an entry contributes to the totals. The caller holds t.mu.
 func (t *table) setUsage(e *entry, u usage) {
 	t.total.ids += u.ids - e.counted.ids

@@ -300,6 +300,12 @@ groups:
         annotations:
           summary: "A transaction is older than the default transactions.max_timeout, and blocks read_committed consumers."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaytransactionstuck
+      - alert: KafkaGatewayTransactionalIDsExpireEarly
+        expr: increase(kafka_gateway_transactional_ids_expired_early_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Idle transactional IDs expire early, because transactions.max_ids is reached. Make applications reuse their IDs, or restore any stopped Flink jobs and then raise the limit."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaytransactionalidsexpireearly
       - alert: KafkaGatewayAbortedTransactionsHigh
         expr: kafka_gateway_iggy_aborted_transactions > 800000
         labels: {severity: warning}
