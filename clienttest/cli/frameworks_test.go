@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// This file tests Spring and Spark, and holds what they share with the test of Debezium. Each application copies numbers.
+// This file tests Spring and Spark, and holds what they share with the tests of Debezium and Flink. Each application copies numbers.
 
 // frameworkLifetime is the time after which an application is killed.
 const frameworkLifetime = 15 * time.Minute

@@ -42,6 +42,22 @@ func (g *gateway) restart() { g.restartAfter((*processtest.Process).Kill) }
 // restartCleanly is restart with a graceful shutdown.
 func (g *gateway) restartCleanly() { g.restartAfter((*processtest.Process).Terminate) }
 
+// restartWith is restartCleanly with more flags.
+func (g *gateway) restartWith(flags ...string) {
+	for _, p := range g.processes {
+		p.Args = append(p.Args, flags...)
+	}
+	g.restartCleanly()
+}
+
+// log returns the output of all processes.
+func (g *gateway) log() (output string) {
+	for _, p := range g.processes {
+		output += p.Output()
+	}
+	return output
+}
+
 func (g *gateway) restartAfter(stop func(*processtest.Process)) {
 	for _, p := range g.processes {
 		stop(p)

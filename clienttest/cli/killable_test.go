@@ -25,6 +25,10 @@ type killable struct {
 	restart func()
 	// restartCleanly shuts it down gracefully instead.
 	restartCleanly func()
+	// restartWith is restartCleanly with more flags, which override the earlier ones and stay.
+	restartWith func(flags ...string)
+	// log returns what the gateway has logged in all its runs.
+	log func() string
 }
 
 // eachKillable runs a test on each storage that supports transactions.
@@ -36,6 +40,7 @@ func eachKillable(t *testing.T, coordinator string, test func(*testing.T, killab
 		started := startGateway(t, program, storage, g.addr,
 			append(flags, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")...)
 		g.restart, g.restartCleanly = started.restart, started.restartCleanly
+		g.restartWith, g.log = started.restartWith, started.log
 		g.Observer = clienttest.NewObserver(t, g.addr)
 		g.NeedTransactions(t)
 		test(t, g)

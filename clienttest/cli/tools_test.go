@@ -172,7 +172,8 @@ type process struct {
 	stop func()
 	wait func() // until it ends by itself, or is killed at the end of its lifetime
 
-	outputtest.Buffer // its standard output
+	outputtest.Buffer               // its standard output
+	errors            *bytes.Buffer // its standard error; read it only after the process has ended
 }
 
 // startProcess starts a tool. It is stopped at the end of the test at the latest.
@@ -185,17 +186,15 @@ func startJava(t *testing.T, cmd *exec.Cmd) *process { return startJavaFor(t, 2*
 
 // startJavaFor is startJava with the time after which the process is killed.
 func startJavaFor(t *testing.T, lifetime time.Duration, cmd *exec.Cmd) *process {
-	p := &process{}
-	cmd.Stdout = p
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
+	p := &process{errors: new(bytes.Buffer)}
+	cmd.Stdout, cmd.Stderr = p, p.errors
 	require.NoError(t, cmd.Start())
 	kill := time.AfterFunc(lifetime, func() { _ = cmd.Process.Kill() })
 	p.wait = sync.OnceFunc(func() {
 		_ = cmd.Wait()
 		kill.Stop()
 		if t.Failed() {
-			t.Logf("%v wrote:\n%s", cmd.Args, &stderr)
+			t.Logf("%v wrote:\n%s", cmd.Args, p.errors)
 		}
 	})
 	p.stop = func() {
