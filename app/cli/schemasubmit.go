@@ -111,7 +111,7 @@ func (s *schemaCommands) create() *cobra.Command {
 			return nil, err
 		}
 		if written.Distance(schemas.ContentOf(v.Type, v.Text)) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when a subject is read-only or has a later, incompatible version; see \"schemas get --id %[1]d\"\n", v.ID)
+			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when the subject is read-only or an older version has the same meaning; see \"schemas get --id %[1]d\"\n", v.ID)
 		}
 		return rowsOfVersions(v), nil
 	})

@@ -9,7 +9,8 @@
 // A registration reuses an ID only for the same tokens, or for the same JSON apart from the order of keys
 // and escapes. A Protobuf descriptor also reuses the ID of source code that compiles to it.
 //
-// A look-up, and a registration that would otherwise be refused, needs only the same meaning:
+// A look-up needs only the same meaning. So does a registration that would otherwise be refused, or that
+// matches an older version and not the latest:
 //
 //   - Avro ignores layout, comments, the notation of names and numbers, and attributes that Avro's
 //     libraries drop. Types, defaults, aliases, doc, custom attributes and the order of fields count.

@@ -17,13 +17,40 @@ func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted 
 		return nil, err
 	}
 	slices.Reverse(versions)
+	return c.lookupAmong(ctx, s, versions)
+}
+
+// Superseded returns the version that a look-up of the schema finds, if the subject's latest version
+// does not match the schema too. Otherwise it returns nil.
+//
+// Such a registration comes from an application that was built before the latest version, and whose
+// library prints the schema in its own way. As a new version, it would take the subject backwards:
+// serializers that use the latest version would drop the newer fields, and later changes would be
+// checked against a schema without them.
+func (c *Catalog) Superseded(ctx context.Context, subject string, r Registration) *Version {
+	versions := slices.Collect(newestFirst(c.versionsOf(subject, false)))
+	if r.IsImport() || len(versions) < 2 {
+		return nil
+	}
+	found, _ := c.lookupAmong(ctx, r.Schema, versions) // Register reports the errors
+	if found == nil || found == versions[0] {
+		return nil
+	}
+	if latest, _ := c.lookupAmong(ctx, r.Schema, versions[:1]); latest != nil || ctx.Err() != nil {
+		return nil
+	}
+	return found
+}
+
+// lookupAmong is Lookup for some versions, which have the newest first.
+func (c *Catalog) lookupAmong(ctx context.Context, s Schema, versions []*Version) (*Version, error) {
 	fixed := s.withFixedLineEnds()
 	v, err := c.search(ctx, fixed, versions)
 	if fixed.Text == s.Text || v != nil && v.variant {
 		return v, err
 	}
 	// A text that was stored with such line ends keeps its ID, until it is registered again.
-	unfixed := slices.DeleteFunc(versions, func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
+	unfixed := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
 	if old, _ := c.search(ctx, s, unfixed); old != nil {
 		return old, nil
 	}

@@ -61,6 +61,9 @@ func (c *Catalog) Register(ctx context.Context, subject string, r Registration) 
 	if v := c.Registered(ctx, subject, r); v != nil {
 		return v, nil, nil
 	}
+	if v := c.Superseded(ctx, subject, r); v != nil {
+		return v, nil, nil
+	}
 	s, err := c.candidate(r.schema())
 	if err = cmp.Or(ctx.Err(), c.checkWritable(subject), err, c.checkNoRules(subject)); err != nil {
 		return nil, nil, err

@@ -3,6 +3,8 @@ package catalog
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,6 +85,21 @@ func compiledWith(t *testing.T, text, importName, importText string) string {
 	return base64.StdEncoding.EncodeToString(data)
 }
 
+// makeWayFor soft-deletes the older versions that a registration would get, as an author does who wants
+// an edit stored. It returns their IDs.
+func (c subjects) makeWayFor(subject string, s Schema) (deleted []int) {
+	r := Registration{Schema: s}
+	for c.Registered(c.t.Context(), subject, r) == nil {
+		older := c.Superseded(c.t.Context(), subject, r)
+		if older == nil {
+			break
+		}
+		c.Apply(0, older.softDeleted().record())
+		deleted = append(deleted, older.ID)
+	}
+	return deleted
+}
+
 func TestTheReturnedIDServesEveryEdit(t *testing.T) {
 	asWritten := func(_ *testing.T, text string) string { return text }
 	for name, test := range map[string]struct {
@@ -98,7 +115,10 @@ func TestTheReturnedIDServesEveryEdit(t *testing.T) {
 				ids := map[string]int{}
 				for _, text := range texts[1:] {
 					sent := test.sent(t, text)
-					ids[sent] = c.register(subject, Schema{Type: test.format, Text: sent})
+					edited := Schema{Type: test.format, Text: sent}
+					deleted := c.makeWayFor(subject, edited)
+					maps.DeleteFunc(ids, func(_ string, id int) bool { return slices.Contains(deleted, id) })
+					ids[sent] = c.register(subject, edited)
 					served := First(c.WithID(ids[sent])).Text
 					require.Equal(rt, sent, test.sent(t, served), "%s\nis served as\n%s", text, served)
 				}
@@ -127,6 +147,7 @@ func TestCustomOptionsAndMovedMapsAreEdits(t *testing.T) {
 	} {
 		file := protoFile(header + "message M { " + edit.body + " }")
 		file.Text = compiled(t, file.Text)
+		c.makeWayFor("s", file)
 		require.Equal(t, i+1, c.register("s", file))
 		require.Contains(t, First(c.WithID(i+1)).Text, edit.served)
 	}

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr"
 	"go.uber.org/zap"
@@ -35,7 +36,9 @@ const (
 	maxBodyBytes = 2 * schemas.MaxBytes
 	// maxBufferedBytes limits the bodies of all requests together.
 	maxBufferedBytes = 16 * maxBodyBytes
-	contentType      = "application/vnd.schemaregistry.v1+json"
+	// maxSpellings limits the memory that keeps a spelling from being logged twice.
+	maxSpellings = 10_000
+	contentType  = "application/vnd.schemaregistry.v1+json"
 )
 
 // Access decides what the client of one request may do.
@@ -70,6 +73,10 @@ type API struct {
 	warnings rate.Sometimes
 	// substitutions limits the log messages of closestInstead.
 	substitutions rate.Sometimes
+	// spellings has those that are logged already. An application repeats its own at every start.
+	spellings *lru.Cache[spelling, struct{}]
+	// otherAPIs limits the log messages about Apicurio's clients, which retry.
+	otherAPIs rate.Sometimes
 }
 
 // New returns the API of a store.
@@ -78,6 +85,8 @@ func New(s *store.Store, log *zap.Logger) *API {
 		store: s, mux: http.NewServeMux(), log: log, warnings: rate.Sometimes{Interval: time.Minute}, substitutions: rate.Sometimes{Interval: time.Second},
 		buffered: semaphore.NewWeighted(maxBufferedBytes), parsing: semaphore.NewWeighted(int64(min(max(runtime.GOMAXPROCS(0)/2, 2), 4))),
 	}
+	a.otherAPIs.Interval = time.Minute
+	a.spellings, _ = lru.New[spelling, struct{}](maxSpellings) // the size is valid
 	byPath := map[string][]route{}
 	for _, r := range routes {
 		byPath[r.path] = append(byPath[r.path], r)
@@ -85,7 +94,7 @@ func New(s *store.Store, log *zap.Logger) *API {
 	for path, methods := range byPath {
 		a.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, methods) })
 	}
-	a.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { WriteError(w, unknownRoute(r.URL.Path)) })
+	a.mux.HandleFunc("/", a.serveUnknown)
 	return a
 }
 
@@ -116,21 +125,6 @@ func methodOf(r *http.Request) string {
 		return http.MethodGet
 	}
 	return r.Method
-}
-
-// unknownRoute returns 404 even for associations, which newer serializers try by default.
-func unknownRoute(path string) error {
-	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	feature := map[string]string{"exporters": "exporters", "dek-registry": "encryption keys", "associations": "associations"}[first]
-	switch {
-	case first == "contexts":
-		return catalog.Unsupported("contexts")
-	case strings.HasSuffix(path, "/metadata") || strings.HasSuffix(path, "/tags"):
-		return catalog.Unsupported("metadata")
-	case feature != "":
-		return catalog.Errorf(http.StatusNotFound, "HTTP 404 Not Found: this registry does not support %s.", feature)
-	}
-	return catalog.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
 }
 
 func (a *API) serve(w http.ResponseWriter, r *http.Request, methods []route) {

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
@@ -30,7 +31,10 @@ func (r *request) register() (response, error) {
 	posted, c, err := r.posted()
 	var v *catalog.Version
 	if err == nil { // most requests repeat a registration, and need not wait for other writes
-		err = r.parse(func() error { v = c.Registered(r.ctx, r.subject, posted); return nil })
+		err = r.parse(func() error {
+			v = r.existing(c, posted)
+			return nil
+		})
 	}
 	if err != nil {
 		return nil, err
@@ -44,6 +48,30 @@ func (r *request) register() (response, error) {
 		return r.closestInstead(c, posted.Schema, refusal)
 	}
 	return added, err
+}
+
+// existing returns the version that a registration gets without a change to the subject, or nil.
+func (r *request) existing(c *catalog.Catalog, posted catalog.Registration) *catalog.Version {
+	if v := c.Registered(r.ctx, r.subject, posted); v != nil {
+		return v
+	}
+	v := c.Superseded(r.ctx, r.subject, posted)
+	if v == nil {
+		return nil
+	}
+	if logged, _ := r.spellings.ContainsOrAdd(spelling{v.Subject, v.Version, sha256.Sum256([]byte(posted.Text))}, struct{}{}); !logged {
+		r.log.Info("a schema has the meaning of an older version, so it gets that version's ID and its spelling is not kept; "+
+			"to make it the latest version, soft-delete the older one first",
+			zap.String("subject", v.Subject), zap.Int("version", v.Version), zap.Int("id", v.ID))
+	}
+	return v
+}
+
+// spelling is a text that was registered, and the older version that it has got instead of a new one.
+type spelling struct {
+	subject string
+	version int
+	text    [sha256.Size]byte
 }
 
 // closestInstead treats a refused registration as a look-up, so that an application keeps working if its

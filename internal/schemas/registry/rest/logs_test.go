@@ -1,0 +1,58 @@
+package rest_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
+)
+
+func newObservedRegistry(t *testing.T) (registry, *observer.ObservedLogs) {
+	r := newRegistry(t)
+	core, logs := observer.New(zap.InfoLevel)
+	topic := store.Topic{Backend: store.Guard(r.backend, zap.NewNop())}
+	r.api = rest.New(store.New(topic, topic, zap.NewNop()), zap.New(core))
+	return r, logs
+}
+
+func TestSpellingThatIsNotKeptIsLoggedOnce(t *testing.T) {
+	r, logs := newObservedRegistry(t)
+	register := func(body string) string {
+		status, response := r.call("POST", "/subjects/s/versions", "application/json", body)
+		require.Equal(t, http.StatusOK, status, response)
+		return response
+	}
+	register(`{"schema":"\"int\""}`)
+	register(`{"schema":"\"long\""}`)
+	register(`{"schema":"\"int\""}`)
+	require.Zero(t, logs.Len(), "nothing was lost")
+
+	for range 3 {
+		require.Contains(t, register(`{"schema":"{\"type\":\"int\"}"}`), `"version":1,"id":1,`)
+	}
+	require.Equal(t, 1, logs.Len())
+	require.Contains(t, logs.All()[0].Message, "soft-delete")
+	require.Equal(t, map[string]any{"subject": "s", "version": int64(1), "id": int64(1)}, logs.All()[0].ContextMap())
+}
+
+func TestApicurioClientsLearnWhatToUse(t *testing.T) {
+	r, logs := newObservedRegistry(t)
+	_, body := r.call("GET", "/unknown", "", "")
+	require.NotContains(t, body, "Apicurio")
+	require.Zero(t, logs.Len())
+
+	for _, path := range []string{
+		"/apis/registry/v2/groups/default/artifacts", "/apis/registry/v3/ids/contentIds/1", "/apis/ccompat/v7/subjects",
+		"/groups/default/artifacts", "/ids/globalIds/1", "/search/versions",
+	} {
+		status, body := r.call("POST", path, "application/json", "{}")
+		require.Equal(t, http.StatusNotFound, status, path)
+		require.Contains(t, body, `"error_code":404,"message":"HTTP 404 Not Found: this registry speaks only Confluent's API`, path)
+	}
+	require.NotZero(t, logs.FilterMessageSnippet("speaks only Confluent's API").Len())
+}
