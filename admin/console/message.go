@@ -32,7 +32,7 @@ func (mp messagePages) message(ctx context.Context, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	decode, cancel := mp.records.decoder(ctx)
+	decode, cancel := mp.records.decoder(ctx, q.topic.Name)
 	defer cancel()
 	e, err := mp.records.entry(ctx, q, browse.Query{Limits: recordLimits, Decode: decode})
 	if err != nil {

@@ -101,7 +101,7 @@ func (mp messagePages) list(ctx context.Context, r *http.Request) (any, error) {
 		p.Invalid = q.invalid.Error()
 		return p, nil
 	}
-	decode, cancel := mp.records.decoder(ctx)
+	decode, cancel := mp.records.decoder(ctx, t.Name)
 	defer cancel()
 	query, page, err := mp.records.browse(ctx, t, func() (browse.Query, error) { return mp.records.pageQuery(ctx, q, decode) })
 	if err != nil {

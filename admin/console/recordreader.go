@@ -180,12 +180,20 @@ func (rr recordReader) readWhole(ctx context.Context, values url.Values) (browse
 	return rr.entry(ctx, q, browse.Query{Limits: downloadLimits})
 }
 
-// decoder returns the decoder for one page, which is nil without a registry. ctx has the
-// deadline of the page.
-func (rr recordReader) decoder(ctx context.Context) (browse.Decoder, context.CancelFunc) {
+// decoder returns the decoder for one page of a topic's records, which is nil without a registry. ctx
+// has the deadline of the page.
+func (rr recordReader) decoder(ctx context.Context, topic string) (browse.Decoder, context.CancelFunc) {
 	if rr.registry == nil {
 		return nil, func() {}
 	}
-	ctx, cancel := context.WithDeadlineCause(ctx, pageStart(ctx).Add(decodeTimeout), errDecodeTimeout)
-	return func(data, header []byte) (*schemas.Decoded, error) { return rr.registry.Decode(ctx, data, header) }, cancel
+	decode := rr.registry.Decode
+	if !viewer.May(ctx, read, schemaTopic("")) {
+		// A dead letter has the schema of another topic. The same ACLs let a user refer to that topic's subjects.
+		mayUse := func(topic string) bool {
+			return viewer.May(ctx, read, viewer.Topic(topic)) || viewer.May(ctx, write, viewer.Topic(topic))
+		}
+		decode = rr.registry.RestrictedDecoder(topic, mayUse).Decode
+	}
+	limited, cancel := context.WithDeadlineCause(ctx, pageStart(ctx).Add(decodeTimeout), errDecodeTimeout)
+	return func(data, header []byte) (*schemas.Decoded, error) { return decode(limited, data, header) }, cancel
 }

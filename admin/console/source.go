@@ -99,7 +99,7 @@ func (ra recordActions) makeEditable(ctx context.Context, s *sourceRecord) {
 	s.headers = lines.String()
 
 	value, failure := s.Value.Data, "it is not text, or is too long"
-	decode, cancel := ra.records.decoder(ctx)
+	decode, cancel := ra.records.decoder(ctx, s.Topic)
 	defer cancel()
 	if decode != nil {
 		if decoded, err := decode(value, lastHeader(s.Entry, schemas.ValueHeader)); err != nil {

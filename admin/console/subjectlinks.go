@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/internal/schemas"
@@ -72,10 +71,7 @@ func (l subjectLinks) topicsOf(ctx context.Context, subjects ...string) map[stri
 	defer cancel()
 	topics := map[string]*subjectTopic{}
 	for _, subject := range subjects {
-		name, ok := strings.CutSuffix(subject, valueSuffix)
-		if !ok {
-			name, ok = strings.CutSuffix(subject, keySuffix)
-		}
+		name, ok := schemas.TopicOf(subject)
 		if !ok || !viewer.May(ctx, describe, viewer.Topic(name)) {
 			continue
 		}

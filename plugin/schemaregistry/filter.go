@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
@@ -50,10 +52,28 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 		})
 		return plugin.Retry("%w in the schema registry; the gateway's log has the cause", cause.Redact(err, schemas.ErrUnavailable))
 	}
-	if err != nil {
-		return validation.Reject(invalid(err))
+	var result error
+	flaw := invalid(err)
+	if flaw != nil {
+		result = validation.Reject(flaw)
+	} else {
+		result = v.slots.Check(ctx, call, len(r.Value), func() error {
+			flaw = invalid(check())
+			return flaw
+		})
 	}
-	return v.slots.Check(ctx, call, len(r.Value), func() error { return invalid(check()) })
+	if flaw != nil && !v.mayDescribe(ctx, call, from, r.Value, header) {
+		return validation.Withhold(flaw, "invalid value; the gateway's log has the reason, which needs READ on "+schemas.StorageTopic)
+	}
+	return result
+}
+
+// mayDescribe reports whether a producer may learn why a value is invalid. The reason can have names
+// from the value's schema. With a strategy that uses record names, that may be any schema in the registry.
+func (v *validator) mayDescribe(ctx context.Context, call handler.Call, from schemas.Origin, value, header []byte) bool {
+	return !slices.ContainsFunc(v.strategies, func(s schemas.Strategy) bool { return s != schemas.TopicName }) ||
+		call.AllowedUnaudited(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, schemas.StorageTopic) ||
+		v.registry.CheckTopic(ctx, from, value, header) == nil
 }
 
 func invalid(err error) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/program/httpserver"
+	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
@@ -108,10 +109,8 @@ var auditedAs = map[kmsg.ACLOperation]kmsg.Key{
 
 // topicOf returns the topic whose ACLs decide about a subject.
 func topicOf(subject string) security.Resource {
-	for _, suffix := range []string{"-key", "-value"} {
-		if topic, ok := strings.CutSuffix(subject, suffix); ok && topic != "" {
-			return security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: topic}
-		}
+	if topic, ok := schemas.TopicOf(subject); ok {
+		return security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: topic}
 	}
 	return security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: store.TopicName}
 }

@@ -18,6 +18,18 @@ func Excluded(topics []string) []string {
 // Reject rejects a record, and lets the log show why. Of err, only a *jsondoc.Error may quote the value.
 func Reject(err error) error { return plugin.Reject("%v", reason{err}) }
 
+// Withhold is Reject for a reason that only the log may have. The producer gets the substitute.
+func Withhold(err error, substitute string) error {
+	return plugin.Reject("%v", withheld{reason{err}, substitute})
+}
+
+type withheld struct {
+	reason
+	substitute string
+}
+
+func (w withheld) Error() string { return w.substitute }
+
 type reason struct{ error }
 
 func (r reason) SafeForLog() string {

@@ -24,13 +24,14 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // TopicName is the topic in which Confluent's registry and Karapace keep their schemas too.
-const TopicName = "_schemas"
+const TopicName = schemas.StorageTopic
 
 // Extent is the state of the topic at one time. Its ID is zero if the topic does not exist.
 type Extent struct {
