@@ -36,7 +36,8 @@ protocol: PLAINTEXT
 mechanisms: []
 
 # The maximum size of a request or response (default 100MiB). A client that
-# sends a larger request is disconnected.
+# sends a larger request is disconnected. A Fetch response may have one batch of
+# up to this size in addition.
 max_frame_size: 100MiB
 
 # The maximum number of open connections across all listeners (default 10000).
@@ -91,7 +92,8 @@ memory_budget: 512MiB
 
 # How long a request waits for memory when memory_budget is exhausted, before
 # its connection is closed (default 5s; 0: do not wait). A Fetch that waits this
-# long for other Fetch responses returns no records instead.
+# long for other Fetch responses returns no records instead. A Produce request
+# that has not been read yet waits for read_timeout longer.
 budget_wait: 5s
 
 # The maximum size of one request body after decoding (default 64MiB). A larger

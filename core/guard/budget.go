@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/requests/grace"
+	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
 // ErrBudget means that the process-wide memory budget stayed exhausted for the
@@ -18,20 +20,23 @@ var ErrBudget = errors.New("memory budget exhausted")
 
 // Budget limits the total memory of in-flight requests: large frames, decoded bodies
 // and estimated response sizes. When it is exhausted, requests queue in arrival
-// order. A part is set aside for requests that are read early, so that in-flight
-// requests never wait for memory held by requests that wait for them. Elastic
-// reservations ([Lease.ReserveElastic]) may use at most half of the rest.
+// order, and uploads ([Lease.BeginUpload]) behind them. A part is set aside for requests that are
+// read early, so that in-flight requests never wait for memory held by requests that wait for them.
+// Elastic reservations ([Lease.ReserveElastic]) may use at most half of the rest.
 type Budget struct {
 	total   int64
 	wait    time.Duration
 	onTime  int64 // total minus the part for early requests
-	sem     *semaphore.Weighted
+	sem     *fair.Semaphore
 	early   *semaphore.Weighted
 	elastic *elasticShare       // its memory is also charged to sem
 	unread  *semaphore.Weighted // the allowance of [Lease.Sending]; also charged to sem
+	partial *semaphore.Weighted // the allowance of uploads that will reserve more; also charged to sem
 
 	used           atomic.Int64
-	queued         atomic.Int64 // reservations that are waiting for sem
+	arriving       atomic.Int64 // the part of used that uploads hold
+	waiting        atomic.Int64 // reservations that are waiting for sem
+	queued         atomic.Int64 // those of them that have priority
 	waits, refused atomic.Uint64
 	waited         atomic.Int64 // nanoseconds
 }
@@ -67,8 +72,8 @@ func NewBudget(total, early int64, wait time.Duration) *Budget {
 	onTime := total - early
 	return &Budget{
 		total: total, wait: wait, onTime: onTime,
-		sem: semaphore.NewWeighted(onTime), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
-		unread: semaphore.NewWeighted(onTime / 8),
+		sem: fair.NewSemaphore(onTime, onTime/reserveFraction, onTime/16), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
+		unread: semaphore.NewWeighted(onTime / 8), partial: semaphore.NewWeighted(onTime / 2),
 	}
 }
 
@@ -87,10 +92,12 @@ type Lease struct {
 	held    int64
 	elastic int64 // the part of held that is charged to the elastic share
 	unread  int64 // the part of held that is charged to the allowance for unread responses
+	sending bool  // only the response is left
 	// before is the preceding in-flight request, or nil if this one is not early.
 	// early is what this one holds of the part set aside.
 	before Before
 	early  int64
+	upload *upload // nil unless the request is an upload
 }
 
 // Before is the in-flight request that precedes an early one on its connection.
@@ -138,6 +145,15 @@ func (l *Lease) Reserve(ctx context.Context, n int64) error {
 	if b == nil || n <= 0 {
 		return nil
 	}
+	if l.upload != nil {
+		return l.reserveStep(ctx, n)
+	}
+	return l.charge(ctx, n)
+}
+
+// charge charges n bytes to the part that is set aside if it can, and otherwise to the main budget.
+func (l *Lease) charge(ctx context.Context, n int64) error {
+	b := l.budget
 	if l.before != nil {
 		if !l.before.Ended() && b.early.TryAcquire(n) {
 			l.early += n
@@ -158,36 +174,64 @@ func (l *Lease) Reserve(ctx context.Context, n int64) error {
 func (l *Lease) reserve(ctx context.Context, n int64) error {
 	b := l.budget
 	switch {
-	case b.sem.TryAcquire(n):
+	case l.upload == nil && b.sem.TryAcquire(n), l.upload != nil && b.sem.TryAcquireSpare(n):
 		l.hold(n)
 		return nil
 	case n > b.onTime-l.held: // it would wait for itself
 		b.refused.Add(1)
 		return cause.ByClient(fmt.Errorf("%w: request needs %d bytes, limit %d", ErrBudget, l.held+n, b.onTime))
 	}
-	b.queued.Add(1)
-	acquired := b.await(ctx, b.sem, n)
-	b.queued.Add(-1)
-	if !acquired {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		b.refused.Add(1)
-		return fmt.Errorf("%w: could not reserve %d bytes within %v", ErrBudget, n, b.wait)
-	}
-	l.hold(n)
-	return nil
-}
-
-// await waits for n bytes for up to the budget's wait time, and records the wait.
-func (b *Budget) await(ctx context.Context, sem *semaphore.Weighted, n int64) bool {
 	b.waits.Add(1)
 	began := time.Now()
+	err := l.await(ctx, n)
+	waited := time.Since(began)
+	b.waited.Add(int64(waited))
+	switch {
+	case err == nil:
+		l.hold(n)
+		return nil
+	case ctx.Err() != nil && (l.upload != nil || !grace.Granted(ctx)):
+		return ctx.Err()
+	}
+	b.refused.Add(1)
+	return fmt.Errorf("%w: could not reserve %d bytes within %v%s", ErrBudget, n, waited.Round(time.Millisecond), b.holders())
+}
+
+// await waits for n bytes of the main budget.
+func (l *Lease) await(ctx context.Context, n int64) error {
+	b := l.budget
+	b.waiting.Add(1)
+	defer b.waiting.Add(-1)
+	switch {
+	case l.upload != nil:
+		return l.upload.await(ctx, b.sem, n)
+	case !grace.Granted(ctx):
+		return b.awaitInOrder(ctx, n)
+	}
+	// A producer with acks=0 may disconnect right after its last request, which must still be stored.
+	ctx = context.WithoutCancel(ctx)
+	if b.awaitInOrder(ctx, n) == nil {
+		return nil
+	}
+	// For the grace period it gives up its priority, or all other requests would be refused behind it.
+	ctx, end := grace.WithTimeout(ctx, 0)
+	defer end()
+	return b.sem.AcquireSpare(ctx, b.sem.Place(n), n)
+}
+
+// awaitInOrder waits with priority, for up to the budget's wait time.
+func (b *Budget) awaitInOrder(ctx context.Context, n int64) error {
+	b.queued.Add(1)
+	defer b.queued.Add(-1)
 	ctx, cancel := context.WithTimeout(ctx, b.wait)
 	defer cancel()
-	err := sem.Acquire(ctx, n)
-	b.waited.Add(int64(time.Since(began)))
-	return err == nil
+	return b.sem.Acquire(ctx, n)
+}
+
+// holders returns the end of a refusal's message, which says what the memory is used for.
+func (b *Budget) holders() string {
+	return fmt.Sprintf("; of %d bytes in use, %d are for Produce requests that are still arriving, and %d for Fetch responses",
+		b.used.Load(), b.arriving.Load(), b.elastic.used.Load())
 }
 
 // hold records n acquired bytes.
@@ -216,6 +260,7 @@ func (l *Lease) Held() int64 { return l.held + l.early }
 // not elastic have an allowance of an eighth of the budget. Sending reports whether this
 // one fits. If not, the caller must give the response up when the lease is contended.
 func (l *Lease) Sending(n int64) (fits bool) {
+	l.sending = true
 	if spare := l.early - max(0, n-l.free); l.early > 0 && spare > 0 {
 		l.releaseEarly(spare)
 	}
@@ -235,11 +280,18 @@ func (l *Lease) Sending(n int64) (fits bool) {
 }
 
 // Contended reports whether the lease holds memory while other requests are waiting for the
-// budget. Elastic memory and a response that fits its allowance do not count.
-func (l *Lease) Contended() bool { return l.held > l.elastic+l.unread && l.budget.queued.Load() > 0 }
+// budget. Elastic memory and a response that fits its allowance do not count. A request that is
+// still being read does not have to give way to uploads.
+func (l *Lease) Contended() bool {
+	if l.held <= l.elastic+l.unread {
+		return false
+	}
+	return l.budget.queued.Load() > 0 || l.sending && l.budget.waiting.Load() > 0
+}
 
 // Release frees all of the lease's memory. The lease can be reused.
 func (l *Lease) Release() {
+	l.EndUpload()
 	l.releaseElastic()
 	if l.unread > 0 {
 		l.budget.unread.Release(l.unread)
@@ -254,5 +306,6 @@ func (l *Lease) Release() {
 		l.releaseEarly(l.early)
 	}
 	l.before = nil
+	l.sending = false
 	l.left = l.free
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -86,7 +87,7 @@ func (l *Lease) AwaitElastic(ctx context.Context, n int64) (bool, error) {
 	// A response that is larger than the share takes all of it.
 	share := min(n, b.elastic.size)
 	if b.elastic.take(share, share) == 0 {
-		if !b.await(ctx, b.elastic.sem, share) {
+		if !b.awaitShare(ctx, share) {
 			return false, ctx.Err()
 		}
 		b.elastic.used.Add(share)
@@ -97,6 +98,17 @@ func (l *Lease) AwaitElastic(ctx context.Context, n int64) (bool, error) {
 	}
 	l.elastic = n
 	return true, nil
+}
+
+// awaitShare waits for n bytes of the elastic share for up to the budget's wait time, and records the wait.
+func (b *Budget) awaitShare(ctx context.Context, n int64) bool {
+	b.waits.Add(1)
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, b.wait)
+	defer cancel()
+	err := b.elastic.sem.Acquire(ctx, n)
+	b.waited.Add(int64(time.Since(began)))
+	return err == nil
 }
 
 func (l *Lease) releaseElastic() {

@@ -35,7 +35,8 @@ type Config struct {
 	// sasl.mechanisms (default "": all of them).
 	Mechanisms []string `koanf:"mechanisms"`
 	// MaxFrameSize is the maximum size of a request or response (default 100MiB). A
-	// client that sends a larger request is disconnected.
+	// client that sends a larger request is disconnected. A Fetch response may have
+	// one batch of up to this size in addition.
 	MaxFrameSize int `koanf:"max_frame_size"`
 	// MaxConnections is the maximum number of open connections across all listeners
 	// (default 10000). At the limit, a new connection replaces one that has not sent a
@@ -82,7 +83,8 @@ type Config struct {
 	MemoryBudget int64 `koanf:"memory_budget"`
 	// BudgetWait is how long a request waits for memory when memory_budget is
 	// exhausted, before its connection is closed (default 5s; 0: do not wait). A Fetch
-	// that waits this long for other Fetch responses returns no records instead.
+	// that waits this long for other Fetch responses returns no records instead. A
+	// Produce request that has not been read yet waits for read_timeout longer.
 	BudgetWait time.Duration `koanf:"budget_wait,zero"`
 	// RequestMemory is the maximum size of one request body after decoding (default
 	// 64MiB). A larger request is treated as malformed.

@@ -99,9 +99,10 @@ func (c *conn) setCallerAddress() {
 
 // turn is the state of one request.
 type turn struct {
+	ctx   context.Context // the connection's, with the request's grace period if it has one
 	frame wire.Frame
 	lease guard.Lease
-	share *fair.Ticket // of a large Produce request (producers.go)
+	share *fair.Ticket // of a large Produce request (admission.go)
 	early bool         // the previous request may still be in flight
 	size  int          // in bytes
 	conn  *conn
@@ -217,7 +218,8 @@ func (c *conn) work(t *turn) error {
 func (c *conn) answer(t *turn) error {
 	caller := c.nextCaller
 	caller.Overlap = t
-	answer, err := c.s.dispatch.Dispatch(c.ctx, caller, t.frame.Payload, &t.lease, &c.s.pool)
+	t.share.Use()
+	answer, err := c.s.dispatch.Dispatch(t.ctx, caller, t.frame.Payload, &t.lease, &c.s.pool)
 	t.releaseFrame()
 	if err := cmp.Or(t.before.Wait(), err); err != nil {
 		if answer != nil {
@@ -351,7 +353,7 @@ func (c *conn) read(t *turn) error {
 		}
 		c.readWithin(began, size)
 	}
-	if c.begun || c.caller.Session == nil { // authentication gets no extra time
+	if !c.awaitsLogin() { // authentication gets no extra time
 		c.socket.reading = newProgress(c.s.cfg.ReadTimeout, size, &t.lease)
 	}
 	t.size = size
@@ -372,7 +374,8 @@ func (c *conn) read(t *turn) error {
 
 // frame reads the rest of a request of size bytes.
 func (c *conn) frame(t *turn, size int) (err error) {
-	if err := c.awaitProducerShare(t); err != nil {
+	t.ctx = c.ctx
+	if err := c.beginUpload(t); err != nil {
 		return err
 	}
 	if c.listener.transport != nil {
@@ -381,9 +384,13 @@ func (c *conn) frame(t *turn, size int) (err error) {
 		}
 		defer c.socket.readNoMore()
 	}
-	t.frame, err = c.in.Frame(c.ctx, size, &t.lease)
-	t.share.Use()
-	return err
+	t.frame, err = c.in.Frame(t.ctx, size, &t.lease)
+	t.lease.EndUpload()
+	if err != nil {
+		return err
+	}
+	c.grantGrace(t, t.frame.Payload)
+	return nil
 }
 
 // await waits for a request's first byte, indefinitely while another is in

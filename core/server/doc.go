@@ -52,6 +52,7 @@
 // read_timeout counts from a request's first byte. It and write_timeout grow by 1 s per MiB. Every 8 KiB
 // transferred extends a deadline by one second, up to its timeout from the present. That does not apply before
 // authentication, or while the request holds memory that others wait for, beyond the shares of responses.
+// A request does not lose its extensions to Produce requests that have not arrived either.
 //
 // # Eviction
 //
@@ -88,9 +89,8 @@
 //
 // # Waiting producers
 //
-// Produce requests of more than 64 KiB share a quarter of memory_budget. Beyond that they wait unread, in a fair
-// order (package fair), for up to read_timeout plus budget_wait, and two minutes more with acks=0. Their
-// connection is then closed.
+// A Produce request can wait for the producers' share of memory_budget, for memory, and for the backend. The
+// comment in admission.go says why, in which order and for how long.
 //
 // # Slow consumers
 //

@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -295,6 +296,10 @@ func TestFlatMemory(t *testing.T) {
 // Small requests do not wait behind it.
 func TestBudget(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, spendBudget)
+}
+
+func spendBudget(t *testing.T) {
 	hold := make(chan struct{})
 	fetch := dispatchtest.Fetch(func(ctx context.Context, call handler.Call, _ *kmsg.FetchRequest) ([]byte, error) {
 		if err := call.Reserve(ctx, 5<<20); err != nil {
@@ -303,11 +308,11 @@ func TestBudget(t *testing.T) {
 		<-hold
 		return nil, nil
 	})
-	r := start(t, func(c *Config) {
+	r := pipes(t, func(c *Config) {
 		c.MaxFrameSize, c.RequestMemory, c.MemoryBudget = 4<<20, 1<<20, 5<<20
 		c.BudgetWait = 10 * time.Millisecond
 	}, dispatchtest.Produce(), dispatchtest.Heartbeat(nil), fetch)
-	holder := r.dial()
+	holder := r.pipe()
 	holder.send(kmsg.NewPtrFetchRequest(), 11)
 	r.eventually(func() bool {
 		l := r.budget.Lease()
@@ -315,19 +320,19 @@ func TestBudget(t *testing.T) {
 		return l.Reserve(context.Background(), 1<<20) != nil
 	}, "the budget is spent")
 
-	large := r.dial()
+	large := r.pipe()
 	go large.Write(frame(produceOf(3<<20), 9, 1))
 	large.expectClosed()
 	r.closed("memory_budget", 1)
 	require.Equal(t, 1, r.logs.FilterLevelExact(zap.WarnLevel).Len())
 
-	small := r.dial()
+	small := r.pipe()
 	small.ask(quick(0), 4)
 	small.ask(produceOf(10<<10), 9)
 
 	close(hold)
 	holder.answer(kmsg.NewPtrFetchRequest(), 11)
-	next := r.dial()
+	next := r.pipe()
 	next.ask(produceOf(3<<20), 9)
 }
 

@@ -140,7 +140,7 @@ func (c *conn) admit(t *turn) error {
 		t.lease.ReadEarly(t.before)
 		return nil
 	}
-	return t.lease.OnTime(c.ctx)
+	return t.lease.OnTime(t.ctx)
 }
 
 // makeRoom waits for the requests that t may not overlap. A throttled client has one request in

@@ -118,7 +118,7 @@ func New(
 		rate:   newRate(cfg.ConnectionRate, 1),
 
 		extraSlots: semaphore.NewWeighted(extraSlots(cfg)),
-		producers:  newProducerShare(cfg, budget),
+		producers:  newProducerShare(cfg),
 	}
 	for _, opt := range opts {
 		opt(&s.with)

@@ -111,6 +111,9 @@ func (s *socket) fromConn(p []byte) (int, error) {
 	}
 }
 
+// postponeRead moves the read deadline by a time for which the server has not read.
+func (s *socket) postponeRead(d time.Duration) { s.readBy = s.readBy.Add(d) }
+
 func (s *socket) armRead() {
 	s.readArmed = s.readBy
 	s.Conn.SetReadDeadline(s.readBy) // fails only on a closed socket, where the read fails too

@@ -37,6 +37,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/requests/budget"
+	"github.com/iggykafka/gateway/internal/requests/grace"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
@@ -143,8 +144,8 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	}
 	// As in Kafka, a request that has arrived is written even if the producer has
 	// disconnected. With acks=0, a producer may close its connection right after its last
-	// request.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	// request. Such a request may also use the rest of its grace period.
+	ctx, cancel := grace.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 
 	if s.txns.coordinator == nil && s.txns.logs != nil {

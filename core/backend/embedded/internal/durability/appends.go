@@ -28,9 +28,11 @@ func (a Appends) Run(ctx context.Context, mode Mode) {
 	var earlier sync.WaitGroup
 	defer earlier.Wait()
 	waits := false
+	admit := mode.Admit
 	for next := 0; next < a.Count; {
-		p := a.writePart(ctx, mode, next)
+		p := a.writePart(ctx, admit, next)
 		next = p.end
+		admit = p.permit.AdmitNext
 		waits = waits || len(p.syncs) > 0
 		if next < a.Count {
 			earlier.Go(func() { a.awaitPart(ctx, p) })
@@ -52,10 +54,13 @@ type part struct {
 	waiting []int // for each of those, the index of its append
 }
 
-func (a Appends) writePart(ctx context.Context, mode Mode, first int) part {
+// admitter is Mode.Admit for a request's first part, and wal.Permit.AdmitNext for the others.
+type admitter func(ctx context.Context, n int, size func(i int) int64) (_ wal.Permit, count int, _ error)
+
+func (a Appends) writePart(ctx context.Context, admit admitter, first int) part {
 	p := part{end: a.Count}
 	if a.Size != nil {
-		permit, count, err := mode.Admit(ctx, a.Count-first, func(i int) int64 { return a.Size(first + i) })
+		permit, count, err := admit(ctx, a.Count-first, func(i int) int64 { return a.Size(first + i) })
 		if err != nil {
 			for i := first; i < a.Count; i++ {
 				a.Fail(i, err)

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	slowWindow = 2 * maxGroup
 	// headroom is what light producers may add to a full window.
 	headroom = 2 << 20
+	// allowance is how many bytes of each smaller size may pass a waiting request.
+	allowance = 8 << 20
 	// writeLapse is how long a permit may keep its room without using it, if the volume could take more.
 	writeLapse = 200 * time.Millisecond
 	// maxPart is the size from which the rest of a request needs another admission.
@@ -54,6 +57,7 @@ func (w *window) size() int64 { return max(int64(w.completed), w.stretched, minW
 type Permit struct {
 	log    *Log
 	ticket *fair.Ticket
+	place  *fair.Place // nil unless a part of its request has waited
 }
 
 // Written follows the last of the writes. Until then, the room may lapse, because a
@@ -72,15 +76,32 @@ func (p Permit) Release(stored int64) {
 // That takes only as long as the volume needs, provided that Trim is called when it is due. The caller must
 // hold no lock that the trim or another append needs.
 func (l *Log) Admit(ctx context.Context, n int, size func(i int) int64) (_ Permit, count int, err error) {
+	return Permit{log: l}.AdmitNext(ctx, n, size)
+}
+
+// AdmitNext is Admit for the appends of the same request that p does not cover. They keep its place in the queue.
+func (p Permit) AdmitNext(ctx context.Context, n int, size func(i int) int64) (_ Permit, count int, err error) {
+	l := p.log
 	var cost int64
 	for ; count < n && cost <= min(maxPart, l.throttle.round/16); count++ {
 		cost += costOf(size(count))
 	}
-	ticket := l.throttle.gate.TryEnter(cost)
-	if ticket == nil {
-		end := l.fs.Saturation.Begin()
-		defer end()
-		ticket, err = l.throttle.gate.Enter(ctx, cost)
+	p.ticket = l.throttle.gate.TryEnter(cost)
+	if p.ticket != nil {
+		return p, count, nil
 	}
-	return Permit{l, ticket}, count, err
+	if p.place == nil {
+		total := cost
+		for i := count; i < n; i++ {
+			total += costOf(size(i))
+		}
+		p.place = l.throttle.gate.Place(total)
+	}
+	end := l.fs.Saturation.Begin()
+	defer end()
+	p.ticket, err = l.throttle.gate.Enter(ctx, p.place, cost)
+	if err != nil {
+		return Permit{}, 0, fmt.Errorf("not written, because the volume is still busy with earlier writes: %w", err)
+	}
+	return p, count, nil
 }

@@ -55,6 +55,49 @@ func TestLargeRequestIsAdmittedInParts(t *testing.T) {
 	}
 }
 
+func TestLaterPartsKeepTheirRequestsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLog(volume.NewMemoryFS(), 1<<30)
+		full, _, err := l.Admit(t.Context(), 1, sized(minWindow))
+		require.NoError(t, err)
+		full.Written()
+
+		const parts = 3
+		admitted := make(chan int)
+		for request := range 4 {
+			go func() {
+				admit := l.Admit
+				for left := parts; left > 0; left-- {
+					permit, _, _ := admit(t.Context(), left, sized(minWindow))
+					permit.Written()
+					admitted <- request
+					time.AfterFunc(time.Second, func() { permit.Release(0) })
+					admit = permit.AdmitNext
+				}
+			}()
+			synctest.Wait()
+		}
+		full.Release(0)
+		for i := range 4 * parts {
+			require.Equal(t, i/parts, <-admitted)
+		}
+	})
+}
+
+func TestTimeoutInTheQueueNamesTheVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLog(volume.NewMemoryFS(), 1<<30)
+		full, _, err := l.Admit(t.Context(), 1, sized(minWindow))
+		require.NoError(t, err)
+		full.Written()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, _, err = l.Admit(ctx, 1, sized(maxPart))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "the volume is still busy")
+	})
+}
+
 func TestWindowIsWhatTheVolumeCompletesInAShortTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w window

@@ -49,7 +49,9 @@ func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost
 // newThrottle leaves a sixteenth of the log to the entries that do not wait.
 func newThrottle(maxBytes int64) *throttle {
 	t := &throttle{round: maxBytes * 15 / 32, due: make(chan struct{}, 1)}
-	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{Headroom: min(headroom, t.round/32), Lapse: writeLapse, Extend: t.backlogged.Load})
+	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{
+		Allowance: allowance, Headroom: min(headroom, t.round/32), Lapse: writeLapse, Extend: t.backlogged.Load,
+	})
 	t.lagging.L = &t.mu
 	return t
 }

@@ -26,6 +26,7 @@ func TestWaitingProducersLeaveMemoryToOthers(t *testing.T) {
 		r, connect := greets(t, false, budgetOf16MiB, handler.Overlapping(g))
 		for range 30 {
 			connect().pipeline(0, heavy)
+			synctest.Wait()
 		}
 		require.Len(t, g.begun(), 4)
 		require.LessOrEqual(t, r.budget.Stats().Used, int64(4*heavy))
@@ -59,7 +60,7 @@ func TestAnnouncedRequestsDoNotHoldTheProducersShare(t *testing.T) {
 func TestProducerThatCannotRetryOutlastsAStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const large, retried, final = 5 << 20, 200 << 10, 300 << 10
+		const large, retried, final = 5 << 20, 300 << 10, 400 << 10
 		g := newGated()
 		r, connect := greets(t, false, func(c *Config) {
 			budgetOf16MiB(c)

@@ -1,0 +1,94 @@
+package guard
+
+import (
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/requests/grace"
+	"github.com/iggykafka/gateway/internal/util/fair"
+)
+
+// An upload is a large Produce request that is still arriving. It reserves its memory in steps, as its bytes come,
+// so that announcing a size takes nothing from others. Uploads may fill nearly the whole budget, and two rules keep
+// that from doing harm.
+//
+// They get only the memory that no other request waits for, and leave a small reserve. A request that has arrived
+// thus gets what it needs to be decoded and to end, and no slow upload is disconnected to make room for another.
+//
+// And they cannot deadlock. A thousand uploads could each get half of their memory, and wait for the other half
+// until all are refused. So those that have only a part of their memory may together hold half of the budget.
+// Beyond that, an upload reserves all the rest in its next step.
+
+// reserveFraction is the fraction of the main budget that uploads leave free.
+const reserveFraction = 64
+
+// upload is the state of a lease between BeginUpload and EndUpload.
+type upload struct {
+	wait   time.Duration
+	waited func(time.Duration)
+	place  *fair.Place
+
+	unreserved int64
+	held       int64 // counted in Budget.arriving
+	partial    int64 // charged to Budget.partial
+}
+
+// BeginUpload says that the next reservations are the steps in which a Produce request of size bytes arrives. Each
+// may wait for up to wait, in a fair order and behind all other requests. waited is called after such a wait.
+func (l *Lease) BeginUpload(size int64, wait time.Duration, waited func(time.Duration)) {
+	b := l.budget
+	if b == nil || size > b.onTime-b.onTime/reserveFraction { // it needs the reserve, so it waits like any request
+		return
+	}
+	l.upload = &upload{wait: wait, waited: waited, place: b.sem.Place(size), unreserved: size - l.left}
+}
+
+// EndUpload says that the request has arrived, or never will. It does nothing without BeginUpload.
+func (l *Lease) EndUpload() {
+	if l.upload == nil {
+		return
+	}
+	l.releasePartial()
+	l.budget.arriving.Add(-l.upload.held)
+	l.upload = nil
+}
+
+// reserveStep is Reserve for an upload.
+func (l *Lease) reserveStep(ctx context.Context, n int64) error {
+	b, u := l.budget, l.upload
+	if u.unreserved <= 0 { // an earlier step has taken the rest
+		return nil
+	}
+	if n < u.unreserved && b.partial.TryAcquire(n) {
+		u.partial += n
+	} else {
+		n = u.unreserved
+	}
+	if err := l.charge(ctx, n); err != nil {
+		return err
+	}
+	u.unreserved -= n
+	u.held += n
+	b.arriving.Add(n)
+	if u.unreserved == 0 {
+		l.releasePartial()
+	}
+	return nil
+}
+
+func (l *Lease) releasePartial() {
+	if u := l.upload; u.partial > 0 {
+		l.budget.partial.Release(u.partial)
+		u.partial = 0
+	}
+}
+
+// await waits for n bytes of the main budget.
+func (u *upload) await(ctx context.Context, sem *fair.Semaphore, n int64) error {
+	began := time.Now()
+	ctx, end := grace.WithTimeout(ctx, u.wait)
+	defer end()
+	err := sem.AcquireSpare(ctx, u.place, n)
+	u.waited(time.Since(began))
+	return err
+}

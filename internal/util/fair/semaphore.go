@@ -1,0 +1,95 @@
+package fair
+
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// Semaphore is a weighted semaphore with a second, lower priority. Callers of Acquire are served in the order of
+// their arrival. Those of AcquireSpare get only what no such caller waits for, in the fair order, and leave a
+// reserve free. Unlike a Gate, it never exceeds its size.
+type Semaphore struct {
+	sem     *semaphore.Weighted // its TryAcquire fails while it has waiters
+	reserve int64
+
+	mu    sync.Mutex
+	queue queue
+}
+
+// NewSemaphore returns a semaphore of size bytes. allowance is that of [Options].
+func NewSemaphore(size, reserve, allowance int64) *Semaphore {
+	return &Semaphore{sem: semaphore.NewWeighted(size), reserve: reserve, queue: queue{allowance: allowance}}
+}
+
+// TryAcquire takes n bytes, unless Acquire would wait.
+func (s *Semaphore) TryAcquire(n int64) bool { return s.sem.TryAcquire(n) }
+
+// Acquire waits for n bytes. After an error, the caller holds nothing.
+func (s *Semaphore) Acquire(ctx context.Context, n int64) error {
+	err := s.sem.Acquire(ctx, n)
+	if err != nil {
+		s.serve() // it may have been all that held the others back
+	}
+	return err
+}
+
+// TryAcquireSpare takes n bytes, unless AcquireSpare would wait.
+func (s *Semaphore) TryAcquireSpare(n int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queue.serveAtOnce(n, s.takeSpare)
+}
+
+// Place returns the place of a new request whose parts have size bytes together.
+func (s *Semaphore) Place(size int64) *Place {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queue.place(size)
+}
+
+// AcquireSpare is Acquire with the lower priority.
+func (s *Semaphore) AcquireSpare(ctx context.Context, place *Place, n int64) error {
+	w := s.enqueue(place, n)
+	select {
+	case <-w.granted:
+		return nil
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.queue.remove(w) {
+		s.queue.serve(s.takeSpare)
+		return ctx.Err()
+	}
+	return nil
+}
+
+// Release gives n bytes back.
+func (s *Semaphore) Release(n int64) {
+	s.sem.Release(n)
+	s.serve()
+}
+
+func (s *Semaphore) enqueue(place *Place, n int64) *waiter {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := s.queue.add(place, n)
+	s.queue.serve(s.takeSpare)
+	return w
+}
+
+func (s *Semaphore) serve() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue.serve(s.takeSpare)
+}
+
+func (s *Semaphore) takeSpare(n int64) bool {
+	if !s.sem.TryAcquire(n + s.reserve) {
+		return false
+	}
+	s.sem.Release(s.reserve)
+	return true
+}
