@@ -22,7 +22,7 @@ import (
 // Limits bound one request.
 type Limits struct {
 	// MaxFrame is the maximum size of a response in bytes, excluding its length
-	// prefix.
+	// prefix. The largest of its handler.Spec.Parts has the same limit for itself.
 	MaxFrame int
 	// RequestMemory is the maximum size of a decoded request body in bytes.
 	RequestMemory int64
@@ -370,10 +370,10 @@ func (d *Dispatcher) encode(
 		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)
 	}
 	answer.last = r.spec.ClosesAfter != nil && r.spec.ClosesAfter(resp)
-	if n := answer.payloadSize(); n > d.limits.MaxFrame {
+	if n := answer.payloadSize(); !answer.fits(r, resp, d.limits.MaxFrame) {
 		answer.Release()
-		return nil, from.fail(head, AnswerTooLarge, fmt.Errorf("%w: %d bytes, %d allowed",
-			ErrAnswerTooLarge, n, d.limits.MaxFrame))
+		return nil, from.fail(head, AnswerTooLarge, fmt.Errorf("%w: %d bytes, %d allowed; raise it to at least %d",
+			ErrAnswerTooLarge, n, d.limits.MaxFrame, n))
 	}
 	return answer, nil
 }

@@ -346,18 +346,33 @@ func TestAnswerSize(t *testing.T) {
 	t.Parallel()
 	const limit = 50_000
 	var records []byte
-	b := open(t, Limits{MaxFrame: limit, RequestMemory: 1 << 20}, dispatchtest.Fetch(
-		func(context.Context, handler.Call, *kmsg.FetchRequest) ([]byte, error) { return records, nil }))
+	fetch := dispatchtest.Fetch(func(context.Context, handler.Call, *kmsg.FetchRequest) ([]byte, error) { return records, nil })
+	limits := Limits{MaxFrame: limit, RequestMemory: 1 << 20}
+	b := open(t, limits, using(fetch, func(s *handler.Spec) { s.Parts = nil }))
 	request := payload(kmsg.NewPtrFetchRequest(), 11)
 	got, err := b.ask(request)
 	require.NoError(t, err)
-	records = make([]byte, limit-len(got))
+	overhead := len(got)
+	records = make([]byte, limit-overhead)
 	got, err = b.ask(request)
 	require.NoError(t, err)
 	require.Len(t, got, limit)
 	records = append(records, 0)
 	failed := b.fails(request, AnswerTooLarge, ErrAnswerTooLarge)
-	require.True(t, strings.HasSuffix(failed.Error(), "response exceeds max_frame_size: 50001 bytes, 50000 allowed"))
+	require.True(t, strings.HasSuffix(failed.Error(), "response exceeds max_frame_size: 50001 bytes, 50000 allowed; raise it to at least 50001"))
+
+	// A batch that any request could have brought is sent, whatever else the response has.
+	b = open(t, limits, fetch)
+	records = make([]byte, limit)
+	got, err = b.ask(request)
+	require.NoError(t, err)
+	require.Len(t, got, limit+overhead)
+	records = append(records, 0)
+	failed = b.fails(request, AnswerTooLarge, ErrAnswerTooLarge)
+	limits.MaxFrame = len(records) + overhead
+	require.ErrorContains(t, failed, fmt.Sprint("raise it to at least ", limits.MaxFrame))
+	_, err = open(t, limits, fetch).ask(request)
+	require.NoError(t, err)
 }
 
 // A second dispatcher cannot register the same metrics.
@@ -436,7 +451,7 @@ func TestBuffers(t *testing.T) {
 		require.Empty(t, b.from.memory.borrowed)
 		fault = nil
 	}
-	small := open(t, Limits{MaxFrame: size, RequestMemory: 1 << 20}, fetch)
+	small := open(t, Limits{MaxFrame: size - 1, RequestMemory: 1 << 20}, fetch)
 	small.fails(payload(kmsg.NewPtrFetchRequest(), 4), AnswerTooLarge, ErrAnswerTooLarge)
 	require.Empty(t, small.from.memory.borrowed)
 }

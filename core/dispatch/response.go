@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/binary"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -110,6 +111,17 @@ func (a *Response) finish() {
 
 // payloadSize returns the length in bytes without the prefix.
 func (a *Response) payloadSize() int { return a.size - wire.PrefixSize }
+
+// fits reports whether the encoded resp may be sent. Its largest part counts separately. A Fetch response must have
+// the next batch, or its consumer would never get past that, and the client decides how many other partitions it lists.
+func (a *Response) fits(r *route, resp kmsg.Response, limit int) bool {
+	if a.payloadSize() <= limit || r.spec.Parts == nil {
+		return a.payloadSize() <= limit
+	}
+	largest := 0
+	r.spec.Parts(resp, func(part *[]byte) { largest = max(largest, a.memory.sizeOf(*part)) })
+	return largest <= limit && a.payloadSize()-largest <= limit && a.payloadSize() <= math.MaxInt32
+}
 
 // partPlaceholder stands in for a part while the response around it is encoded.
 // Its bytes are random, so that client data cannot imitate it.

@@ -167,7 +167,8 @@ type Call struct {
 	Login Login
 	// MaxFrame is the maximum size of a response in bytes, excluding its 4-byte length
 	// prefix. A larger response closes the connection. If the size of a response depends on
-	// stored state, the handler should compute it before building the response.
+	// stored state, the handler should compute it before building the response. The largest of
+	// its [Spec.Parts] does not count, provided that it is within this limit itself.
 	MaxFrame int
 	// APIs lists the version ranges that ApiVersions advertises, one for each API, sorted
 	// by key.

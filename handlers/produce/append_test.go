@@ -6,12 +6,14 @@ import (
 	"errors"
 	"math"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -21,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
+	"github.com/iggykafka/gateway/internal/requests/grace"
 )
 
 func TestBackendErrors(t *testing.T) {
@@ -121,6 +124,54 @@ func deadline(t *testing.T) {
 		at, ok := f.ctx.Deadline()
 		require.True(t, ok)
 		require.Equal(t, want, at.Sub(before))
+	}
+}
+
+func TestAppendMayUseTheRestOfTheGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := grace.With(t.Context(), 2*time.Minute, nil)
+		_, end := grace.WithTimeout(ctx, 0)
+		time.Sleep(time.Minute)
+		end()
+
+		f := store()
+		req := request(9, 0, topic("plain", part(0, recordtest.Values("v").At(time.Now().UnixMilli()).Bytes())))
+		_, err := produce.NewHandler(produce.Params{Store: f}).Handle(ctx, handler.Call{}, req)
+		require.NoError(t, err)
+		at, _ := f.ctx.Deadline()
+		require.Equal(t, 30*time.Second+time.Minute, time.Until(at))
+	})
+}
+
+func TestAcceptedBatchFitsIntoAFetchResponse(t *testing.T) {
+	batch := recordtest.Values(strings.Repeat("v", 2000)).Bytes()
+	name := strings.Repeat("n", 249)
+	smallestFrame := len(batch)
+	for ; ; smallestFrame++ {
+		f := new(fake)
+		f.topic(name, nil)
+		resp, err := produce.NewHandler(produce.Params{Store: f}).Handle(t.Context(), handler.Call{MaxFrame: smallestFrame},
+			request(9, 1, topic(name, part(0, batch))))
+		require.NoError(t, err)
+		result := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		if result.ErrorCode == 0 {
+			break
+		}
+		require.Equal(t, kerr.MessageTooLarge.Code, result.ErrorCode)
+		require.Contains(t, *result.ErrorMessage, "max_frame_size")
+		require.Empty(t, f.appended)
+	}
+	require.Less(t, smallestFrame, len(batch)+1<<10, "a migration leaves no more room than that")
+
+	partition := kmsg.NewFetchResponseTopicPartition()
+	partition.RecordBatches = batch
+	partition.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, 1)
+	fetched := kmsg.NewPtrFetchResponse()
+	fetched.Topics = []kmsg.FetchResponseTopic{{Topic: name, Partitions: []kmsg.FetchResponseTopicPartition{partition}}}
+	for version := range fetched.MaxVersion() + 1 {
+		const header = 5
+		fetched.Version = version
+		require.LessOrEqual(t, header+len(fetched.AppendTo(nil)), smallestFrame, "version %d", version)
 	}
 }
 

@@ -28,6 +28,9 @@ const maxRecordErrors = 1000
 // zstdVersion is the first Produce version that allows zstd compression.
 const zstdVersion = 7
 
+// fetchOverhead is more than a Fetch response for one partition takes beside its batch and the topic's name.
+const fetchOverhead = 160
+
 // checker checks the partitions of one request.
 type checker struct {
 	store      Store
@@ -160,8 +163,20 @@ func (c *checker) checkHeader(e *entry, config topicconfig.Config) (batch record
 	case len(batch.Bytes) > int(config.MaxMessageBytes):
 		e.fail(kerr.MessageTooLarge, "The record batch has %d bytes, which exceeds the maximum of %d (max.message.bytes).",
 			len(batch.Bytes), config.MaxMessageBytes)
+	case len(batch.Bytes) > c.maxFetchable():
+		e.fail(kerr.MessageTooLarge, "The record batch has %d bytes, but a Fetch response has room for only %d (max_frame_size).",
+			len(batch.Bytes), c.maxFetchable())
 	}
 	return batch, corrupt
+}
+
+// maxFetchable returns the size of the largest batch of the current topic that fits into a frame, together with
+// the rest of a Fetch response for its partition.
+func (c *checker) maxFetchable() int {
+	if c.call.MaxFrame <= 0 {
+		return math.MaxInt
+	}
+	return c.call.MaxFrame - fetchOverhead - len(c.topic.Name)
 }
 
 // rules converts a topic's config to the validation rules for its records.
