@@ -53,6 +53,23 @@ cat >>"$tmp/aliases.sed" <<EOF
 s#$module/core/tracing\\.Tracer#$module/internal/requests/tracer.Tracer#g
 \\#^- \\./core/tracing\\.#s#\\([ *]\\)Tracer#\\1$module/internal/requests/tracer.Tracer#g
 EOF
+# Some released signatures have types of internal packages that have moved since. A program cannot
+# import those, so it cannot depend on their paths.
+while read -r old new; do
+	echo "s#$module/internal/$old\\.#$module/internal/$new.#g"
+done >>"$tmp/aliases.sed" <<EOF
+common/expiry health/expiry
+common/peer scaleout/peer
+common/problem health/problem
+common/relay standby/relay
+common/roles scaleout
+common/tracer requests/tracer
+feature/importguard replication/importguard
+feature/registry schemas/registry
+feature/scaleout scaleout/active
+feature/startuptopics topics/startuptopics
+feature/traffic topics/traffic
+EOF
 
 "$tmp/apidiff" -m -w "$tmp/current" "$module"
 status=0

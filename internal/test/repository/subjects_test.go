@@ -82,7 +82,7 @@ func TestLowerLayersImportNoFeature(t *testing.T) {
 		if strings.HasSuffix(file, "_test.go") || strings.HasSuffix(folder, "test") {
 			continue
 		}
-		shared := inSubject(folder) && !named.isFeature(folder)
+		shared := within(folder, "internal/filerange") || inSubject(folder) && !named.isFeature(folder)
 		if !shared && !within(folder, "core") && !within(folder, "coordinator") && !within(folder, "security") {
 			continue
 		}
