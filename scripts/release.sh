@@ -6,8 +6,8 @@
 #   announce  create the GitHub release, with the files in dist/ and the changelog's entry
 #
 # GITHUB_REPOSITORY is OWNER/NAME. push and announce need a token in GH_TOKEN. A tag with a
-# suffix, such as v1.2.3-rc.1, is a prerelease: its notes are "Unreleased", and it is not "latest".
-# Neither is a release if a higher one has been published.
+# suffix, such as v1.2.3-rc.1, is a prerelease, and is not "latest". Neither is a release if a higher
+# one has been published. A prerelease without an entry in the changelog has the notes "Unreleased".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,11 +25,12 @@ version=${tag#v}
 [[ $tag =~ ^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$ ]] || fail "the tag must look like v1.2.3 or v1.2.3-rc.1, not \"$tag\""
 [[ ${GITHUB_REPOSITORY:-} == ?*/?* ]] || fail "set GITHUB_REPOSITORY to OWNER/NAME"
 
-if [[ $version == *-* ]]; then
-	prerelease=true
+prerelease=false
+if [[ $version == *-* ]]; then prerelease=true; fi
+
+if $prerelease && [ -z "$(notes "$version")" ]; then
 	entry=Unreleased
 else
-	prerelease=false
 	entry=$version
 	help='see "Recording a release" in internal/storage/format/README.md'
 	grep -qxF "const Latest = \"$version\"" internal/program/release/release.go || fail "this source is not release $version; $help"

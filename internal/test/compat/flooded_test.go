@@ -100,22 +100,76 @@ func recordOverloaded(t *testing.T, p program, fixture string) {
 	}
 }
 
-// recordLimited records a store in which storage.size_limit has closed segments early, and deleted some.
-func recordLimited(t *testing.T, p program, fixture string) {
-	const limit = 64 << 20
+// recordPrepared records a power failure after small writes. The shared log ends in the zeros that it has
+// prepared for the next ones, and only it has the records.
+func recordPrepared(t *testing.T, p program, fixture string) {
+	const records = 100
 	dir := t.TempDir()
-	s := serveSide(t, p, append(embeddedFlags(dir), fmt.Sprintf("--storage.size_limit=%dMiB", limit>>20))...)
+	s := serveSide(t, p, append(embeddedFlags(dir), "--storage.sync=true")...)
 	c := connect(t, s.address())
+	c.createFloodTopic(1)
+	for i := range records {
+		c.produce(floodTopic, 0, recordtest.Values(fmt.Sprint("record ", i)).At(futureMs))
+	}
+	s.kill()
+
+	logs, _ := sizesOf(dir, "topics/wal/*.wal")
+	require.Len(t, logs, 1, "the store has begun to trim its shared log; try again")
+	for log := range logs {
+		require.True(t, strings.HasSuffix(readFile(t, log), strings.Repeat("\x00", 1024)), "the shared log has no prepared blocks; try again")
+	}
+	for segment := range readSegments(t, dir) {
+		require.NoError(t, os.Truncate(segment, 0))
+	}
+	recordFlooded(t, p, fixture, dir)
+	c = connect(t, serveSide(t, p, embeddedFlags(dir)...).address())
+	require.Len(t, c.fetch(floodTopic, 0, 0), records, "the shared log restores every record")
+}
+
+const sizeLimit = 64 << 20
+
+func serveLimited(t *testing.T, p program, dir string) *server {
+	return serveSide(t, p, append(embeddedFlags(dir), fmt.Sprintf("--storage.size_limit=%dMiB", sizeLimit>>20))...)
+}
+
+// exceedSizeLimit stores 75 MiB.
+func (c *client) exceedSizeLimit() {
 	c.populateRecords()
 	c.createFloodTopic(2)
-	for i := range int32(1600) { // 75 MiB
+	for i := range int32(1600) {
 		c.produce(floodTopic, i%2, floodBatch())
 	}
+}
+
+func awaitSizeLimit(t *testing.T, dir string) {
 	require.Eventually(t, func() bool {
 		_, total := sizesOf(dir, "topics/*/*.log")
-		return total <= limit
+		return total <= sizeLimit
 	}, timeout, 10*time.Millisecond)
+}
+
+// recordLimited records a store in which storage.size_limit has closed segments early, and deleted some.
+func recordLimited(t *testing.T, p program, fixture string) {
+	dir := t.TempDir()
+	s := serveLimited(t, p, dir)
+	connect(t, s.address()).exceedSizeLimit()
+	awaitSizeLimit(t, dir)
 	s.stop(t)
+	recordFlooded(t, p, fixture, dir)
+}
+
+// recordSplit records a store that got its storage.size_limit when it had large segments, which the limit has split.
+func recordSplit(t *testing.T, p program, fixture string) {
+	dir := t.TempDir()
+	s := serveSide(t, p, embeddedFlags(dir)...)
+	connect(t, s.address()).exceedSizeLimit()
+	s.stop(t)
+
+	s = serveLimited(t, p, dir)
+	awaitSizeLimit(t, dir)
+	s.stop(t)
+	pieces, _ := sizesOf(dir, "topics/*/*.1.log")
+	require.Greater(t, len(pieces), 1, "the pieces of a split are the only segments of a later generation")
 	recordFlooded(t, p, fixture, dir)
 }
 

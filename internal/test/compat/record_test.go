@@ -35,6 +35,8 @@ func TestRecord(t *testing.T) {
 		"embedded-replay":    recordReplay,
 		"flooded-limited":    recordLimited,
 		"flooded-overloaded": recordOverloaded,
+		"flooded-prepared":   recordPrepared,
+		"flooded-split":      recordSplit,
 		"follower":           recordFollower,
 		"follower-promoted":  recordPromotedFollower,
 		"holes-0.9":          recordHoles,

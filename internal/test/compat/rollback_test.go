@@ -30,6 +30,7 @@ func TestRollbackToLatestRelease(t *testing.T) {
 		"registry":          {recordRegistry, observeRegistry},
 		"spellings":         {recordSpellings, observeSpellings},
 		"size-limit":        {recordLimited, observeFlooded},
+		"split-segments":    {recordSplit, observeFlooded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

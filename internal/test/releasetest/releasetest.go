@@ -24,12 +24,14 @@ const (
 	V060 = "a848bc3b"
 	V070 = "cd6f63e0"
 	V080 = "fe4471d2"
+	// V100RC1 is a prerelease, for which the same promises hold.
+	V100RC1 = "0899460b"
 	// Latest is the commit of release.Latest.
-	Latest = V080
+	Latest = V100RC1
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050, V060, V070, V080}
+var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {

@@ -12,11 +12,17 @@ import (
 
 const releaseScript = "GITHUB_REPOSITORY=Example/gateway GH_TOKEN=secret scripts/release.sh "
 
-// latestEntry is the changelog's entry for a release that is recorded.
-const latestEntry = "## " + release.Latest + "\nCommit abc123.\n[Page](README.md#install)\n"
+const releaseFile = "internal/program/release/release.go"
+
+// recorded is the release that the source in these tests names.
+const recorded = "1.2.3"
+
+// latestEntry is the changelog's entry for that release.
+const latestEntry = "## " + recorded + "\nCommit abc123.\n[Page](README.md#install)\n"
 
 func newRelease(t *testing.T) checkout {
-	c := newCheckout(t, "scripts/release.sh", "internal/program/release/release.go", "deploy/helm/kafka-gateway/values.yaml")
+	c := newCheckout(t, "scripts/release.sh", releaseFile, "deploy/helm/kafka-gateway/values.yaml")
+	c.write(releaseFile, strings.Replace(c.read(releaseFile), release.Latest, recorded, 1))
 	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n")
 	c.write("internal/test/compat/testdata/abc123/api.gz", "")
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
@@ -37,7 +43,7 @@ func (c checkout) publish(version string) string {
 
 func TestRelease(t *testing.T) {
 	c := newRelease(t)
-	calls := c.publish(release.Latest)
+	calls := c.publish(recorded)
 	for _, want := range []string{
 		"linux/amd64,linux/arm64 --file deploy/Dockerfile --tag ghcr.io/example/kafka-gateway:V --tag ghcr.io/example/kafka-gateway:latest --build-arg VERSION=vV",
 		"linux/amd64,linux/arm64 --file deploy/Dockerfile.dev --tag ghcr.io/example/kafka-gateway-dev:V --tag ghcr.io/example/kafka-gateway-dev:7.V ",
@@ -47,8 +53,8 @@ func TestRelease(t *testing.T) {
 		require.Contains(t, calls, want)
 	}
 	require.NotContains(t, calls, "secret")
-	require.Contains(t, c.run(0, "cat dist/*.tgz"), "\nimage: ghcr.io/example/kafka-gateway:"+release.Latest+"\n")
-	require.Equal(t, "Commit abc123.\n[Page](https://github.com/Example/gateway/blob/v"+release.Latest+"/README.md#install)\n", c.read("../notes"))
+	require.Contains(t, c.run(0, "cat dist/*.tgz"), "\nimage: ghcr.io/example/kafka-gateway:"+recorded+"\n")
+	require.Equal(t, "Commit abc123.\n[Page](https://github.com/Example/gateway/blob/v"+recorded+"/README.md#install)\n", c.read("../notes"))
 }
 
 func TestPrereleaseIsNotTheLatest(t *testing.T) {
@@ -60,9 +66,21 @@ func TestPrereleaseIsNotTheLatest(t *testing.T) {
 	require.Equal(t, "Next\n", c.read("../notes"))
 }
 
+func TestRecordedPrereleaseHasItsOwnNotes(t *testing.T) {
+	const entry = "## 2.0.0-rc.1\nCommit abc123.\n"
+	c := newRelease(t)
+	c.write(releaseFile, `const Latest = "2.0.0-rc.1"`)
+	c.write("CHANGELOG.md", "## Unreleased\nNext\n"+entry)
+	require.Contains(t, c.run(1, releaseScript+"build v2.0.0-rc.1"), "has unreleased changes")
+
+	c.write("CHANGELOG.md", "## Unreleased\n"+entry)
+	require.Contains(t, c.publish("2.0.0-rc.1"), "--latest=false --prerelease=true")
+	require.Equal(t, "Commit abc123.\n", c.read("../notes"))
+}
+
 func TestPatchOfAnOlderReleaseIsNotTheLatest(t *testing.T) {
 	c := newRelease(t)
-	c.write("internal/program/release/release.go", `const Latest = "1.9.1"`)
+	c.write(releaseFile, `const Latest = "1.9.1"`)
 	c.write("CHANGELOG.md", "## 1.9.1\nCommit abc123.\n")
 	c.write("../published", "v1.10.0\nv1.9.0\n")
 	calls := c.publish("1.9.1")
@@ -90,10 +108,10 @@ func TestOnlyTheRecordedSourceIsReleased(t *testing.T) {
 	for want, changelog := range map[string]string{
 		"has unreleased changes":        "## Unreleased\nNext\n" + latestEntry,
 		"names no commit":               "## 0.1.0\nCommit abc123.\n",
-		"commit def456 is not recorded": "## " + release.Latest + "\nCommit def456.\n",
+		"commit def456 is not recorded": "## " + recorded + "\nCommit def456.\n",
 	} {
 		c.write("CHANGELOG.md", changelog)
-		require.Contains(t, c.run(1, releaseScript+"build v"+release.Latest), want)
+		require.Contains(t, c.run(1, releaseScript+"build v"+recorded), want)
 	}
 }
 
