@@ -33,8 +33,7 @@ func TestEmbeddedStore(t *testing.T) {
 	o.fails(o.step(createStore), "already has a store")
 	// The gateway does not become ready, after Helm has removed the Job.
 	o.fails(o.step(startGateway)+",resources.requests.cpu=1000,checkBeforeUpgrade=false"+impatient, "not ready|deadline")
-	o.run(`echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "kafka-0"}}' |
-		kubectl create --raw /api/v1/namespaces/$namespace/pods/kafka-0/eviction -f -`)
+	o.run(evict)
 	o.fails(o.step(upgrade), "already has a store")
 	o.follow(startGateway)
 	o.follow(checklist)
@@ -83,7 +82,11 @@ func TestBackupRepairAndReplica(t *testing.T) {
 	o.fails(o.step(createStore)+",embedded.createStore=false"+impatient, "not ready|deadline")
 	o.await("kubectl logs kafka-0 | grep 'contains no store'")
 	o.follow(createStore)
+	o.run("kubectl create quota memory --hard limits.memory=2560Mi") // for one gateway and the check
 	o.follow(startGateway)
+	o.follow(upgrade)
+	o.follow(rollback)
+	o.run("kubectl delete quota memory")
 	o.startClient()
 	const produce, consume = client + "produce orders" + secured + asAdmin, client + "consume orders -o :end -f '%v\\n'" + asAdmin
 	o.run(client + "topics create orders --partitions 1" + secured + asAdmin)

@@ -10,8 +10,17 @@ import (
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 
-// The certificate has only the names that the chart of 0.8.0 advertised.
 func TestUpgradeAndRollback(t *testing.T) {
+	t.Parallel()
+	t.Run("latest", func(t *testing.T) { upgradeAndRollBack(t, releasetest.Latest, setting(t, "RELEASE_IMAGE"), "") })
+	// That chart had other Services, so its users' certificates have only the names that it advertised.
+	t.Run("0.8.0", func(t *testing.T) {
+		upgradeAndRollBack(t, releasetest.V080, setting(t, "0_8_0_IMAGE"), "kafka {,kafka-0.,kafka-1.}kafka.$domain")
+	})
+}
+
+// upgradeAndRollBack begins with the chart of a commit. names are those of the certificate, or empty for the manual's.
+func upgradeAndRollBack(t *testing.T, commit, image, names string) {
 	t.Parallel()
 	const (
 		tls      = " -f deploy/production/secure-values.yaml"
@@ -30,16 +39,18 @@ func TestUpgradeAndRollback(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOperator(t)
-			o.run("cp -R '" + releasetest.Source(t, releasetest.Latest, "deploy") + "/deploy' released")
+			o.run("cp -R '" + releasetest.Source(t, commit, "deploy") + "/deploy' released")
 			o.lowerRequests("released")
-			o.run("rm kafka/tls.crt; deploy/production/credentials.sh --names kafka {,kafka-0.,kafka-1.}kafka.$domain")
-			o.follow("secret kafka-tls")
+			if names != "" {
+				o.run("rm kafka/tls.crt; deploy/production/credentials.sh --names " + names)
+				o.follow("secret kafka-tls")
+			}
 			if name != "embedded" {
 				o.startIggy()
 				o.run("secret iggy --from-file=token=iggy.token; secret gateways --from-file=secret=gateways.secret")
 			}
 			o.restrict()
-			o.run("set +B; helm install kafka released/helm/kafka-gateway --wait --wait-for-jobs --set image=" + setting(t, "RELEASE_IMAGE") + mode.values)
+			o.run("set +B; helm install kafka released/helm/kafka-gateway --wait --wait-for-jobs --set image=" + image + mode.values)
 			if name == "embedded" {
 				o.run("helm upgrade kafka released/helm/kafka-gateway --wait --reuse-values --set embedded.createStore=false")
 			}
@@ -54,7 +65,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 				o.follow(upgrade)
 				serves(setting(t, "IMAGE"))
 				o.follow(rollback)
-				serves(setting(t, "RELEASE_IMAGE"))
+				serves(image)
 			})
 		})
 	}

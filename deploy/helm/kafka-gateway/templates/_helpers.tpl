@@ -184,6 +184,19 @@ kafka-{{ $port }}: {{ $port }}
 {{- end }}
 
 {{/*
+The port on which standbys reach the active gateway, or nothing if the relay is off. The chart does not write
+this key, because it also runs images that do not know it. YAML reads an unquoted "off" as false.
+*/}}
+{{- define "gateway.relayPort" -}}
+{{- $port := dig "iggy" "relay_port" "" (include "gateway.config" . | fromYaml) | toString | trim | lower | default "9646" }}
+{{- if not (has $port (list "off" "false")) }}
+  {{- include "gateway.port" (list "iggy.relay_port" (printf ":%s" $port)) }}
+{{- else if and (not .Values.headless) (gt (include "gateway.replicas" . | int) 1) }}
+  {{- fail "without the relay, a standby refuses the connections that the cluster IP sends to it; remove config.iggy.relay_port, or set headless" }}
+{{- end }}
+{{- end }}
+
+{{/*
 The seconds that a shutdown may take: 6 s to leave the Services, shutdown_drain, 5 s to close files,
 a margin of 5 s, and with scaleOut 13 s to hand the partitions over.
 */}}

@@ -1,3 +1,21 @@
+{{/* The pod template of a workload, from a list of the chart's context and the pod's task: serve or init. */}}
+{{- define "gateway.podTemplate" -}}
+{{- $root := first . }}
+{{- $labels := include "gateway.podLabels" $root | fromYaml }}
+{{- if eq (last .) "init" }}
+  {{- /* A disruption budget that selects the pod of a Job allows no eviction, and a finished Job may stay. */}}
+  {{- $_ := set $labels "app.kubernetes.io/name" "kafka-gateway-init" }}
+{{- end -}}
+metadata:
+  labels: {{- toYaml $labels | nindent 4 }}
+  annotations:
+    checksum/config: {{ include "gateway.config" $root | sha256sum }}
+    {{- range $name, $value := omit ($root.Values.podAnnotations | default dict) "checksum/config" }}
+    {{ quote $name }}: {{ toJson $value }}
+    {{- end }}
+spec: {{- include "gateway.pod" . | trim | nindent 2 }}
+{{- end }}
+
 {{/* The specification of a pod, from a list of the chart's context and the pod's task: serve, init or check. */}}
 {{- define "gateway.pod" -}}
 {{- $task := last . }}
@@ -110,7 +128,10 @@ containers:
       timeoutSeconds: 2
     {{- end }}
     {{- if $check }}
-    resources: {{ dict "requests" (dict "cpu" "100m" "memory" "64Mi") "limits" (.Values.resources).limits | toJson }}
+    {{- /* The check runs beside the gateways, in the same quota. A quota for the CPU demands a limit of every pod. */}}
+    resources:
+      requests: {cpu: 100m, memory: 64Mi}
+      limits: {memory: 256Mi{{ if ((.Values.resources).limits).cpu }}, cpu: 100m{{ end }}}
     {{- else }}
     resources: {{ toJson .Values.resources }}
     {{- end }}

@@ -2,6 +2,19 @@
 {{ .Values.embedded.existingClaim | default (include "gateway.name" .) }}
 {{- end }}
 
+{{/* The beginning of the name of a Job that creates the store. The whole name may have 63 characters. */}}
+{{- define "gateway.initPrefix" -}}
+{{ include "gateway.name" . | trunc 44 }}-init
+{{- end }}
+
+{{/*
+A Job cannot be changed, so each attempt gets its own name. Helm counts the attempts in its revision. For a
+tool that only renders the chart that is always 1, so the name also has a hash of the pod.
+*/}}
+{{- define "gateway.initJob" -}}
+{{ include "gateway.initPrefix" . }}-{{ .Release.Revision }}-{{ include "gateway.podTemplate" (list . "init") | sha256sum | trunc 8 }}
+{{- end }}
+
 {{/* The number of bytes in a quantity such as 1.5Gi. */}}
 {{- define "gateway.bytes" -}}
 {{- $units := dict "" 1 "m" 0.001 "k" 1e3 "K" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
@@ -15,10 +28,12 @@ on it. The ConfigMap remembers this, because a failed upgrade can remove both si
 {{- define "gateway.claimWithStore" -}}
 {{- $name := include "gateway.name" . }}
 {{- $namespace := .Release.Namespace }}
+{{- /* The StatefulSet, the Jobs of earlier charts, and those of this one. */}}
+{{- $ours := printf "^(%s(-init-[0-9]+)?|%s-[0-9]+-[0-9a-f]{8})$" $name (include "gateway.initPrefix" .) }}
 {{- with $claim := (lookup "v1" "PersistentVolumeClaim" $namespace (include "gateway.claim" .)).metadata }}
   {{- $known := lookup "v1" "ConfigMap" $namespace $name | dig "metadata" "annotations" "kafka-gateway/claim-with-store" "" | eq $claim.uid }}
   {{- range append ((lookup "batch/v1" "Job" $namespace "").items | default list) (lookup "apps/v1" "StatefulSet" $namespace $name) }}
-    {{- if and (or (.status).succeeded (.status).readyReplicas) (regexMatch (printf "^%s(-init-[0-9]+)?$" $name) .metadata.name) }}
+    {{- if and (or (.status).succeeded (.status).readyReplicas) (regexMatch $ours .metadata.name) }}
       {{- $current := or .status.readyReplicas (ge (toString .status.completionTime) $claim.creationTimestamp) }}
       {{- range .spec.template.spec.volumes }}
         {{- $known = or $known (and $current (eq (toString (.persistentVolumeClaim).claimName) $claim.name)) }}

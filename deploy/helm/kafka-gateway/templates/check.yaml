@@ -9,6 +9,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   {{- /* The gateways' selectors must not match. */}}
   labels: {{ merge (dict "app.kubernetes.io/name" "kafka-gateway-check") (include "gateway.podLabels" . | fromYaml) | toJson }}
   annotations:

@@ -28,12 +28,15 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ include "gateway.claim" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
     {{- if $hook }}
     app.kubernetes.io/managed-by: Helm
     {{- end }}
   annotations:
     helm.sh/resource-policy: keep
+    # Argo CD applies that policy only when the application is deleted, and would still prune the claim.
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     {{- if $hook }}
     helm.sh/hook: pre-install
     # The default policy would first delete any claim with this name.

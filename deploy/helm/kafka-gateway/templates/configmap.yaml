@@ -2,6 +2,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "gateway.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
   {{- with and (include "gateway.embedded" .) (include "gateway.claimWithStore" .) }}
   annotations:

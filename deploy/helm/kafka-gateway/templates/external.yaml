@@ -15,6 +15,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ if $scaleOut }}{{ $pod }}{{ else }}{{ include "gateway.name" $ }}{{ end }}-external
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" $ | nindent 4 }}
   annotations: {{ $values.annotations | default dict | toJson | replace "$(POD_INDEX)" (toString $index) | replace "$(POD_NAME)" $pod }}
 spec:

@@ -2,6 +2,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "gateway.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
@@ -14,6 +15,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "gateway.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   podSelector:
@@ -28,12 +30,12 @@ spec:
         {{- with (include "gateway.ports" . | fromYaml).registry }}
         - port: {{ . }}
         {{- end }}
-    {{- if not (include "gateway.embedded" .) }}
+    {{- with and (not (include "gateway.embedded" .)) (include (include "gateway.scaleOut" . | empty | ternary "gateway.relayPort" "gateway.peerPort") .) }}
     # Active gateways call each other, and standbys relay connections.
-    - ports: [{port: {{ if include "gateway.scaleOut" . }}{{ include "gateway.peerPort" . }}{{ else }}9646{{ end }}}]
+    - ports: [{port: {{ . }}}]
       from:
         - podSelector:
-            matchLabels: {{- include "gateway.labels" . | nindent 14 }}
+            matchLabels: {{- include "gateway.labels" $ | nindent 14 }}
     {{- end }}
     {{- with .Values.adminPeers }}
     - ports: [{port: admin}]

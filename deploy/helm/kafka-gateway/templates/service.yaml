@@ -10,6 +10,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   {{- if include "gateway.headless" . }}
@@ -29,6 +30,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-bootstrap
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   selector: {{- include "gateway.labels" . | nindent 4 }}
@@ -39,6 +41,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-pods
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
     app.kubernetes.io/component: pods
 spec:
@@ -54,6 +57,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-{{ $index }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" $ | nindent 4 }}
 spec:
   selector: {{- include "gateway.labels" $ | nindent 4 }}

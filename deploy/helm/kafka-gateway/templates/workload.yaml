@@ -4,8 +4,8 @@
 apiVersion: {{ if $createStore }}batch/v1{{ else }}apps/v1{{ end }}
 kind: {{ if $createStore }}Job{{ else if or $scaleOut $embedded }}StatefulSet{{ else }}Deployment{{ end }}
 metadata:
-  {{- /* A Job cannot be changed, so each attempt gets its own. */}}
-  name: {{ include "gateway.name" . }}{{ if $createStore }}-init-{{ .Release.Revision }}{{ end }}
+  name: {{ include (empty $createStore | ternary "gateway.name" "gateway.initJob") . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   {{- if $createStore }}
@@ -25,12 +25,4 @@ spec:
   selector:
     matchLabels: {{- include "gateway.labels" . | nindent 6 }}
   {{- end }}
-  template:
-    metadata:
-      labels: {{- include "gateway.podLabels" . | nindent 8 }}
-      annotations:
-        checksum/config: {{ include "gateway.config" . | sha256sum }}
-        {{- range $name, $value := omit (.Values.podAnnotations | default dict) "checksum/config" }}
-        {{ quote $name }}: {{ toJson $value }}
-        {{- end }}
-    spec: {{- include "gateway.pod" (list . (empty $createStore | ternary "serve" "init")) | trim | nindent 6 }}
+  template: {{- include "gateway.podTemplate" (list . (empty $createStore | ternary "serve" "init")) | nindent 4 }}
