@@ -320,6 +320,12 @@ iggy:
   # stops or fails. Set it on all of them.
   standby: false
 
+  # The port on which the active gateway accepts the connections that standbys
+  # relay, or "off" (default 9646). If the port is in use, the gateway takes a
+  # free one and logs a warning. It is opened only with iggy.standby, for the
+  # schema registry or in the Helm chart.
+  relay_port: 9646
+
   # The longest time that the other gateways wait for a silent gateway before
   # they take over, from 1s to 1h (default 10s). After a crash they wait about a
   # fifth of it. It applies with iggy.standby and scale_out.enabled, and to the

@@ -126,6 +126,22 @@ func TestHelmPortsFollowTheConfiguration(t *testing.T) {
 	}
 }
 
+func TestHelmOpensThePortOfTheRelay(t *testing.T) {
+	t.Parallel()
+	objects, l := renderChart(t, helmIggy)
+	require.Equal(t, ":9646", showPorts(objects["NetworkPolicy"].Spec.Ingress[1].Ports))
+	require.NotContains(t, objects["ConfigMap"].Data["config.yaml"], "relay_port", "the images of earlier releases refuse it")
+	require.Equal(t, "10.0.0.7:9646", relayConfig(l.Config, "10.0.0.7").Listen)
+
+	objects, l = renderChart(t, helmIggy+"config: {iggy.relay_port: 9700}")
+	require.Equal(t, ":9700", showPorts(objects["NetworkPolicy"].Spec.Ingress[1].Ports))
+	require.Equal(t, "10.0.0.7:9700", relayConfig(l.Config, "10.0.0.7").Listen)
+
+	objects, l = renderChart(t, helmIggy+"headless: true\nconfig: {iggy.relay_port: off}")
+	require.Len(t, objects["NetworkPolicy"].Spec.Ingress, 1)
+	require.Empty(t, relayConfig(l.Config, "10.0.0.7").Listeners)
+}
+
 func TestHelmProbesFollowTheAdminCertificate(t *testing.T) {
 	t.Parallel()
 	for config, scheme := range map[string]string{"{}": "HTTP", "{admin.certificate: /tls/tls.crt}": "HTTPS"} {
@@ -206,6 +222,7 @@ func TestHelmRejectsValuesThatCannotWork(t *testing.T) {
 		helmIggy + "config: {admin: {listen: ''}}":                     "config.admin.listen needs a fixed port",
 		helmIggy + "config: {listen: '0.0.0.0:0'}":                     "config.listen needs a fixed port",
 		helmIggy + "config: {listen: ''}":                              "config has no Kafka listener",
+		helmIggy + "config: {iggy.relay_port: off}":                    "without the relay",
 		helmIggy + "scaleOut: {enabled: true}":                         "set scaleOut.secret",
 		helmIggy + "config: {scale_out.enabled: true}":                 "set scaleOut.enabled",
 		helmScaleOut + "config: {advertise: example.com}":              "config.advertise must differ between pods",

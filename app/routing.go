@@ -1,17 +1,18 @@
 package app
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"net"
 	"os"
-	"slices"
+	"strconv"
 	"strings"
 
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/program/pod"
 	"github.com/iggykafka/gateway/internal/standby/relay"
@@ -36,7 +37,7 @@ func withRouting(ctx context.Context, p program, c Config, log *zap.Logger) (rou
 		log.Warn("standbys will refuse connections, because the port for relaying them is not available", zap.Error(err))
 		return p, cancel
 	}
-	p.modules = []fx.Option{fx.Options(p.modules...), fx.Supply(r)}
+	p.modules = []fx.Option{fx.Options(p.modules...), fx.Supply(r), fx.Invoke(r.RegisterMetrics)}
 	return p, func() {
 		cancel()
 		r.Close()
@@ -46,28 +47,29 @@ func withRouting(ctx context.Context, p program, c Config, log *zap.Logger) (rou
 // relayConfig selects what a standby relays. Java's HTTP client tries only one address of a name, so that
 // always includes the schema registry. Kafka clients try them all, and need it only behind a cluster IP.
 func relayConfig(c Config, podIP string) relay.Config {
-	if c.Storage.Backend != string(chosen.Iggy) || !c.Iggy.Standby || c.ScaleOut.Enabled {
+	port, enabled, _ := relay.ParsePort(c.Iggy.RelayPort) // loading has validated it
+	if !enabled || c.Storage.Backend != string(chosen.Iggy) || !c.Iggy.Standby || c.ScaleOut.Enabled {
 		return relay.Config{}
 	}
-	listeners := map[string]string{}
+	config := relay.Config{
+		Listeners: map[string]string{},
+		Reserved:  []string{c.Admin.Listen, c.Registry.Listen},
+		// A gateway that fails keeps its lease until that expires, and one that stops keeps it while it drains.
+		Takeover: cmp.Or(c.Iggy.LeaseTime, iggy.DefaultConfig().LeaseTime) + c.Server.ShutdownDrain,
+	}
 	if c.Registry.Listen != "" && !strings.HasSuffix(c.Registry.Listen, ":0") {
-		listeners["registry.listen"] = c.Registry.Listen
+		config.Listeners["registry.listen"] = c.Registry.Listen
 	}
-	if podIP != "" {
-		for _, l := range c.Server.All() {
-			listeners[l.Section+"listen"] = l.Listen
+	for _, l := range c.Server.All() {
+		config.Reserved = append(config.Reserved, l.Listen)
+		if podIP != "" {
+			config.Listeners[l.Section+"listen"] = l.Listen
 		}
-		port := pod.RelayPort
-		for _, address := range append(slices.Collect(maps.Values(listeners)), c.Admin.Listen) {
-			if strings.HasSuffix(address, ":"+pod.RelayPort) {
-				port = "0" // a NetworkPolicy may block that one, but the listener can start
-			}
-		}
-		return relay.Config{Listen: net.JoinHostPort(podIP, port), Host: podIP, Listeners: listeners}
 	}
-	host, _, _ := net.SplitHostPort(c.Registry.Listen) // loading has validated it
-	config := relay.Config{Listen: net.JoinHostPort(host, "0"), Host: host, Listeners: listeners}
-	if host == "" || net.ParseIP(host).IsUnspecified() {
+	registryHost, _, _ := net.SplitHostPort(c.Registry.Listen) // loading has validated it
+	config.Host = cmp.Or(podIP, registryHost)
+	config.Listen = net.JoinHostPort(config.Host, strconv.Itoa(port))
+	if config.Host == "" || net.ParseIP(config.Host).IsUnspecified() {
 		config.Host, _ = os.Hostname() // without one, standbys report that they cannot connect
 	}
 	return config

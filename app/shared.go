@@ -19,7 +19,7 @@ import (
 var perGatewayKeys = []string{
 	"node_id", "rack", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
 	"memory_budget", "*max_connections", "*connection_rate", "shutdown_drain",
-	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.accept_*",
+	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.relay_port", "iggy.accept_*",
 }
 
 // iggyOptions returns the options of the Iggy backend that do not come from the iggy section. With

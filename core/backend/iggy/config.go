@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
@@ -46,6 +48,10 @@ type Config struct {
 	// The others refuse Kafka connections, follow its state and take over when it stops
 	// or fails. Set it on all of them.
 	Standby bool `koanf:"standby"`
+	// RelayPort is the port on which the active gateway accepts the connections that standbys
+	// relay, or "off" (default 9646). If the port is in use, the gateway takes a free one and
+	// logs a warning. It is opened only with iggy.standby, for the schema registry or in the Helm chart.
+	RelayPort string `koanf:"relay_port"`
 	// LeaseTime is the longest time that the other gateways wait for a silent gateway before
 	// they take over, from 1s to 1h (default 10s). After a crash they wait about a fifth of it.
 	// It applies with iggy.standby and scale_out.enabled, and to the restart of a killed
@@ -95,7 +101,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite, Format: topicconfig.FormatRecord,
-		Stream: defaultStream, InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
+		Stream: defaultStream, InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime, RelayPort: strconv.Itoa(relay.DefaultPort),
 		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: compressionProducer, PollInterval: 100 * time.Millisecond,
 		Compaction: defaultCompaction(),
 	}
@@ -163,6 +169,8 @@ func (c Config) Validate() error {
 	}
 	fault(c.PollInterval >= time.Millisecond, "poll_interval", "%v is too short; set at least 1ms", c.PollInterval)
 	fault(c.leaseTime() >= minLeaseTime && c.leaseTime() <= maxLeaseTime, "lease_time", "%v is not between %v and %v", c.LeaseTime, minLeaseTime, maxLeaseTime)
+	_, _, portErr := relay.ParsePort(c.RelayPort)
+	fault(portErr == nil, "relay_port", "%v", portErr)
 	fault(c.SendBytes >= minSendBytes, "send_bytes", "%d is too small; set at least %d", c.SendBytes, minSendBytes)
 	fault(c.CacheBytes >= 0, "cache_bytes", "%d is negative; 0 keeps nothing", c.CacheBytes)
 	fault(slices.Contains(compressions, c.FetchCompression), "fetch_compression", "%q is none of %s", c.FetchCompression, strings.Join(compressions, ", "))

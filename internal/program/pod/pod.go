@@ -13,8 +13,6 @@ const (
 	// IPVariable is set by the chart, to the pod's address. It is no configuration key, because the chart also runs the
 	// images of earlier releases, which refuse a key that they do not know.
 	IPVariable = "GATEWAY_POD_IP"
-	// RelayPort is where standbys reach the active gateway. The chart's NetworkPolicy opens it.
-	RelayPort = "9646"
 	// Notice is the time for three of the chart's readiness probes, and for the nodes to update their routes.
 	Notice = 6 * time.Second
 )

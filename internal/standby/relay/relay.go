@@ -22,9 +22,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/metric"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -39,14 +41,21 @@ const (
 type Config struct {
 	// Listen is the address for connections from standbys, and Host the name by which they reach it.
 	Listen, Host string
+	// Reserved has the addresses of the gateway's listeners, whose ports the relay must leave free.
+	Reserved []string
 	// Listeners has the addresses of the listeners to relay, by configuration key.
 	Listeners map[string]string
+	// Takeover is how long the active gateway may be unreachable before a standby reports that.
+	Takeover time.Duration
 }
 
 // Relay has both sides, because a gateway changes its role. It outlives the gateway's fx graphs.
 type Relay struct {
 	addresses map[string]string
 	own       contact
+	takeover  time.Duration
+	metrics   metric.Set
+	failing   *prometheus.GaugeVec
 	log       *zap.Logger
 	tasks     *tasks.Group
 	socket    net.Listener
@@ -58,14 +67,19 @@ type Relay struct {
 
 // Open starts to accept connections from standbys.
 func Open(ctx context.Context, c Config, log *zap.Logger) (*Relay, error) {
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", c.Listen)
+	socket, err := listen(ctx, c, log)
 	if err != nil {
 		return nil, err
 	}
-	port := strconv.Itoa(socket.Addr().(*net.TCPAddr).Port)
+	port := strconv.Itoa(portOf(socket))
 	r := &Relay{
 		addresses: c.Listeners, own: contact{Address: net.JoinHostPort(c.Host, port), Key: rand.Text()},
-		log: log, tasks: tasks.New(), socket: socket, attached: map[string]*listener{},
+		takeover: c.Takeover, log: log, tasks: tasks.New(), socket: socket, attached: map[string]*listener{},
+	}
+	r.failing = r.metrics.Gauges("relay_failing",
+		"1 if this standby refuses a listener's connections, because it has been unable to relay them to the active gateway for longer than a takeover lasts.", "listener")
+	for key := range r.addresses {
+		r.failing.WithLabelValues(key).Set(0)
 	}
 	permits := make(chan struct{}, maxHandshakes)
 	r.tasks.Go(func(ctx context.Context) {
@@ -81,6 +95,9 @@ func Open(ctx context.Context, c Config, log *zap.Logger) (*Relay, error) {
 	})
 	return r, nil
 }
+
+// RegisterMetrics adds the relay's metrics to the registry of one of the gateway's graphs.
+func (r *Relay) RegisterMetrics(reg prometheus.Registerer) error { return r.metrics.Register(reg) }
 
 // Close ends the relay. Call it after the listeners of Attach are closed.
 func (r *Relay) Close() {

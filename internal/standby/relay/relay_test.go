@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"go.uber.org/zap"
@@ -104,6 +105,34 @@ func TestStandbyRefusesWhatItCannotDeliver(t *testing.T) {
 		standby, _ := follow(t, contact)
 		require.True(t, refuses(standby), "%s", contact)
 	}
+}
+
+func failing(r *Relay) float64 { return testutil.ToFloat64(r.failing) }
+
+func TestStandbyReportsThatItCannotRelay(t *testing.T) {
+	active := open(t)
+	standby, stop := follow(t, active.Contact())
+	require.Equal(t, 1.0, failing(standby))
+
+	l := serve(t, active)
+	require.Eventually(t, func() bool { return failing(standby) == 0 }, time.Minute, time.Millisecond)
+	require.NoError(t, l.Close())
+	require.Eventually(t, func() bool { return failing(standby) == 1 }, time.Minute, time.Millisecond)
+
+	stop()
+	require.Zero(t, failing(standby), "a standby that takes over relays nothing")
+}
+
+func TestNeitherATakeoverNorADisabledRelayIsReported(t *testing.T) {
+	standby := open(t)
+	standby.takeover = time.Hour
+	silent := open(t).Contact()
+	defer standby.Follow(func() ([]byte, bool) { return silent, true })()
+	require.Eventually(t, standby.Settled, time.Minute, time.Millisecond)
+	require.Zero(t, failing(standby))
+
+	withoutContact, _ := follow(t, nil)
+	require.Zero(t, failing(withoutContact))
 }
 
 func TestStandbyDropsAStalledClientWithTheActiveGateway(t *testing.T) {

@@ -26,8 +26,6 @@ const (
 	// maxUnconfirmed limits the clients of one port that wait for the active gateway, whose own limits cover
 	// the rest. Otherwise a frozen gateway's clients could use up the files that the takeover needs.
 	maxUnconfirmed = 16
-	// reportAfter is the failed attempt that is logged. A takeover causes a few.
-	reportAfter = 12
 )
 
 // Follow relays connections to the gateway whose Contact active returns, or to none while that is nil.
@@ -77,13 +75,29 @@ func (r *Relay) Settled() bool { return r == nil || r.settled.Load() }
 
 // keepRelaying relays one listener whenever that is possible, until ctx ends. It calls tried whenever
 // it has opened the port or failed to.
+//
+// Attempts also fail during a takeover. That ends ctx, because the contact changes, so only failures
+// that outlast a takeover are reported.
 func (r *Relay) keepRelaying(ctx context.Context, key string, to contact, tried func()) {
 	defer tried()
+	failing := r.failing.WithLabelValues(key)
+	defer failing.Set(0)
 	retries := backoff.Policy{First: 50 * time.Millisecond, Max: 2 * time.Second}
+	lastRelayed := time.Now()
+	reported := false
 	for failures := 1; ctx.Err() == nil; failures++ {
-		if err := r.relay(ctx, key, to, tried); err == nil {
+		err := r.relay(ctx, key, to, func() {
+			failing.Set(0)
+			tried()
+		})
+		switch {
+		case err == nil:
 			failures = 1
-		} else if failures == reportAfter {
+			lastRelayed = time.Now()
+			reported = false
+		case !reported && ctx.Err() == nil && time.Since(lastRelayed) >= r.takeover:
+			reported = true
+			failing.Set(1)
 			r.log.Warn("this standby refuses connections, because it cannot relay them to the active gateway",
 				zap.String("listener", key), zap.String("active", to.Address), zap.Error(err))
 		}

@@ -14,12 +14,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/standby/relay"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
@@ -89,7 +91,17 @@ func registries(t *testing.T) []*prometheus.Registry {
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(), "the store is open")
 	gatewaytest.Start(t, fx.Populate(&scaledOut), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t))
 	gatewaytest.Start(t, fx.Populate(&replica), replicaOf(addr))
-	return []*prometheus.Registry{secured, onIggy, scaledOut, replica}
+	return []*prometheus.Registry{secured, onIggy, scaledOut, replica, relayRegistry(t)}
+}
+
+// relayRegistry has the metrics of the relay, which only the program opens.
+func relayRegistry(t *testing.T) *prometheus.Registry {
+	r, err := relay.Open(t.Context(), relay.Config{Listen: "127.0.0.1:0"}, zap.NewNop())
+	require.NoError(t, err)
+	defer r.Close()
+	registry := prometheus.NewRegistry()
+	require.NoError(t, r.RegisterMetrics(registry))
+	return registry
 }
 
 func descriptions(registry *prometheus.Registry) (all []*prometheus.Desc) {
