@@ -55,6 +55,7 @@ func upgradeAndRollBack(t *testing.T, commit, image, names string) {
 				o.run("helm upgrade kafka released/helm/kafka-gateway --wait --reuse-values --set embedded.createStore=false")
 			}
 			o.startClient()
+			o.await(client + "cluster health" + mode.connection) // a ready pod's name may not be in DNS yet
 			o.run(client + "topics create orders" + mode.connection)
 			serves := func(image string) {
 				o.awaitPods(mode.pods)
