@@ -17,7 +17,7 @@ has kcat    || need kcat
 has haproxy || need haproxy               # deploy/haproxy
 ls /usr/lib/*/libnss_wrapper.so >/dev/null 2>&1 || need libnss-wrapper  # host names for that test
 has openssl || need openssl               # the commands in docs/tasks/certificates.md
-has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client and Streams; Spring and Spark
+has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client and Streams; Spring, Spark and Flink
 has mvn     || need maven
 has initdb  || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql  # Debezium
 has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-core

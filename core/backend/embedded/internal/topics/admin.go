@@ -75,6 +75,9 @@ func (a *Admin) Create(n backend.NewTopic) (backend.Topic, error) {
 	if a.Topics.Named(n.Name) != nil {
 		return backend.Topic{}, backend.ErrTopicExists
 	}
+	if n.RefuseCollision && a.Topics.hasKey(n.Name) {
+		return backend.Topic{}, backend.ErrTopicCollides
+	}
 	if n.Partitions < 1 {
 		return backend.Topic{}, backend.ErrPartitionCount
 	}

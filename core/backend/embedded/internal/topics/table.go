@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/internal/topicdefaults"
+	"github.com/iggykafka/gateway/core/topicname"
 )
 
 // PartitionsMax bounds the total number of partitions. Each costs about 450
@@ -38,12 +39,16 @@ type Table struct {
 	mu     sync.RWMutex
 	byName map[string]*partition.Topic
 	byID   map[uuid.UUID]*partition.Topic
+	keys   map[string]int  // the number of topics with each [topicname.Key]
 	sorted []backend.Topic // cached result of List; nil after a change
 }
 
 // NewTable returns an empty table.
 func NewTable(deps *partition.Deps, configs topicdefaults.Resolver) *Table {
-	return &Table{deps: deps, configs: configs, byName: map[string]*partition.Topic{}, byID: map[uuid.UUID]*partition.Topic{}}
+	return &Table{
+		deps: deps, configs: configs,
+		byName: map[string]*partition.Topic{}, byID: map[uuid.UUID]*partition.Topic{}, keys: map[string]int{},
+	}
 }
 
 // Pin keeps all topics from being deleted or promoted until Unpin. Calls must not nest.
@@ -98,6 +103,13 @@ func (tt *Table) Named(name string) *partition.Topic {
 	return tt.byName[name]
 }
 
+// hasKey reports whether a topic has the same [topicname.Key] as name.
+func (tt *Table) hasKey(name string) bool {
+	tt.mu.RLock()
+	defer tt.mu.RUnlock()
+	return tt.keys[topicname.Key(name)] > 0
+}
+
 // All returns the topics that exist now, in no order.
 func (tt *Table) All() []*partition.Topic {
 	tt.mu.RLock()
@@ -129,6 +141,7 @@ func (tt *Table) add(t *partition.Topic) {
 	defer tt.mu.Unlock()
 	tt.byName[t.Name] = t
 	tt.byID[t.ID] = t
+	tt.keys[topicname.Key(t.Name)]++
 	tt.sorted = nil
 }
 
@@ -137,6 +150,11 @@ func (tt *Table) remove(t *partition.Topic) {
 	defer tt.mu.Unlock()
 	delete(tt.byName, t.Name)
 	delete(tt.byID, t.ID)
+	key := topicname.Key(t.Name)
+	tt.keys[key]--
+	if tt.keys[key] == 0 {
+		delete(tt.keys, key)
+	}
 	tt.sorted = nil
 }
 
