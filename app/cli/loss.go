@@ -28,8 +28,11 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 		Long: "Serve a partition again that the gateway rejects because Iggy has lost records.\n" +
 			"New records get the offsets of the lost ones, so restore a backup instead if there\n" +
 			"is one. A later loss stops the partition again. The command also gives up the first\n" +
-			"run of records that Iggy cannot read: consumers then skip their offsets. Without\n" +
-			"--execute, the command only shows what is lost.",
+			"run of records that Iggy cannot read: consumers then skip their offsets.\n\n" +
+			"On either backend, it ends the report that a partition has lost its first records.\n" +
+			"Replicas then delete their copies of those, which may be the only ones. Save them\n" +
+			"first, by running \"consume TOPIC -p N -o :end --json\" against a replica.\n\n" +
+			"Without --execute, the command only shows what is lost.",
 		Example: "  kafka-gateway topics accept-loss orders --partition 3\n  kafka-gateway topics accept-loss orders --partition 3 --execute",
 		Args:    requireOneName("topic"),
 	}

@@ -145,11 +145,22 @@ type migrateState struct {
 // showRecopy gives the command that replaces the stale copies. No run does that by itself, because a
 // copy may have the last of some records, and the source can fail before they are copied again.
 func (s migrateState) showRecopy(t *table) {
-	var stale []string
+	var stale, precious []string
 	for _, topic := range s.Topics {
-		if topic.State == "stale" && !topic.Finished {
-			stale = append(stale, topic.Name)
+		if topic.State != "stale" || topic.Finished {
+			continue
 		}
+		stale = append(stale, topic.Name)
+		if topic.MayBeOnlyCopy() {
+			precious = append(precious, topic.Name)
+		}
+	}
+	if len(precious) > 0 {
+		t.gap()
+		t.row("The target may have the only copy of records that the source lacks. Save them first:")
+	}
+	for _, name := range precious {
+		t.row("  kafka-gateway consume " + s.target + " -o :end --json -- " + name + " > ./" + name + ".jsonl")
 	}
 	if len(stale) > 0 {
 		t.gap()

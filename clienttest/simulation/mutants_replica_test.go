@@ -21,6 +21,11 @@ var replicaMutants = []mutant{
 		always, "false signal: .* the record",
 	},
 	{
+		"replica: a lost start is followed", "deletedOnPurpose",
+		"LostStart.Presence == observe.Absent", "LostStart.Known()",
+		always, "lost: the replica has deleted the only copy",
+	},
+	{
 		"replica: a hidden topic counts as deleted", "readTopics",
 		"Resolve(ctx, s.Source, expected)", "Resolve(ctx, s.Source, expected[:0])",
 		always, "false signal: ",

@@ -42,6 +42,7 @@ var replicaFaults = []struct {
 	inject func(*replicaScene) *replicaOutage
 }{
 	{"the source loses its tail", (*replicaScene).loseTail},
+	{"the source loses its first files", (*replicaScene).loseFirstFiles},
 	{"the source is killed", func(s *replicaScene) *replicaOutage { return s.stop(s.source, s.source.Kill) }},
 	{"the replica loses power", (*replicaScene).powerOffReplica},
 	{"the replica loses its tail", (*replicaScene).restoreReplica},

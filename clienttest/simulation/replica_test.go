@@ -84,6 +84,9 @@ type replicaScene struct {
 	tailLost bool
 	// rollback, unless nil, must last until the next fault or repair.
 	rollback *rollbackWatch
+	// onlyCopies must last until the next repair, which also brings back the lostFiles.
+	onlyCopies []onlyCopy
+	lostFiles  []func()
 	// signals are the latest, and zero if the run did not respond.
 	signals runSignals
 	// unjudged are the signals that wait until the oracle knows what the replica had.
@@ -185,6 +188,7 @@ func (s *replicaScene) tick() {
 	for ; len(s.unjudged) > 0 && !s.replica.unseen; s.unjudged = s.unjudged[1:] {
 		s.judge.signals(s.unjudged[0])
 	}
+	s.requireOnlyCopies()
 	if !s.ending {
 		s.requireNoRollback()
 		s.judge.positions()
@@ -251,7 +255,8 @@ func (s *replicaScene) status() migrateReport {
 
 // recover returns once the replica is healthy. The operator does only what the manual says: delete the
 // copy of a topic that status calls broken, reset a commit that is beyond the end of the source's log, remove
-// what was made on the replica, and accept the changes that wait after a lost tail. The run is not restarted.
+// what was made on the replica, resolve a lost start, and accept the changes that wait after a lost tail. The run
+// is not restarted.
 func (s *replicaScene) recover() {
 	healed := time.Now()
 	for repaired := healed; !s.judge.healthy(s.signals, healed, s.inside) || slices.ContainsFunc(s.replica.settings.sorted(), isLocal); s.tick() {
@@ -265,6 +270,8 @@ func (s *replicaScene) recover() {
 		}
 	}
 	s.log.Info("the replica is healthy")
+	s.lostFiles = nil
+	s.resolveLostStarts() // those of records that the replica never had
 	s.rollback = nil
 	clear(s.judge.damaged)
 	s.settled = true
@@ -272,6 +279,7 @@ func (s *replicaScene) recover() {
 
 func (s *replicaScene) repair() {
 	s.rollback = nil
+	s.resolveLostStarts()
 	s.removeLocal()
 	for _, p := range s.source.history.places() {
 		for _, group := range replicaGroups {

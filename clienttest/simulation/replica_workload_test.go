@@ -38,7 +38,7 @@ const (
 
 var (
 	replicaTopics = []replicaTopic{
-		{busyTopic, 2, nil},
+		{busyTopic, 2, map[string]string{"segment.ms": "30000"}},
 		{compactedTopic, 1, map[string]string{
 			"cleanup.policy": "compact", "delete.retention.ms": fmt.Sprint(tombstoneTime.Milliseconds()), "max.compaction.lag.ms": "5000",
 		}},

@@ -6,7 +6,8 @@ import (
 )
 
 // LossRecovery is the optional capability of a backend that stops serving a partition whose log
-// has lost acknowledged records, because their offsets would go to other records. Both methods
+// has lost acknowledged records, because their offsets would go to other records, or that
+// reports records which are missing or unreadable in a log that it serves. Both methods
 // return the same errors as Logs.Bounds, except for the error that reports the loss.
 type LossRecovery interface {
 	// PendingLoss returns the loss that keeps a partition from being served, or the zero Loss.

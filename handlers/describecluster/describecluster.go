@@ -74,7 +74,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return resp, nil
 	}
 	if d.problems != nil && problem.Asked(req) {
-		return resp, d.addProblems(ctx, call, resp)
+		return resp, d.addProblems(ctx, call, req, resp)
 	}
 	id, err := d.cluster.ID(ctx)
 	if err != nil {
@@ -106,10 +106,13 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 }
 
 // addProblems responds with nothing but the gateway's problems, because the rest needs a working store.
-func (d describer) addProblems(ctx context.Context, call handler.Call, resp *kmsg.DescribeClusterResponse) error {
+func (d describer) addProblems(ctx context.Context, call handler.Call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
 		refuse(resp, kerr.ClusterAuthorizationFailed.Code)
 		return nil
+	}
+	if starts, ok := d.problems.(problem.StartLister); ok && problem.AskedForStarts(req) {
+		return problem.AddTo(resp, starts.StartProblems())
 	}
 	return problem.AddTo(resp, d.problems.Problems(ctx))
 }

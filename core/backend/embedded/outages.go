@@ -59,6 +59,8 @@ func (r *reporter) Outages() (outages []problem.Outage) {
 		add(problem.AllPartitions, problem.StorageFailed, fmt.Sprint("takes no records: ", storeerr.OneLine(err)), checkVolume)
 	}
 	topics := r.allTopics()
+	// A store that has failed still serves reads, so its replicas must know of these.
+	outages = append(outages, lostStarts(topics)...)
 	if err != nil { // the store reopens, which decides which partitions stay offline
 		return outages
 	}

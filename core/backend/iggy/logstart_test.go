@@ -2,6 +2,7 @@ package iggy
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
@@ -112,17 +113,21 @@ func TestSegmentsThatAnotherClientDeletesAreALoss(t *testing.T) {
 	eachBatchServer(t, func(t *testing.T, b *box) {
 		r := b.createTrimmable()
 		r.trim(1)
+		require.Empty(t, b.store.UnauditedStarts(), "the request explains it")
 		require.Empty(t, b.problems())
 		r.deleteLate(2)
 		b.awaitStart(r.p, 4)
+		// The audit in the background may have run, and stores a loss before it counts as done.
+		require.True(t, slices.Contains(b.store.UnauditedStarts(), r.p) || len(b.store.Outages()) > 0, "a replica would follow that start")
 		require.Equal(t, []problem.Kind{problem.LostRecords}, b.problems())
+		require.Empty(t, b.store.UnauditedStarts())
 		b.reopen()
 		require.Equal(t, []problem.Kind{problem.LostRecords}, b.problems())
 		require.Len(t, b.visible(r.p), 17, "the others are served")
 
 		lost, err := b.store.AcceptLoss(t.Context(), r.p, "operator")
 		require.NoError(t, err)
-		require.Equal(t, backend.Loss{From: 1, To: 4, Unreadable: true}, lost)
+		require.Equal(t, problem.LostStart(1, 4), lost)
 		b.reopen()
 		b.awaitStart(r.p, 4)
 		require.Empty(t, b.problems())

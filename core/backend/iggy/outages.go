@@ -12,8 +12,9 @@ import (
 type reporter struct{ of *Store }
 
 var (
-	_ problem.Source = (*Store)(nil)
-	_ problem.Prober = (*Store)(nil)
+	_ problem.Source       = (*Store)(nil)
+	_ problem.Prober       = (*Store)(nil)
+	_ problem.StartAuditor = (*Store)(nil)
 )
 
 // Outages implements problem.Source.
@@ -22,6 +23,14 @@ func (r reporter) Outages() []problem.Outage {
 		return nil
 	}
 	return r.of.logs.Outages()
+}
+
+// UnauditedStarts implements problem.StartAuditor.
+func (r reporter) UnauditedStarts() []backend.Partition {
+	if r.of.serving() != nil {
+		return []backend.Partition{problem.AllPartitions}
+	}
+	return r.of.logs.UnauditedStarts()
 }
 
 // DamagedPartitions returns the partitions of this gateway in which a read has met records that

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 
@@ -14,10 +15,22 @@ import (
 // as JSON in the response. Kafka and earlier releases ignore it.
 const tag = 20001
 
-// Asked reports whether a request comes from [Ask].
+// The values of that field in a request. A release that does not know onlyStarts lists all its problems.
+const (
+	allProblems byte = iota
+	onlyStarts
+)
+
+// Asked reports whether a request comes from [Ask] or [AskForStarts].
 func Asked(req *kmsg.DescribeClusterRequest) bool {
 	_, found := protocol.TaggedField(&req.UnknownTags, tag)
 	return found
+}
+
+// AskedForStarts reports whether a request comes from [AskForStarts].
+func AskedForStarts(req *kmsg.DescribeClusterRequest) bool {
+	value, _ := protocol.TaggedField(&req.UnknownTags, tag)
+	return bytes.Equal(value, []byte{onlyStarts})
 }
 
 // AddTo puts problems into the response to such a request.
@@ -30,8 +43,17 @@ func AddTo(resp *kmsg.DescribeClusterResponse, problems []Problem) error {
 // Ask returns the problems of one broker. listed is false if it keeps no list, as Kafka and earlier
 // releases do not. The client needs DESCRIBE on the cluster.
 func Ask(ctx context.Context, broker kmsg.Requestor) (problems []Problem, listed bool, err error) {
+	return ask(ctx, broker, allProblems)
+}
+
+// AskForStarts is Ask for the problems of a [StartLister]. The result may have others too.
+func AskForStarts(ctx context.Context, broker kmsg.Requestor) (problems []Problem, listed bool, err error) {
+	return ask(ctx, broker, onlyStarts)
+}
+
+func ask(ctx context.Context, broker kmsg.Requestor, which byte) (problems []Problem, listed bool, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(tag, []byte{0})
+	req.UnknownTags.Set(tag, []byte{which})
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, false, err

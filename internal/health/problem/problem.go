@@ -35,6 +35,9 @@ const (
 	DiskNotFreed       Kind = "disk_not_freed"   // a deletion is held back, because it would not be safe
 	// Unknown is a gateway whose problems could not be listed. Only ClusterProblems returns it.
 	Unknown Kind = "unknown"
+	// UnauditedStart is a log that may have lost its first records. That is normal for a few seconds after
+	// retention, so only StartProblems returns it.
+	UnauditedStart Kind = "unaudited_start"
 )
 
 // Kinds are those that a gateway can have itself.

@@ -99,8 +99,10 @@ func (w *watchdog) findings() []finding {
 }
 
 // Problems implements problem.Lister.
-func (w *watchdog) Problems(context.Context) (problems []problem.Problem) {
-	found := w.findings()
+func (w *watchdog) Problems(context.Context) []problem.Problem { return w.present(w.findings()) }
+
+// present returns one problem for each cause of some findings.
+func (w *watchdog) present(found []finding) (problems []problem.Problem) {
 	if len(found) == 0 {
 		return nil
 	}

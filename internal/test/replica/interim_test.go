@@ -88,3 +88,26 @@ func TestRecreatedTopicFailsTheProbeUntilItIsPromoted(t *testing.T) {
 		require.Contains(t, body, "orders")
 	})
 }
+
+func TestInterruptedFinishIsNoPromotion(t *testing.T) {
+	for name, promoted := range map[string]string{"of nothing": "", "after an earlier one": "drill"} {
+		t.Run(name, func(t *testing.T) {
+			embedded(t, func(t *testing.T, s *scene) {
+				s.produce(s.source, "orders", "one")
+				s.start(s.replica)
+				s.awaitCopied(s.replica)
+				mirrors := "orders drill"
+				if promoted != "" {
+					s.migrate("promote --topics " + promoted)
+					s.awaitCopied(s.replica)
+					mirrors = "orders"
+				}
+				s.interruptFinish()
+				s.must(s.replica, "topics delete "+mirrors)
+				require.Contains(t, mirrorsOf(s.awaitCopied(s.replica)), "orders")
+				s.requireEqual(s.source, s.replica, "orders")
+				require.NotContains(t, s.replica.Warnings(), "was promoted")
+			})
+		})
+	}
+}

@@ -1,7 +1,11 @@
 package sim
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/internal/test/simdisk"
 )
@@ -90,6 +95,38 @@ func (g *Gateway) PowerOff(random *rand.Rand, survival int) {
 func (g *Gateway) DetachVolume(random *rand.Rand, survival int) {
 	g.Kill()
 	g.disk = &disk{files: g.disk.files.AfterPowerFailure(random, survival), boot: g.disk.boot}
+}
+
+// HideSegments is Kill, and takes away the files of a partition's first n segments with records. It returns
+// how many there were. bringBack is Kill too, and returns them unless their topic is gone.
+func (g *Gateway) HideSegments(p backend.Partition, n int) (hidden int, bringBack func()) {
+	g.Kill()
+	files, dir := g.disk.files.Attach(func(errorfs.Op) error { return nil }), path.Join(g.Config.Storage.Dir, "topics", p.Topic.String())
+	names, _ := files.List(dir) // there is none before the first record
+	names = slices.DeleteFunc(names, func(name string) bool {
+		info, err := files.Stat(path.Join(dir, name))
+		return err != nil || info.Size() == 0 || !strings.HasPrefix(name, fmt.Sprint(p.Index, "-")) || path.Ext(name) != ".log"
+	})
+	slices.Sort(names)
+	names = names[:min(n, len(names))]
+	g.renameAll(dir, names, "", hiddenSuffix)
+	return len(names), func() {
+		g.Kill()
+		g.renameAll(dir, names, hiddenSuffix, "")
+	}
+}
+
+const hiddenSuffix = ".hidden"
+
+// renameAll durably changes the suffix of those of some files that exist.
+func (g *Gateway) renameAll(dir string, names []string, from, to string) {
+	files := g.disk.files.Attach(func(errorfs.Op) error { return nil })
+	for _, name := range names {
+		_ = files.Rename(path.Join(dir, name+from), path.Join(dir, name+to))
+	}
+	if d, err := files.OpenDir(dir); err == nil {
+		_ = errors.Join(d.Sync(), d.Close())
+	}
 }
 
 // Unmount leaves the next processes an empty disk, until mount is called.

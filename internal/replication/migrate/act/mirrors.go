@@ -85,16 +85,19 @@ func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 }
 
 // followStarts deletes the records that the source has deleted, unless a group on the target has yet to read them.
+// It keeps those that the source has lost, or may have.
 func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
 	behind := outdatedCommits(s)
 	startOf := func(j *copier.Job) int64 {
 		start := min(s.Partition(j.Name()).Source.Value.Start, j.Stored.End)
 		if commit, exists := behind[j.Name()]; exists && !j.TargetFull() { // on a full disk, the commit would wait for ever
-			return min(start, max(commit, firstRecord(j.Stored)))
+			return min(start, max(commit, j.Stored.FirstRecord()))
 		}
 		return start
 	}
-	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool { return !j.Active() || startOf(j) <= j.Stored.TargetStart })
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool {
+		return !j.Active() || !deletedOnPurpose(s, j) || startOf(j) <= j.Stored.TargetStart
+	})
 	if len(jobs) == 0 {
 		return nil
 	}
@@ -105,8 +108,8 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	imports := make([]cluster.Import, len(jobs))
 	for i, j := range jobs {
 		imports[i] = cluster.Import{Ref: j.Target, Source: j.Mirror, End: j.Stored.End, LogStart: startOf(j)}
-		if reader, exists := readers[j.Name()]; exists && max(reader.offset, firstRecord(j.Stored)) < startOf(j) {
-			imports[i].LogStart = max(reader.offset, firstRecord(j.Stored))
+		if reader, exists := readers[j.Name()]; exists && max(reader.offset, j.Stored.FirstRecord()) < startOf(j) {
+			imports[i].LogStart = max(reader.offset, j.Stored.FirstRecord())
 			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
 		}
 	}
@@ -118,6 +121,11 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	return ctx.Err()
 }
 
+// deletedOnPurpose reports whether the source is known not to have lost the records before its log start offset.
+func deletedOnPurpose(s *observe.Snapshot, j *copier.Job) bool {
+	return s.Partition(j.Name()).LostStart.Presence == observe.Absent
+}
+
 // excusePurges returns the entries for the offsets that were never copied and are no loss, because the source has
 // deleted them on purpose, and every group had read them. Kafka Streams does that in its repartition topics.
 func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (entries []state.Entry) {
@@ -125,6 +133,10 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 		name, t := j.Name(), s.Topic(j.Source.Topic)
 		excused := t.State.Purged(name.Index)
 		if excused == j.Stored.Deleted || !s.AllGroupsKnown() || !t.Configs.Known() {
+			continue
+		}
+		// Offsets that the source has again were lost too.
+		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < j.Stored.SourceStart {
 			continue
 		}
 		switch c := t.Configs.Value.Configs; {
@@ -157,14 +169,6 @@ func (m mirrorKeeper) allHaveRead(s *observe.Snapshot, name cluster.Partition, o
 		read = true
 	}
 	return read
-}
-
-// firstRecord returns an offset below which the mirror is known to have no records.
-func firstRecord(p *state.Partition) int64 {
-	if p.Deleted > 0 {
-		return 0
-	}
-	return p.SourceStart
 }
 
 // reader is a group's offset on the target.

@@ -236,9 +236,13 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 	from, to := partition.Source.Value, partition.Target.Value
 	now := time.Now().UnixMilli()
 	if s.Same {
+		first := from.Start
+		if to.Start < to.End { // the mirror has outlived its state, and may have records that the source has lost
+			first = min(first, to.Start)
+		}
 		return []state.Entry{
 			&state.Begin{Partition: partition.Name, Next: to.End, End: to.End, Time: now},
-			&state.Trimmed{Partition: partition.Name, Start: from.Start},
+			&state.Trimmed{Partition: partition.Name, Start: first},
 		}
 	}
 	// Beginning at the target's log start offset makes any records there foreign.

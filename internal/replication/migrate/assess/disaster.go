@@ -21,6 +21,7 @@ func (a *assessor) withoutSource() {
 		if !t.Finished() && (v.Complete.IsZero() || v.Commits.IsZero()) {
 			v.add(Unknown, Warning, v, "it is unknown how recent its records or commits are")
 		}
+		v.protectOnlyCopy()
 		for i := range v.Problems {
 			v.Problems[i].Severity = Warning
 		}
@@ -70,7 +71,7 @@ func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
 			v.add(Lost, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.Target.Value.End, copied.Reached-1)
 		}
 		if copied.Stopped != "" {
-			v.add(Stopped, Warning, p.Name, "the last run reported: %s", copied.Stopped)
+			v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.Cautious(copied.Stopped))
 		}
 		for _, g := range a.Groups {
 			given, _ := copied.Given(g.Name)

@@ -54,8 +54,8 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 			if s.Source == nil {
 				return ""
 			}
-			return fmt.Sprintf("it has %d partitions there, not %d, so producers would map keys to others; add those on the source, or %s",
-				s.Target.Partitions, s.Source.Partitions, observe.StartOver)
+			return fmt.Sprintf("it has %d partitions there, not %d, so producers would map keys to others; add those on the source; if the source has lost them, %s",
+				s.Target.Partitions, s.Source.Partitions, observe.SaveAndStartOver)
 		},
 	}, f.Presence, f.Value)
 }

@@ -46,7 +46,7 @@ func (a *assessor) selection() {
 		fate = "its copy stays a mirror until you run migrate discard or promote"
 	}
 	for _, name := range a.Vanished {
-		a.problems = append(a.problems, problem(Vanished, Warning, name, "the source no longer has this topic; %s", fate))
+		a.problems = append(a.problems, problem(Vanished, Warning, name, "the source no longer has this topic; %s; %s", observe.SaveCopy, fate))
 	}
 }
 

@@ -41,6 +41,7 @@ const (
 	Skipped  Kind = "skipped"  // a group's commits are not copied
 	Held     Kind = "held"     // all commits wait for a topic
 	Lost     Kind = "lost"     // the target has lost what was copied
+	Kept     Kind = "kept"     // a mirror keeps the records that the source has lost at its start, or may have
 	Notice   Kind = "notice"   // anything else
 )
 

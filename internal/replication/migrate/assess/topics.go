@@ -102,7 +102,7 @@ func Obstacle(t *observe.Topic) string {
 	case t.Recreated() && t.Promoted():
 		return "the source topic was deleted and recreated after the promotion"
 	case t.Recreated():
-		return "the source topic was deleted and recreated; " + observe.StartOver
+		return "the source topic was deleted and recreated; " + observe.SaveAndStartOver
 	case !t.Identified(), t.State != nil, !t.Target.Present():
 	case t.Mirror == "" && t.Occupied > 0:
 		return fmt.Sprintf("the target topic already holds data (%d offsets); delete it there, or exclude it", t.Occupied)
@@ -127,8 +127,10 @@ func (a *assessor) topic(t *observe.Topic, v *Topic) {
 		if Copyable(t) {
 			a.fault(p, v)
 			a.position(p, v)
+			a.start(p, v)
 		}
 	}
+	v.protectOnlyCopy()
 	if a.Same && !t.Finished() {
 		a.readers(v)
 	}
@@ -185,12 +187,16 @@ func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic
 	case mismatch != "" && v.Finished:
 		v.add(Notice, Warning, name, "%s", mismatch)
 	case mismatch != "":
-		v.add(Stale, Error, name, "%s; %s", mismatch, observe.StartOver)
+		remedy := observe.SaveAndStartOver
+		if observe.OnlyTargetLacks(mismatch) {
+			remedy = observe.StartOver
+		}
+		v.add(Stale, Error, name, "%s; %s", mismatch, remedy)
 		v.mismatch = true
 	case p.Stale && v.Finished: // no run can repair it, and it may have records that exist nowhere else
 		v.add(Stale, Warning, name, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case p.Stale:
-		v.add(Stale, Error, name, "%s; %s", staleKeys, observe.StartOver)
+		v.add(Stale, Error, name, "%s; %s", staleKeys, observe.SaveAndStartOver)
 	case p.KeysUnknown() && (v.Finished || a.TargetOnly):
 		v.add(Stale, Warning, name, "the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
 	case p.KeysUnknown():
@@ -201,7 +207,8 @@ func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic
 	case v.Finished || a.TargetOnly || slices.Contains(a.Options.Accept, string(Stale)):
 		v.add(Notice, Warning, name, "its records could not be compared with the source's: %s", reason)
 	default:
-		v.add(Unknown, Error, name, "its records cannot be compared: %s; a following run keeps trying; if the target is damaged, %s; if the source is, finish with --accept stale", reason, observe.StartOver)
+		v.add(Unknown, Error, name, "its records cannot be compared: %s; a following run keeps trying; if the source is damaged, %s, or finish with --accept stale; only if the target is, %s",
+			reason, observe.SaveCopy, observe.StartOver)
 	}
 }
 
@@ -210,7 +217,7 @@ func (a *assessor) fault(p *observe.Partition, v *Topic) {
 	t, copied, subject := p.Topic, p.Copy(), p.Name.String()
 	switch {
 	case copied != nil && copied.Stopped != "":
-		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", copied.Stopped)
+		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped)) // an earlier release may have stored it
 	case !p.Source.Known():
 		v.Problems = append(v.Problems, a.unknown(subject, "its offsets cannot be listed", p.Source.Certainty))
 	case !p.Target.Known():

@@ -208,7 +208,7 @@ func refusalOf(v assess.Topic) error {
 	case !refused:
 		return nil
 	case p.Kind == assess.Stale:
-		return errors.New("the topic is stale; copy it again, or use --accept stale")
+		return errors.New("the topic is stale; follow the advice for its partitions, or use --accept stale")
 	case p.Severity == assess.Error && p.Kind != assess.Transaction: // its own finding has the details
 		return fmt.Errorf("the topic is %s", v.State)
 	default:

@@ -73,7 +73,7 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 	}
 	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, c.Mirror || p.Topic.Configs.Value.Configs.Deletes())
 	if kept+keys.Changed > 0 {
-		return fmt.Errorf("the source has lost records or tombstones: %d keys differ; %s", kept+keys.Changed, StartOver), nil
+		return fmt.Errorf("the source has lost records or tombstones: %d keys differ; %s", kept+keys.Changed, SaveAndStartOver), nil
 	}
 	return nil, err
 }

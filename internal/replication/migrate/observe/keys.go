@@ -22,6 +22,9 @@ type KeyDifference struct {
 	Deleted, LastDeleted int64
 	// Changed counts the keys that the target lacks, or has with another value.
 	Changed int64
+	// Between mirrors, Behind counts those of both kinds whose last record only the source has. The last
+	// record of any other is only on the target.
+	Behind int64
 	// SourceStart is the source's log start offset after the comparison.
 	SourceStart int64
 }
@@ -74,6 +77,8 @@ const maxKeys = 1 << 21
 type latest struct {
 	source, target uint64
 	targetOffset   int64
+	// sourceIsLater says that the source's last record has a higher offset than the target's, or that the target has none.
+	sourceIsLater bool
 }
 
 // keyTable holds the keys of one shard.
@@ -108,7 +113,10 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 	})
 	if err == nil && len(t.keys) <= t.limit {
 		err = c.Source.Scan(ctx, cluster.Read{Ref: r.Source}, r.Next, cluster.Committed, func(r *cluster.Record) bool {
-			return t.put(r, func(entry *latest, value uint64) { entry.source = value })
+			return t.put(r, func(entry *latest, value uint64) {
+				entry.source = value
+				entry.sourceIsLater = entry.target == 0 || r.Offset > entry.targetOffset
+			})
 		})
 	}
 	if err != nil {
@@ -135,6 +143,9 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 		return err
 	}
 	for _, entry := range t.keys {
+		if entry.sourceIsLater {
+			d.Behind++
+		}
 		if entry.source != 0 {
 			d.Changed++
 		} else {

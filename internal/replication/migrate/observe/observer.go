@@ -52,7 +52,7 @@ func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot,
 		return nil, err
 	}
 	for _, read := range []func(context.Context, *Snapshot) error{
-		o.readTopics, o.readTargetBounds, o.readState, o.readSourceBounds, o.readMirrors, o.readConfigs,
+		o.readTopics, o.readTargetBounds, o.readState, o.readSourceBounds, o.readMirrors, o.readLostStarts, o.readConfigs,
 	} {
 		if err := read(ctx, s); err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/replication/migrate/state"
@@ -102,7 +103,7 @@ type Step struct {
 	Pass state.Pass
 	// Done says that the pass has ended, and has found the copy whole.
 	Done bool
-	// Mismatch, unless empty, says why the partition must be copied again.
+	// Mismatch, unless empty, says why the partition must be copied again. See [OnlyTargetLacks].
 	Mismatch string
 }
 
@@ -130,10 +131,14 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 	if err = errors.Join(err, w.damage); err != nil {
 		return step, err
 	}
-	last := int64(-1) // of a mismatch
+	lacking, changed := int64(-1), int64(-1) // the last offsets at which the mirror has no record, and another
 	if err := c.Source.Scan(ctx, cluster.Read{Ref: m.Source, Offset: from}, w.to, cluster.Committed, func(r *cluster.Record) bool {
-		if !w.match(r) {
-			last = r.Offset
+		_, copied := w.unmatched[r.Offset]
+		switch equal := w.match(r); {
+		case !copied:
+			lacking = r.Offset
+		case !equal:
+			changed = r.Offset
 		}
 		return true
 	}); err != nil {
@@ -153,8 +158,17 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 			return step, cmp.Or(err, errPolicyChanged)
 		}
 	}
-	if last = max(last, surplus); last >= start {
-		step.Mismatch = fmt.Sprintf("the target lacks records of the source, or has others, as at offset %d", last)
+	switch {
+	case surplus >= start:
+		step.Mismatch = fmt.Sprintf("the source lacks records that the target has, as at offset %d", surplus)
+	case changed >= start:
+		step.Mismatch = fmt.Sprintf("the source has other records than those that were copied, as at offset %d", changed)
+	case lacking >= start && (pass.Gaps || len(w.unmatched) > 0):
+		step.Mismatch = fmt.Sprintf("each side lacks records that the other has, as the target does at offset %d", lacking)
+	case lacking >= start:
+		step.Mismatch = fmt.Sprintf(targetLacks+"records, as at offset %d", lacking)
+	}
+	if step.Mismatch != "" {
 		return step, nil
 	}
 	step.Pass.Next = w.to
@@ -201,8 +215,24 @@ func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) 
 	if err != nil {
 		return Step{Pass: pass}, err
 	}
-	if keys := d.Changed + d.keptFrom(d.SourceStart); keys > 0 {
-		return Step{Pass: pass, Mismatch: fmt.Sprintf("the target lacks the last record of %d keys, or has another", keys)}, nil
+	keys := d.Changed + d.keptFrom(d.SourceStart)
+	onlyOnTarget := keys - d.Behind
+	switch {
+	case keys == 0:
+		return Step{Pass: pass, Done: true}, nil
+	case onlyOnTarget <= 0:
+		return Step{Pass: pass, Mismatch: fmt.Sprintf(targetLacks+"last record of %d keys", keys)}, nil
+	case d.Behind == 0:
+		return Step{Pass: pass, Mismatch: fmt.Sprintf("the source lacks the target's last record of %d keys", keys)}, nil
 	}
-	return Step{Pass: pass, Done: true}, nil
+	return Step{Pass: pass, Mismatch: fmt.Sprintf("the source lacks the target's last record of %d keys, and the target the source's of %d", onlyOnTarget, d.Behind)}, nil
+}
+
+// targetLacks begins a mismatch in which the source lacks nothing.
+const targetLacks = "the target lacks the source's "
+
+// OnlyTargetLacks reports whether a Mismatch shows no record that only the target has. The state stores its
+// text, and the texts of earlier releases do not tell.
+func OnlyTargetLacks(mismatch string) bool {
+	return strings.HasPrefix(mismatch, targetLacks) || strings.HasPrefix(mismatch, errDamaged.Error())
 }

@@ -22,26 +22,31 @@ func TestPass(t *testing.T) {
 		mismatch       string
 	}{
 		"equal":                           {"a=1 ~b=1 =2", "a=1 _ =2", 0, ""},
-		"first record lost":               {"a=1 a=2 a=3", "_ a=2 a=3", 0, "offset 0"},
-		"last record changed":             {"a=1 a=2 a=3", "a=1 a=2 a=4", 0, "offset 2"},
+		"first record lost":               {"a=1 a=2 a=3", "_ a=2 a=3", 0, "the target lacks the source's records, as at offset 0"},
+		"last record changed":             {"a=1 a=2 a=3", "a=1 a=2 a=4", 0, "the source has other records than those that were copied, as at offset 2"},
 		"damaged":                         {"a=1 _ a=3", "a=1 ! a=3", 0, "the copy is damaged"},
 		"damaged and compacted":           {"a=1 a=2 a=3", "a=1 ! a=3", allCompacted, "the copy is damaged"},
 		"trimmed on the source":           {"# # a=3", "=1 =2 a=3", 0, ""},
 		"trimmed on the target":           {"a=1 b=2 a=3", "# # a=3", 0, ""},
-		"aborted after the copy":          {"_ ~a=2 a=3", "a=1 a=2 a=3", 0, "offset 1"},
-		"surplus without a key":           {"_ a=2 a=3", "=1 a=2 a=3", 0, "offset 0"},
+		"aborted after the copy":          {"_ ~a=2 a=3", "a=1 a=2 a=3", 0, "the source lacks records that the target has, as at offset 1"},
+		"surplus without a key":           {"_ a=2 a=3", "=1 a=2 a=3", 0, "the source lacks records that the target has, as at offset 0"},
 		"compacted unseen":                {"_ a=2 _", "a=1 a=2 b", 0, ""},
-		"tombstone missed unseen":         {"_ _ b=1", "a=1 _ b=1", 0, "of 1 keys"},
+		"tombstone missed unseen":         {"_ _ b=1", "a=1 _ b=1", 0, "the source lacks the target's last record of 1 keys"},
 		"each side compacted":             {"_ a=2 a=3", "a=1 _ a=3", allCompacted, ""},
 		"compacted earlier":               {"a=1 a=2 a=3", "_ a=2 a=3", 1, ""},
 		"lost after the policy changed":   {"a=1 a=2 a=3", "_ _ a=3", 1, "offset 1"},
-		"lost before the policy changed":  {"b=1 a=2 a=3", "_ a=2 a=3", 1, "of 1 keys"},
-		"old value and deleted key":       {"_ _ a=2", "b=1 a=1 _", allCompacted, "of 2 keys"},
+		"lost before the policy changed":  {"b=1 a=2 a=3", "_ a=2 a=3", 1, "the target lacks the source's last record of 1 keys"},
+		"old value and deleted key":       {"_ _ a=2", "b=1 a=1 _", allCompacted, "the source lacks the target's last record of 1 keys, and the target the source's of 1"},
 		"tombstone expired":               {"_ _ b=1", "a=1 a b=1", allCompacted, ""},
 		"keyless record dropped":          {"=1 a=1 b=1", "_ a=1 b=1", allCompacted, ""},
 		"aborted value":                   {"a=1 ~a=2 b=1", "a=1 _ b=1", allCompacted, ""},
 		"rewrite aborted":                 {"_ b=1 c=1 ~a=2", "a=1 b=1 c=1", allCompacted, "of 1 keys"},
 		"two kinds of surplus":            {"~a=1 _ a=3", "a=1 =2 a=3", 0, "offset 1"},
+		"repaired on the source":          {"a=1 _ c=1", "a=1 b=1 c=1", 0, "the source lacks the target's last record of 1 keys"},
+		"last value lost on the source":   {"a=1 _ c=1", "a=1 a=2 c=1", allCompacted, "the source lacks the target's last record of 1 keys"},
+		"last value lost on the target":   {"a=1 a=2 c=1", "a=1 _ c=1", allCompacted, "the target lacks the source's last record of 1 keys"},
+		"tombstone lost on the target":    {"a=1 a c=1", "a=1 _ c=1", allCompacted, "the target lacks the source's last record of 1 keys"},
+		"each side lost a record":         {"a=1 _ c=1", "_ b=1 c=1", 0, "each side lacks records"},
 		"key expired":                     {"# b=1 c=1", "a=1 b=1 c=1", allCompacted, ""},
 		"key deleted at the start":        {"# _ c=1", "a=1 b=1 c=1", allCompacted, "of 2 keys"},
 		"rewritten later on the source":   {"_ _ c=1 a=2 b=2", "a=1 b=1 c=1", allCompacted, ""},
@@ -66,9 +71,20 @@ func TestPass(t *testing.T) {
 			require.NoError(t, pass())
 			require.Contains(t, step.Mismatch, c.mismatch)
 			require.Equal(t, c.mismatch == "", step.Done, step.Mismatch)
+			if namesSource := strings.HasPrefix(step.Mismatch, "the source") || strings.HasPrefix(step.Mismatch, "each"); !step.Done {
+				require.Equal(t, !namesSource, OnlyTargetLacks(step.Mismatch))
+			}
 			requireNoDroppedError(t, source, target, pass)
 		})
 	}
+}
+
+func TestStoredTextsOfEarlierReleasesMayBeAboutTheOnlyCopy(t *testing.T) {
+	require.False(t, OnlyTargetLacks("the target lacks records of the source, or has others, as at offset 7"))
+	require.False(t, OnlyTargetLacks("the target lacks the last record of 114 keys, or has another"))
+	stopped := Cautious("the source has lost records: offset 2 has changed since it was copied; " + StartOver)
+	require.Equal(t, replaced(2).Error(), stopped)
+	require.Equal(t, stopped, Cautious(stopped))
 }
 
 func TestPassIsInDoubtOfTheSource(t *testing.T) {
@@ -147,7 +163,7 @@ func TestKeysInShards(t *testing.T) {
 			d, target.scans = KeyDifference{}, 0
 			return c.someKeys(t.Context(), KeyRange{Next: 10, End: 10}, keyShard{limit: limit}, &d)
 		})
-		require.Equal(t, KeyDifference{Deleted: 3, LastDeleted: 2, Changed: 4}, d)
+		require.Equal(t, KeyDifference{Deleted: 3, LastDeleted: 2, Changed: 4, Behind: 4}, d)
 		require.Equal(t, limit == 10, target.scans == 1)
 	}
 }

@@ -155,6 +155,9 @@ type Partition struct {
 	// Fault is why nothing more can be copied. It is absent only if the copy was compared with the
 	// source in the source's present leader epoch. [Observer.Inspect] or the run sets it.
 	Fault Fact[error]
+	// LostStart is present if the source reports that it has lost the records before its log start offset. A mirror
+	// may delete its copies only if it is absent.
+	LostStart Certainty
 	// HeldUp says that the run has reached a transaction that stays open.
 	HeldUp bool
 	// Positions says that the run holds its records back as it does commits.

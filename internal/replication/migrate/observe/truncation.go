@@ -11,9 +11,6 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/migrate/state"
 )
 
-// StartOver is the remedy for a copy that is wrong.
-const StartOver = "delete the topic on the target to copy it again"
-
 // Copy is a partition that is being copied.
 type Copy struct {
 	Source, Target cluster.Ref
@@ -42,11 +39,11 @@ func Truncated(end int64, p *state.Partition) error {
 	if end >= p.Next {
 		return nil
 	}
-	return fmt.Errorf("the source has lost records: its log ends at offset %d, but %d were copied; %s", end, p.Next, StartOver)
+	return fmt.Errorf("the source has lost records: its log ends at offset %d, but %d were copied; %s", end, p.Next, SaveAndStartOver)
 }
 
 func replaced(offset int64) error {
-	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, StartOver)
+	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, SaveAndStartOver)
 }
 
 // Epochs finds a truncation as a Kafka follower does. The offsets below read were read in an earlier
@@ -93,14 +90,16 @@ func (c Comparer) Ends(ctx context.Context, p Copy, source cluster.Bounds) (Matc
 }
 
 // stableEnds is Ends up to the source's last stable offset.
-func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds) (m Match, err error) {
-	if m.Fault = Truncated(source.End, p.State); m.Fault != nil || p.State.Records == 0 {
-		return m, nil
+func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds) (_ Match, err error) {
+	fault := Truncated(source.End, p.State)
+	if fault != nil || p.State.Records == 0 {
+		return Match{Fault: fault}, nil
 	}
 	copied := []fingerprint{{offset: p.State.LastOffset, hash: p.State.Last}}
 	if p.Mirror {
-		if copied, err = c.lastOfMirror(ctx, p, source.Start); err != nil {
-			return m, err
+		copied, err = c.lastOfMirror(ctx, p, source.Start)
+		if err != nil {
+			return Match{}, err
 		}
 	}
 	from, last := max(source.Start, p.State.End-p.State.Records), int64(-1)
@@ -109,24 +108,16 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	}
 	end := min(p.State.Next, source.Stable)
 	copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
-	matched := int64(-1) // the last offset at which both sides have the same record
-	if err := c.Source.Scan(ctx, cluster.Read{Ref: p.Source, Offset: from}, end, cluster.Committed, func(r *cluster.Record) bool {
-		switch i := slices.IndexFunc(copied, func(f fingerprint) bool { return f.offset == r.Offset }); {
-		case i >= 0 && copied[i].hash == state.Fingerprint(r):
-			copied, matched = slices.Delete(copied, i, i+1), r.Offset
-		case i < 0 && p.Mirror && r.Offset < p.CompactedBelow: // the mirror may have removed it first
-			m.Unsure = r.Offset > last
-		default:
-			m.Fault = replaced(r.Offset)
-		}
-		copied = slices.DeleteFunc(copied, func(f fingerprint) bool { // compaction explains a missing record only if a later one has its key
-			return f.offset < min(r.Offset, p.CompactedBelow) && f.key != nil && bytes.Equal(f.key, r.Key)
-		})
-		return m.Fault == nil && !m.Unsure
-	}); err != nil || m.Fault != nil || m.Unsure || len(copied) == 0 {
-		return m, err
+	verdict := tailVerdict{missing: copied, matched: -1}
+	rules := tailRules{last: last, mirror: p.Mirror, compactedBelow: p.CompactedBelow}
+	err = c.Source.Scan(ctx, cluster.Read{Ref: p.Source, Offset: from}, end, cluster.Committed, func(r *cluster.Record) bool {
+		verdict = rules.judge(verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
+		return !verdict.decided()
+	})
+	if err != nil || verdict.decided() || len(verdict.missing) == 0 {
+		return verdict.Match, err
 	}
-	return c.explainMissing(ctx, p, copied, matched)
+	return c.explainMissing(ctx, p, verdict.missing, verdict.matched)
 }
 
 // explainMissing judges the last copied records that the source lacks. It has the one at the offset matched.

@@ -305,7 +305,14 @@ func (p *Pair) NothingToFollow(target cluster.Metadata) bool {
 }
 
 // AllPromoted reports whether finish or promote came last, and has left nothing to follow.
+//
+// Such a command may have been interrupted before it stored the end of the replica, and earlier releases store none.
+// That no mirror is left then proves nothing, because an operator deletes a mirror to have it copied again. So the
+// state must show that the topics were promoted.
 func (p *Pair) AllPromoted(target cluster.Metadata) bool {
-	claim := p.State().Claim
-	return claim.Same && claim.Finishing && p.NothingToFollow(target)
+	s := p.State()
+	if !s.Claim.Same || !s.Claim.Finishing || !p.NothingToFollow(target) {
+		return false
+	}
+	return s.Ended() || s.PromotedAll()
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,17 @@ const EndSubject = "__kafka_gateway_migration/end"
 
 // Ended reports whether the target must no longer follow its replica.source.
 func (s *State) Ended() bool { return s.Problems[EndSubject].Message != "" }
+
+// PromotedAll reports whether a topic was promoted, and so was every other that the source still had.
+func (s *State) PromotedAll() (promoted bool) {
+	for name, t := range s.Topics {
+		if !t.Applied && !slices.Contains(s.Source.DeletedTopics, name) {
+			return false
+		}
+		promoted = promoted || t.Applied
+	}
+	return promoted
+}
 
 // StoreEnd makes Ended true for good.
 func (l *Log) StoreEnd(ctx context.Context) error {

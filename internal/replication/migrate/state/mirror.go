@@ -15,6 +15,14 @@ func (p *Partition) Reach(start, end int64) {
 	p.Records = max(0, end-max(start, p.SourceStart))
 }
 
+// FirstRecord returns an offset below which a mirror is known to have no records.
+func (p *Partition) FirstRecord() int64 {
+	if p.Deleted > 0 {
+		return 0
+	}
+	return p.SourceStart
+}
+
 // Knew reports whether a group's offset on the source was known at the promotion.
 func (p *Partition) Knew(group string, offset int64) bool {
 	c := p.commits[group]

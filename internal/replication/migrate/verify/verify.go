@@ -161,7 +161,7 @@ func (c *comparison) keys(ctx context.Context, sides *pair.Pair) error {
 	}
 	kept, err := found.Kept(ctx, sides.Log, c.name, c.source.deletes || sides.Same())
 	if kept > 0 {
-		c.note("the target keeps %d keys that the source has deleted; %s", kept, observe.StartOver)
+		c.note("the target keeps %d keys that the source has deleted or lost; %s", kept, observe.SaveAndStartOver)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func checkPebbleFormat(fs vfs.FS, dir string) error {
 var partitionValueNames = map[byte]string{
 	schema.KeyState: "state", schema.KeyStart: "log start offset", schema.KeySegment: "segment", schema.KeyCompacted: "compacted segment",
 	schema.KeyProducer: "producer state", schema.KeyIndex: "index entry", schema.KeyTransactions: "transaction index", schema.KeyAborted: "aborted transaction",
-	schema.KeyFinished: "transactional producer",
+	schema.KeyFinished: "transactional producer", schema.KeyLostStart: "lost start",
 }
 
 // checkFormats checks the layout version, and then the format version of every value. Of the large
@@ -115,7 +115,7 @@ func (m *DB) checkValue(key, value []byte) error {
 		if kind, name, ok := schema.SplitEntry(key); ok {
 			return format.CheckEntry(kind, name, value)
 		}
-	case schema.KeyState, schema.KeyStart, schema.KeySegment, schema.KeyCompacted, schema.KeyProducer, schema.KeyIndex, schema.KeyTransactions, schema.KeyFinished, schema.KeyAborted:
+	case schema.KeyState, schema.KeyStart, schema.KeySegment, schema.KeyCompacted, schema.KeyProducer, schema.KeyIndex, schema.KeyTransactions, schema.KeyFinished, schema.KeyAborted, schema.KeyLostStart:
 		if err := format.EmbeddedValue.Check(value); err != nil {
 			return fmt.Errorf("%s of %s: %w", partitionValueNames[kind], m.describeTopic(key), err)
 		}

@@ -62,6 +62,8 @@ type Log struct {
 	// A change of the list's Start or Next also takes w, so either lock allows reading them.
 	list    segment.List
 	failure error // why the partition cannot be used, or nil
+	// lostStart is the loss that recovery has found, until an operator accepts it.
+	lostStart schema.LostStart
 
 	// These change only with w held, but can be read while a write hangs.
 	dirty    atomic.Bool // it has changed since its last checkpoint, and is queued for the next
@@ -106,6 +108,14 @@ func (p *Log) Status() (segment.Status, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.list.Status(), p.failure
+}
+
+// LostStart returns the loss of the log's first records, unless it is accepted. It is valid even with the
+// error, which is Err's.
+func (p *Log) LostStart() (schema.LostStart, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lostStart, p.failure
 }
 
 // Snapshot is like Status, but returns all segments from the one with an offset on.
@@ -216,6 +226,7 @@ func (p *Log) Close() {
 type Recovered struct {
 	List      segment.List
 	Producers *producers.State
+	LostStart schema.LostStart
 	// Dirty says that it differs from its checkpoint. Recovery then saves a new one.
 	Dirty bool
 }
@@ -228,6 +239,7 @@ func (p *Log) Restore(r Recovered) {
 	defer p.mu.Unlock()
 	p.list = r.List
 	p.producers = r.Producers
+	p.lostStart = r.LostStart
 	p.mustRoll = p.list.Status().Last.Sealed
 	p.dirty.Store(r.Dirty)
 }

@@ -102,6 +102,23 @@ func (p *Log) MoveStart(before int64, source string) (start int64, moved bool, _
 	return before, true, nil
 }
 
+// AcceptLostStart durably ends the report of a LostStart, and returns what that was.
+func (p *Log) AcceptLostStart() (none schema.LostStart, _ error) {
+	p.w.Lock()
+	defer p.w.Unlock()
+	lost, err := p.LostStart()
+	if err != nil || !lost.Any() {
+		return none, err
+	}
+	if err := p.deps.Meta.Set(p.ID().Key(schema.KeyLostStart), none.Encode(), kv.Durable); err != nil {
+		return none, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lostStart = none
+	return lost, nil
+}
+
 // ExpireProducers forgets the producers that have been idle for too long.
 func (p *Log) ExpireProducers(now int64) {
 	p.w.Lock()

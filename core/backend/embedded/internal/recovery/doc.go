@@ -21,7 +21,8 @@
 //   - A file that holds records is overwritten only with the same bytes. After a torn
 //     write, the segment is sealed at its last valid batch. One without any is renamed
 //     to *.torn.
-//   - The offsets of a missing segment are skipped, and not reused.
+//   - The offsets of a missing segment are skipped, and not reused. If they were the log's
+//     first, the loss is stored with the new start (start.go).
 //   - Before recovery cuts intact batches off a segment, it saves a copy of the
 //     file in the directory quarantine/. If it cannot, the partition is offline, or
 //     on a full disk the store serves only reads.

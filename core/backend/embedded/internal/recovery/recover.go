@@ -28,6 +28,7 @@ type recovery struct {
 	// writesBack is set if the unsynced batches must be written again.
 	writesBack bool
 
+	expected      int64 // the log start offset according to the metadata
 	trustedBelow  int64 // sealed segments and index entries below this offset are trusted
 	activeTrusted bool  // the checkpoint of the active segment is trusted
 	changed       bool  // the files were rescanned or differ from the metadata
@@ -44,12 +45,13 @@ func (r *recovery) run() {
 	if r.p.Err() != nil { // its files lack what the shared log could not replay
 		return
 	}
+	r.expected = r.expectedStart()
 	// Without a checkpoint, start from an empty one, so that all files are scanned.
 	if r.state == nil {
-		if len(r.chosenBases) == 0 && r.start == 0 {
+		if len(r.chosenBases) == 0 && r.start == 0 && !r.lostStart.Any() {
 			return
 		}
-		first := r.start
+		first := max(r.start, r.lostStart.To)
 		if len(r.chosenBases) > 0 {
 			first = r.chosenBases[0]
 		}
@@ -97,7 +99,7 @@ func (r *recovery) restore() error {
 		r.dirty = true
 	}
 	// Even after an error, the partition gets what was found, and so reports its size.
-	r.p.Restore(partition.Recovered{List: segment.NewList(r.offsets, r.segments), Producers: r.producers, Dirty: r.dirty})
+	r.p.Restore(partition.Recovered{List: segment.NewList(r.offsets, r.segments), Producers: r.producers, LostStart: r.lostStart, Dirty: r.dirty})
 	if skipsToStart {
 		err = r.dropAll()
 	}
@@ -286,6 +288,7 @@ func (r *recovery) finish() error {
 		r.offsets.Start = r.segments[0].Base
 	}
 	r.offsets.Start = max(r.offsets.Start, min(r.start, r.offsets.Next))
+	r.judgeStart()
 	txnsChanged, err := r.recoverTransactions()
 	if err != nil {
 		return err
@@ -310,6 +313,11 @@ func (r *recovery) finish() error {
 	b.Clear(r.p.ID().NumberKey(schema.KeyIndex, min(from, r.offsets.Next)), schema.PrefixEnd(r.p.ID().Key(schema.KeyIndex)))
 	if err := r.correctSegmentMetadata(b); err != nil {
 		return err
+	}
+	// This batch erases the last trace of a missing segment, and precedes the checkpoint with the new start.
+	b.Change(r.p.ID().Key(schema.KeyLostStart), r.lostStart.Encode())
+	if r.offsets.Start < min(r.state.Start, r.p.Compaction.Below) { // later records may supersede those that are back
+		r.restartCompaction(b)
 	}
 	status := segment.Status{Offsets: r.offsets}
 	if g := r.last(); g != nil {
@@ -340,9 +348,7 @@ func (r *recovery) correctSegmentMetadata(b *kv.Batch) (err error) {
 		// at offset 0. Also delete the file's deletion marker, and the missing file's index
 		// entries.
 		if r.substitute[g.Base] {
-			r.p.Compaction.Below = 0
-			r.p.Compaction.Examined.Store(0)
-			b.Set(r.p.ID().Key(schema.KeyCompactedBelow), schema.EncodeCompactedBelow(0))
+			r.restartCompaction(b)
 			b.Delete(r.p.ID().DroppedKey(g.SegmentID))
 			b.Clear(key(schema.KeyIndex, g.Base), key(schema.KeyIndex, g.Next))
 		}
@@ -354,6 +360,13 @@ func (r *recovery) correctSegmentMetadata(b *kv.Batch) (err error) {
 		}
 	}
 	return err
+}
+
+// restartCompaction makes the whole log count as dirty.
+func (r *recovery) restartCompaction(b *kv.Batch) {
+	r.p.Compaction.Below = 0
+	r.p.Compaction.Examined.Store(0)
+	b.Set(r.p.ID().Key(schema.KeyCompactedBelow), schema.EncodeCompactedBelow(0))
 }
 
 func (r *recovery) reportMissing(base int64) {

@@ -25,6 +25,7 @@ type storedPartition struct {
 	// that are no longer written to.
 	generations map[int64]uint32
 	start       int64                 // log start that DeleteRecords has set
+	lostStart   schema.LostStart      // as an earlier recovery has found it
 	txns        *schema.TxnCheckpoint // nil if the log has never had a transactional batch
 
 	present  []schema.SegmentID        // the files in the directory
@@ -45,6 +46,7 @@ var loadedKeys = []struct {
 }{
 	{schema.KeyState, schema.PartitionKeySize}, {schema.KeyStart, schema.PartitionKeySize}, {schema.KeySegment, schema.NumberKeySize}, {schema.KeyCompacted, schema.NumberKeySize},
 	{schema.KeyCompactedBelow, schema.PartitionKeySize}, {schema.KeyTransactions, schema.PartitionKeySize}, {schema.KeyAborted, schema.NumberKeySize}, {schema.KeyDropped, schema.NumberKeySize},
+	{schema.KeyLostStart, schema.PartitionKeySize},
 }
 
 // decodeKey decodes a key of one of the kinds in loadedKeys, and its value, into f.
@@ -55,6 +57,8 @@ func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 		*f.state, err = schema.DecodeCheckpoint(value)
 	case schema.KeyStart:
 		f.start, err = schema.DecodeStart(value)
+	case schema.KeyLostStart:
+		f.lostStart, err = schema.DecodeLostStart(value)
 	case schema.KeySegment:
 		f.sealed[schema.LastNumber(key)], err = schema.DecodeExtent(value)
 	case schema.KeyCompacted:

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
@@ -102,10 +103,12 @@ func (r Metadata) rebuildMeta(source string) (*volume.FS, error) {
 		return nil, err
 	}
 	// The first byte of a key is its kind. schema.KeyState is a partition's checkpoint.
+	checkpointed := map[string]bool{}
 	for _, key := range slices.Collect(maps.Keys(values)) {
 		switch key[0] {
 		case schema.KeyState:
 			keepLogStart(values, []byte(key))
+			checkpointed[key] = true
 			delete(values, key)
 		case schema.KeySegment, schema.KeyCompacted, schema.KeyDropped, schema.KeyIndex, schema.KeyCompactedBelow, schema.KeyProducer, schema.KeyTransactions, schema.KeyFinished, schema.KeyAborted, schema.KeyLastProcess, schema.KeyLastingLayout:
 			delete(values, key)
@@ -126,6 +129,9 @@ func (r Metadata) rebuildMeta(source string) (*volume.FS, error) {
 	// so that recovery instead skips such sectors as damage and keeps the records after them.
 	values[string(schema.PlainKey(schema.KeyLastProcess))] = schema.Process{Boot: r.BootID(), Witnesses: true}.Encode()
 	if err := r.adoptDirectories(values); err != nil {
+		return nil, err
+	}
+	if err := r.trustUnknownStarts(values, checkpointed); err != nil {
 		return nil, err
 	}
 	mem := volume.NewMemoryFS()
@@ -150,6 +156,38 @@ func keepLogStart(values map[string][]byte, stateKey []byte) {
 	if start, _ := schema.DecodeStart(values[key]); err == nil && state.Start > start {
 		values[key] = schema.EncodeStart(state.Start)
 	}
+}
+
+// trustUnknownStarts gives the partitions whose checkpoint is lost an empty one at their first file. Recovery
+// would otherwise report as lost whatever retention has deleted. checkpointed has the keys of the other checkpoints.
+func (r Metadata) trustUnknownStarts(values map[string][]byte, checkpointed map[string]bool) error {
+	dirs, err := r.Dir.ListTopics()
+	if err != nil {
+		return err
+	}
+	for _, name := range dirs {
+		id, err := uuid.Parse(name)
+		if err != nil || values[string(schema.TopicKey(schema.KeyTopic, id))] == nil {
+			continue
+		}
+		files, err := r.Dir.FS.List(r.Dir.TopicPath(id))
+		if err != nil {
+			return err
+		}
+		slices.Sort(files) // the base offsets have leading zeros
+		for _, file := range files {
+			index, base, _, ok := segment.ParseFileName(file)
+			key := string(schema.Partition{Partition: backend.Partition{Topic: id, Index: index}}.Key(schema.KeyState))
+			if !ok || checkpointed[key] {
+				continue
+			}
+			checkpointed[key] = true
+			if base > 0 {
+				values[key] = schema.Checkpoint{Start: base, Next: base, Active: -1}.Encode()
+			}
+		}
+	}
+	return nil
 }
 
 // adoptDirectories updates the topics in values, the salvaged keys and values, so that every

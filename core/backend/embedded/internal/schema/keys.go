@@ -38,6 +38,7 @@ const (
 	KeyAborted        = 'a' // topic, partition, first offset → producer id and marker offset of an aborted transaction
 	KeyOffset         = 'o' // length of group, group, topic, partition → see package offsetvalue
 	KeyStart          = 'b' // topic, partition → log start that DeleteRecords has set
+	KeyLostStart      = 'h' // topic, partition → LostStart
 	KeyGroup          = 'u' // group → version, state
 	KeyEntry          = 'e' // length of kind, kind, name → value of backend.Entries
 )

@@ -195,6 +195,27 @@ func DecodeStart(b []byte) (offset int64, err error) {
 	return offset, err
 }
 
+// LostStart is the offsets from From up to, but excluding, To, which a log lacks at its start although
+// nothing has deleted them. The zero value stands for none.
+type LostStart struct{ From, To int64 }
+
+// Any reports whether it has an offset.
+func (v LostStart) Any() bool { return v.From < v.To }
+
+// Encode returns the stored value, which is nil for none.
+func (v LostStart) Encode() []byte {
+	if !v.Any() {
+		return nil
+	}
+	return AppendNumbers(nil, v.From, v.To)
+}
+
+// DecodeLostStart parses a stored value.
+func DecodeLostStart(b []byte) (v LostStart, err error) {
+	err = DecodeNumbers(b, &v.From, &v.To)
+	return v, err
+}
+
 // EncodeCompactedBelow returns the value of KeyCompactedBelow, which has no version byte.
 func EncodeCompactedBelow(offset int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(offset))

@@ -263,7 +263,7 @@ func (a *Admin) deleteTopicKeys(t *partition.Topic) error {
 	b := a.Meta.Batch()
 	b.Set(schema.TopicKey(schema.KeyDeletedTopic, t.ID), nil)
 	b.Delete(schema.TopicKey(schema.KeyTopic, t.ID))
-	for _, kind := range []byte{schema.KeyState, schema.KeyStart, schema.KeySegment, schema.KeyCompacted, schema.KeyCompactedBelow, schema.KeyDropped, schema.KeyIndex, schema.KeyProducer, schema.KeyTransactions, schema.KeyFinished, schema.KeyAborted} {
+	for _, kind := range []byte{schema.KeyState, schema.KeyStart, schema.KeySegment, schema.KeyCompacted, schema.KeyCompactedBelow, schema.KeyDropped, schema.KeyIndex, schema.KeyProducer, schema.KeyTransactions, schema.KeyFinished, schema.KeyAborted, schema.KeyLostStart} {
 		b.ClearPrefix(schema.TopicKey(kind, t.ID))
 	}
 	if err := a.Offsets.DeleteTopic(b, t.ID); err != nil {

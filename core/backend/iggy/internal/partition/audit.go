@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 const (
@@ -102,6 +103,13 @@ func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing)
 		}
 	})
 	return missing
+}
+
+// settled reports whether all that is missing before the known start is either allowed or stored as a loss.
+func (a *auditor) settled() bool {
+	audit := a.audits.Get()
+	f, ok := a.facts(&audit)
+	return ok && !audit.Judge(f).Any()
 }
 
 // check stores a loss at the known start of the log, or that its records are back. It usually sends no request.
@@ -238,9 +246,7 @@ func (a *auditor) pending(ctx context.Context) (backend.Loss, error) {
 	return lossOf(a.status().Missing), err
 }
 
-func lossOf(m logstart.Missing) backend.Loss {
-	return backend.Loss{From: m.From, To: m.To, Unreadable: m.Any()}
-}
+func lossOf(m logstart.Missing) backend.Loss { return problem.LostStart(m.From, m.To) }
 
 // accept ends the report of that loss. It stores the audit too, or the next leader would find the loss again.
 func (a *auditor) accept(ctx context.Context, principal string) (none backend.Loss, _ error) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 // surveyInterval is the time between two descriptions of a topic that grows. New messages can conceal in its
@@ -34,6 +36,17 @@ func (l *Logs) AuditStarts(ctx context.Context) {
 			_ = p.auditor.check(ctx)
 		}
 	}
+}
+
+// UnauditedStarts returns the partitions whose known start may have a loss that Outages does not report yet. It
+// sends no request.
+func (l *Logs) UnauditedStarts() (ids []backend.Partition) {
+	for p := range l.all() {
+		if !p.auditor.settled() {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
 }
 
 // pollMoved polls the partitions of a topic whose statistics show that messages have been removed.

@@ -16,7 +16,7 @@ var unsaved = problem.Cause{
 
 var missingStart = problem.Cause{
 	Kind: problem.LostRecords, Message: "has lost its first records: Iggy lacks them, although neither the topic's configs nor a Kafka request allowed their deletion",
-	Remedy: "restore Iggy's files, or stop the Iggy node that lacks them, or give the records up with topics accept-loss",
+	Remedy: "restore Iggy's files, or stop the Iggy node that lacks them, or " + problem.AcceptLostStart,
 }
 
 // undeleted has the problems of the cleaner for which the gateway holds a deletion back.

@@ -1,0 +1,54 @@
+package embedded
+
+import (
+	"context"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
+	"github.com/iggykafka/gateway/internal/health/problem"
+)
+
+// This file is what an operator sees and decides when a partition has lost its first records. Package recovery
+// finds that. The partition is still served, because no offset is used twice.
+
+var _ backend.LossRecovery = (*Store)(nil)
+
+var lostStart = problem.Cause{
+	Kind: problem.LostRecords, Message: "has lost its first records: their segment files are missing or empty, although nothing has deleted them",
+	Remedy: "stop the gateway and restore the files, or " + problem.AcceptLostStart,
+}
+
+// lostStarts returns an outage for each partition whose loss nobody has accepted.
+func lostStarts(topics []*partition.Topic) (outages []problem.Outage) {
+	for _, t := range topics {
+		for _, p := range t.Logs() {
+			if lost, _ := p.LostStart(); lost.Any() {
+				outages = append(outages, problem.Outage{Cause: lostStart, Partition: p.ID().Partition})
+			}
+		}
+	}
+	return outages
+}
+
+// PendingLoss implements backend.LossRecovery.
+func (s *Store) PendingLoss(_ context.Context, id backend.Partition) (backend.Loss, error) {
+	lost, err := onPartition(s, id, (*partition.Log).LostStart)
+	if err != nil {
+		return backend.Loss{}, err
+	}
+	return problem.LostStart(lost.From, lost.To), nil
+}
+
+// AcceptLoss implements backend.LossRecovery.
+func (s *Store) AcceptLoss(_ context.Context, id backend.Partition, principal string) (backend.Loss, error) {
+	return onPartition(s, id, func(p *partition.Log) (backend.Loss, error) {
+		lost, err := p.AcceptLostStart()
+		if lost.Any() {
+			p.ID().Logger(s.log).Warn("an operator has accepted the loss of the first records of a partition",
+				zap.Int64("first", lost.From), zap.Int64("last", lost.To-1), zap.String("principal", principal))
+		}
+		return problem.LostStart(lost.From, lost.To), err
+	})
+}

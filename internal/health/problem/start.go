@@ -1,0 +1,39 @@
+package problem
+
+import (
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// A log's start moves up when retention or a request deletes records, and also when its first files are lost.
+// A replica must follow only the former, and this list is what tells it the difference.
+
+// AcceptLostStart ends the remedy for a log that has lost its first records.
+const AcceptLostStart = "save a replica's copy of the records and give them up with topics accept-loss"
+
+// LostStart returns the loss of a log's first offsets, from one up to another. The rest of the log is served.
+func LostStart(from, to int64) backend.Loss {
+	if from >= to {
+		return backend.Loss{}
+	}
+	return backend.Loss{
+		From: from, To: to, Unreadable: true,
+		Note: fmt.Sprintf("replicas delete their copies once the loss is accepted, so save those first, "+
+			"by running consume TOPIC -p PARTITION -o :%d --json against a replica", to),
+	}
+}
+
+// StartAuditor is the capability of a backend that does not know at once why a log's start has moved.
+type StartAuditor interface {
+	// UnauditedStarts returns the partitions for which Outages may not report a lost start yet, although
+	// clients can have seen it. That may be AllPartitions. It does no I/O.
+	UnauditedStarts() []backend.Partition
+}
+
+// StartLister is the capability of a [Lister] to tell a replica which starts it must not follow.
+type StartLister interface {
+	// StartProblems returns the problems of this gateway of the kinds LostRecords and UnauditedStart. One
+	// without partitions is about all. It does not wait for the storage.
+	StartProblems() []Problem
+}
