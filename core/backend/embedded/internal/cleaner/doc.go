@@ -26,7 +26,7 @@
 //   - Compaction stops before the segment with the last stable offset. A marker stays as long as any batch
 //     of its transaction, and then for delete.retention.ms.
 //   - A record is removed only once what supersedes it is durable.
-//   - A pass writes a segment at most once, and only if it changes or is merged.
+//   - A pass writes a segment at most once, and only if it changes, is merged or has the remains of a torn write.
 //   - It needs free space only for what it keeps of one segment, and also runs on a full disk (space.go).
 //   - A crash keeps either the old segments or their replacement (replacer.go).
 package cleaner

@@ -176,7 +176,7 @@ func (rw *rewriter) rewrite(ctx context.Context, group []segment.Segment) (*segm
 	// Merging several segments counts as a change, even if no record is removed.
 	first := &change{offset: -1}
 	number := rw.judged
-	if len(group) == 1 {
+	if len(group) == 1 && !rw.hasRemains(group[0]) {
 		var err error
 		if first, err = rw.firstChange(ctx, group[0]); first == nil {
 			return &group[0], err
@@ -187,6 +187,13 @@ func (rw *rewriter) rewrite(ctx context.Context, group []segment.Segment) (*segm
 	}
 	rw.out = rw.replacer.NewReplacement(rw.p, group)
 	return rw.out, rw.replacer.Rewrite(rw.p, group, rw.out, func(to io.Writer) error { return rw.write(ctx, group, first, to) })
+}
+
+// hasRemains reports whether a segment's file goes on after its last batch. An interrupted write leaves such
+// bytes, and they can hold values that compaction is meant to erase.
+func (rw *rewriter) hasRemains(seg segment.Segment) bool {
+	info, err := rw.dir.FS.Stat(seg.Name)
+	return err == nil && info.Size() > seg.Size
 }
 
 // change is what replaces the batch at a base offset, as retain returns it.

@@ -62,12 +62,16 @@ func (s *SharedLog) restore(b *wal.Backlog) error {
 	} else if err != nil {
 		return err
 	}
+	length, err := replayTarget{s.Dir.FS, path, s.Meta}.usableLength(b, info.Size())
+	if err != nil {
+		return err
+	}
 	file, err := s.Dir.FS.OpenFile(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	if err := b.Restore(file, info.Size()); err != nil {
+	if err := b.Restore(file, length); err != nil {
 		return volume.SyncError(err) // the bytes are as uncertain as after a failed sync
 	}
 	return file.SyncData()
@@ -83,7 +87,11 @@ func Replayed(dir *volume.Dir, meta *kv.DB) (*volume.FS, error) {
 		return nil, err
 	}
 	reportLosses(dir, meta, log)
-	return log.View(func(s wal.Segment) string { return segmentPath(dir, s) }), nil
+	files := dir.FS // the caller replaces it with the view
+	path := func(s wal.Segment) string { return segmentPath(dir, s) }
+	return log.View(path, func(b *wal.Backlog, size int64) (int64, error) {
+		return replayTarget{files, path(b.Segment), meta}.usableLength(b, size)
+	}), nil
 }
 
 // loadSharedLog reads what earlier processes have left in a log. Damage is an error, except for Verify

@@ -72,6 +72,9 @@ type syncTracker struct {
 	lastCommit *wal.Commit
 	// sharedBytes counts what has gone from the last segment to the shared log since its last early sync.
 	sharedBytes int64
+	// unsharedEnd is where the last batch of the last segment ends that has not gone to the shared log. It
+	// is 0 once that is known to be durable.
+	unsharedEnd int64
 
 	mu      sync.Mutex
 	running *runningSync // the fsync in flight, or nil
@@ -86,9 +89,12 @@ type runningSync struct {
 
 func (t *syncTracker) Wrote(w Write) {
 	if w.position() == 0 {
-		t.sharedBytes = 0
+		t.sharedBytes, t.unsharedEnd = 0, 0
 	}
 	t.lastCommit = t.share(w)
+	if t.lastCommit == nil {
+		t.unsharedEnd = w.Extent.Size
+	}
 }
 
 // share adds a batch to the shared log, whose commit will show it. It returns that commit, or nil if
@@ -102,8 +108,22 @@ func (t *syncTracker) share(w Write) *wal.Commit {
 	if shared.syncEarly(t.log, w.File, t.sharedBytes) {
 		t.sharedBytes = 0
 	}
+	t.markUnsynced(w.File)
 	entry := wal.Entry{Segment: inSharedLog(t.log, w.File), Position: w.position(), Data: w.Batch}
 	return shared.log.Append(entry, func() { t.log.Show(w.File, w.position(), w.Extent) })
+}
+
+// markUnsynced tells the shared log if the next entry follows a batch that still waits for its own sync.
+func (t *syncTracker) markUnsynced(f *segment.File) {
+	if t.unsharedEnd == 0 {
+		return
+	}
+	status, _ := t.log.Status() // the waiter reports a failure
+	if status.Last.VisibleSize >= t.unsharedEnd {
+		t.unsharedEnd = 0
+		return
+	}
+	t.mode.shared.log.Mark(inSharedLog(t.log, f), status.Last.VisibleSize)
 }
 
 func (t *syncTracker) Pending() Waiter {

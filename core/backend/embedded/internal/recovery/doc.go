@@ -19,8 +19,8 @@
 //     failed, recovery writes the batches above the durable offset again
 //     (writeback.go), before any sync can vouch for them.
 //   - A file that holds records is overwritten only with the same bytes. After a torn
-//     write, the segment is sealed at its last valid batch. One without any is renamed
-//     to *.torn.
+//     write, the segment is sealed at its last valid batch. One without any is moved
+//     to the directory quarantine/ (torn.go).
 //   - The offsets of a missing segment are skipped, and not reused. If they were the log's
 //     first, the loss is stored with the new start (start.go).
 //   - Before recovery cuts intact batches off a segment, it saves a copy of the
@@ -62,6 +62,8 @@
 //     committed offset (commits.go) that covers those records then shows the loss.
 //   - In a segment that is rescanned after a power failure, or in a live copy, a damaged
 //     batch above the durable offset counts as lost pages if it has a sector of zeros.
+//   - With storage.sync, so does a large batch that was not yet synced when the segment's last small one
+//     was written, if that is still only in the shared log. The replay then drops the small ones behind it.
 //
 // # Why not truncate at the first invalid batch?
 //

@@ -51,6 +51,8 @@ type Loader struct {
 	unrecovered bool
 	// worthRereading is set if a partition could not be read because of an error that may pass.
 	worthRereading bool
+	// withTornFiles are the partitions that have something for quarantineTorn.
+	withTornFiles []*storedPartition
 }
 
 // WorthRereading reports, after LoadAll, whether a partition is offline because of an error that may pass.
@@ -92,14 +94,15 @@ func (l *Loader) LoadAll(ctx context.Context) error {
 		return l.Dir.Unreadable(err)
 	}
 	// Mark the shared log before its first entry, so that a copy of the running store has the mark too.
-	sharedLog := l.Shared.InUse()
-	if l.unrecovered {
-		return l.Meta.SaveProcess(schema.Process{FinishedKeys: true, Witnesses: true}, sharedLog)
+	process := schema.Process{FinishedKeys: true, Witnesses: true}
+	if !l.unrecovered {
+		process.Boot = l.BootID()
 	}
-	if err := l.Meta.SaveProcess(schema.Process{Boot: l.BootID(), FinishedKeys: true, Witnesses: true}, sharedLog); err != nil {
+	if err := l.Meta.SaveProcess(process, l.Shared.InUse()); err != nil {
 		return err
 	}
-	if l.Meta.Failure() == nil && l.Dir.Health.SyncErr() == nil {
+	l.quarantineTorn() // that commit has made the checkpoints durable
+	if !l.unrecovered && l.Meta.Failure() == nil && l.Dir.Health.SyncErr() == nil {
 		l.Dir.Health.TrustCache()
 	}
 	return nil
@@ -182,13 +185,17 @@ func (l *Loader) listFiles(storedFor func(backend.Partition) *storedPartition) e
 			return err
 		}
 		for _, name := range names {
-			index, base, generation, ok := segment.ParseFileName(name)
+			segmentName, torn := beforeTearing(name)
+			index, base, generation, ok := segment.ParseFileName(segmentName)
 			if !ok {
 				continue
 			}
-			if stored := storedFor(backend.Partition{Topic: id, Index: index}); stored != nil {
+			switch stored := storedFor(backend.Partition{Topic: id, Index: index}); {
+			case stored != nil && torn:
+				stored.torn = append(stored.torn, l.Dir.FS.PathJoin(t.Dir, name))
+			case stored != nil:
 				stored.present = append(stored.present, schema.SegmentID{Base: base, Generation: generation})
-			} else {
+			case !torn:
 				l.Dir.ReportStray(l.Dir.FS.PathJoin(t.Dir, name), "ignoring a segment file that belongs to no partition")
 			}
 		}
@@ -231,6 +238,9 @@ func (l *Loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 		if err := stored.p.Err(); err != nil {
 			l.unrecovered = l.unrecovered || !sameBoot || syncFailed
 			l.worthRereading = l.worthRereading || !errors.Is(err, fs.ErrPermission) && !errors.Is(err, fs.ErrNotExist)
+		}
+		if len(stored.torn) > 0 {
+			l.withTornFiles = append(l.withTornFiles, stored)
 		}
 		if stored.p.Dirty() { // it differs from its last checkpoint
 			changed = append(changed, stored.p)

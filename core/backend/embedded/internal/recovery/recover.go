@@ -206,12 +206,6 @@ func (r *recovery) mayBePiece(base, of int64) bool {
 	return unknown && r.generations[base] == r.generations[of]+1
 }
 
-// wasSetAside reports whether an earlier recovery has found no record in the active segment and renamed its
-// file, but has ended before it saved a checkpoint.
-func (r *recovery) wasSetAside(base int64) bool {
-	return base == r.state.Active && r.state.Size == 0 && r.Dir.FS.Exists(r.path(base)+tornSuffix)
-}
-
 // loadSegment fills in g from the metadata, where that is trusted, and scans the
 // rest of the file. nextBase is the base offset of the next segment, or
 // math.MaxInt64.
@@ -252,11 +246,8 @@ func (r *recovery) loadSegment(g *segment.Segment, length, nextBase int64) error
 	return nil
 }
 
-// tornSuffix is added to the name of a file that has bytes, but no record.
-const tornSuffix = ".torn"
-
 // discard removes a file without records from the log. An empty file is deleted. Any other file is
-// kept, but renamed, because the next segment may need its name.
+// kept, but renamed (torn.go).
 func (r *recovery) discard(g *segment.Segment, length int64) (err error) {
 	r.changed = true
 	switch {
@@ -265,7 +256,9 @@ func (r *recovery) discard(g *segment.Segment, length int64) (err error) {
 	case length == 0:
 		err = r.Dir.FS.Remove(g.Name)
 	default:
-		err = r.Dir.FS.Rename(g.Name, r.Dir.FS.UnusedName(g.Name+tornSuffix))
+		name := r.Dir.FS.UnusedName(g.Name + tornSuffix)
+		r.torn = append(r.torn, name)
+		err = r.Dir.FS.Rename(g.Name, name)
 	}
 	return errors.Join(err, r.Dir.FS.SyncDir(r.p.Topic.Dir))
 }

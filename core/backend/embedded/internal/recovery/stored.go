@@ -29,6 +29,7 @@ type storedPartition struct {
 	txns        *schema.TxnCheckpoint // nil if the log has never had a transactional batch
 
 	present  []schema.SegmentID        // the files in the directory
+	torn     []string                  // the paths of its torn files there
 	obsolete map[schema.SegmentID]bool // files that are marked for deletion
 	// chosenBases has the base offsets of the files that chooseFiles has selected, in order.
 	// substitute is true for a base offset whose file is a fallback, because the file that the

@@ -171,3 +171,20 @@ func (s *Scanner) HasZeroSector(bad *Damage) (bool, error) {
 	}
 	return false, nil
 }
+
+// HasLostPages reports whether the batches of a file from one position up to another are not intact, and look like a lost write.
+func HasLostPages(in io.ReaderAt, from, to int64) (bool, error) {
+	s := &Scanner{BatchReader: NewBatchReader(in, to)}
+	defer s.Release()
+	for pos := from; pos < to; {
+		b, err := s.Batch(pos)
+		if IsInvalidBatch(err) {
+			return s.HasZeroSector(&Damage{From: pos, To: to})
+		}
+		if err != nil {
+			return false, err
+		}
+		pos += int64(len(b.Bytes))
+	}
+	return false, nil
+}

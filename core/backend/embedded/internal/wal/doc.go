@@ -34,6 +34,8 @@
 //	group: salt (8 bytes), length of the entries (4), their CRC-32C (4), entries
 //	entry: topic ID (16), partition (4), the segment's base offset (8), position (8), length (4), bytes
 //
+// An entry without bytes is a mark (marks.go).
+//
 // A group is begun only after the one before it is synced. So an invalid group is damage if the salt
 // occurs after it. The salt is random, so that neither a record's value nor the blocks of an earlier
 // file can pass for a group. A last group may have been interrupted by a crash, and is judged by its

@@ -52,6 +52,9 @@ func (l *Log) backlogs(files []*file) map[Segment]*Backlog {
 func (b *Backlog) entries(length int64, use func(Entry) error) error {
 	for _, f := range b.files {
 		err := f.each(b.Segment, func(e Entry) error {
+			if len(e.Data) == 0 { // a mark
+				return nil
+			}
 			if e.Position <= length || b.damaged {
 				length = max(length, e.end())
 				return use(e)

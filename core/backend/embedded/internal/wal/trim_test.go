@@ -243,7 +243,7 @@ func TestViewShowsWhatAReplayWouldLeave(t *testing.T) {
 	for _, path := range paths {
 		disktest.CreateWith(t, disk, path, "abc")
 	}
-	view := load(t, disk).View(func(s Segment) string { return paths[s.Base] })
+	view := load(t, disk).View(func(s Segment) string { return paths[s.Base] }, wholeFile)
 
 	names, err := view.List("/")
 	require.NoError(t, err)

@@ -11,9 +11,10 @@ import (
 )
 
 // View returns the file system as a replay of the loaded files would leave it, for a reader that must
-// change nothing. Only List, Stat, Open and ReadAt show the difference. path names a segment's file.
-func (l *Log) View(path func(Segment) string) *volume.FS {
-	v := &view{FS: l.fs.Unwrap(), dir: l.dir, backlogs: map[string]*Backlog{}}
+// change nothing. Only List, Stat, Open and ReadAt show the difference. path names a segment's file, and
+// usable returns the length that Restore would get for a file of a size.
+func (l *Log) View(path func(Segment) string, usable func(b *Backlog, size int64) (int64, error)) *volume.FS {
+	v := &view{FS: l.fs.Unwrap(), dir: l.dir, usable: usable, backlogs: map[string]*Backlog{}}
 	for segment, backlog := range l.backlogs(l.files) {
 		v.backlogs[path(segment)] = backlog
 	}
@@ -23,6 +24,7 @@ func (l *Log) View(path func(Segment) string) *volume.FS {
 type view struct {
 	vfs.FS
 	dir      string
+	usable   func(b *Backlog, size int64) (int64, error)
 	backlogs map[string]*Backlog
 }
 
@@ -61,7 +63,11 @@ func (v *view) replayed(name string) (info replayedInfo, err error) {
 	if err != nil {
 		return info, err
 	}
-	err = v.backlogs[name].entries(info.FileInfo.Size(), func(e Entry) error {
+	length, err := v.usable(v.backlogs[name], info.FileInfo.Size())
+	if err != nil {
+		return info, err
+	}
+	err = v.backlogs[name].entries(length, func(e Entry) error {
 		e.Data = slices.Clone(e.Data)
 		info.entries = append(info.entries, e)
 		return nil

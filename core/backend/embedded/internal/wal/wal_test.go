@@ -117,6 +117,8 @@ func TestLargeBacklogIsWrittenAndKeptInSeveralGroups(t *testing.T) {
 	require.EqualValues(t, 4*groupHeaderSize+5*entryHeaderSize+len(want), log.size, "three groups with entries, and an empty one")
 }
 
+func wholeFile(_ *Backlog, size int64) (int64, error) { return size, nil }
+
 func TestViewAgreesWithRestore(t *testing.T) {
 	files := volume.NewMemoryFS()
 	log := newLog(files, 1000)
@@ -131,7 +133,7 @@ func TestViewAgreesWithRestore(t *testing.T) {
 	log = newLog(files, 1000)
 	_, err = log.Load()
 	require.NoError(t, err)
-	in, err := log.View(func(Segment) string { return "/segment" }).Open("/segment")
+	in, err := log.View(func(Segment) string { return "/segment" }, wholeFile).Open("/segment")
 	require.NoError(t, err)
 	const want = "aBCdEFG"
 	for from := range len(want) + 1 {
