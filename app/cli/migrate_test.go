@@ -38,7 +38,8 @@ func TestMigrate(t *testing.T) {
 
 	for _, step := range []struct{ line, input, out, err string }{
 		{line: "plan", out: "--offsets same keeps them"},
-		{line: "plan --offsets translated", out: "billing  copy    1           3\n\nA run would copy up to 6 records"},
+		{line: "plan --offsets translated", out: "billing  copy    1           3\n\nwarning: offsets: they will differ"},
+		{line: "plan --offsets translated", out: "A run would copy up to 6 records"},
 		{line: "status --observe 0 --check", out: "orders  no    not started  0       6", err: "not safe"},
 		{line: "status --observe 0 --ready-for consumers", err: "not ready for consumers: the group billing"},
 		{line: "verify", err: "no migration has been started"},

@@ -62,7 +62,7 @@ func TestKafkaStreams(t *testing.T) {
 		}
 		require.Equal(t, []string{"expired-totals-changelog", "group counter", "group global-only"}, subjects)
 	}
-	advised(p.plan().Findings)
+	advised(p.planBeyondOffsets())
 	p.run()
 	advised(p.status().Findings)
 	require.Equal(t, []string{"finish"}, p.ready())

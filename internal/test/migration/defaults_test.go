@@ -23,7 +23,7 @@ func TestPlanNamesDefaultsAndFinishRepeatsThoseThatDelete(t *testing.T) {
 	const command, key = "kafka-gateway cluster alter --set log.retention.ms=-1", "transactions.max_timeout: 3600000ms"
 	p := ordersBetween(t, start(t, gatewaytest.Config(func(c *app.Config) { c.Transactions.MaxTimeout = time.Hour })), start(t))
 	keepForever(t, p.source)
-	planned := p.plan().Findings
+	planned := p.planBeyondOffsets()
 	require.Len(t, planned, 2)
 	require.Contains(t, planned[0].Message, command)
 	require.Contains(t, planned[1].Message, key)
@@ -31,7 +31,7 @@ func TestPlanNamesDefaultsAndFinishRepeatsThoseThatDelete(t *testing.T) {
 	p.run()
 	require.Equal(t, planned[:1], p.mustFinish().Findings)
 	keepForever(t, p.target)
-	require.Equal(t, planned[1:], p.plan().Findings)
+	require.Equal(t, planned[1:], p.planBeyondOffsets())
 	require.Empty(t, p.mustFinish().Findings)
 }
 

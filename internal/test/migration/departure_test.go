@@ -14,7 +14,6 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
 	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
 	sides "github.com/iggykafka/gateway/internal/replication/migrate/pair"
@@ -81,7 +80,7 @@ func afterDeparture(t *testing.T) (*sides.Pair, cluster.Metadata) {
 
 func TestProfileAfterABrokerHasLeft(t *testing.T) {
 	p, before := afterDeparture(t)
-	profile, err := provision.Target{Pair: p}.Profile(t.Context(), before, new(assess.Findings))
+	profile, err := provision.Target{Pair: p}.Profile(t.Context(), before)
 	require.NoError(t, err)
 	require.True(t, profile.Gateway)
 	require.Positive(t, profile.FreeBytes)

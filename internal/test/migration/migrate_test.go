@@ -325,7 +325,7 @@ func TestOversizedRecord(t *testing.T) {
 	require.NoError(t, p.source.NewClient(t, kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(t.Context(), records...).FirstErr())
 	require.Equal(t, "error: videos/0: 1 records exceed the target's limit of 2096128 bytes, the first at offset 1\n"+
 		"warning: broker configs: socket.request.max.bytes is 104857600 on the source and 2097152 on the target; configure the target with max_frame_size: 104857600\n"+
-		"warning: videos: stored, but without effect on the target: preallocate", text(p.plan().Findings))
+		"warning: videos: stored, but without effect on the target: preallocate", text(p.planBeyondOffsets()))
 	require.Contains(t, p.fail(), "source: the record at offset 1 takes")
 	require.Len(t, p.target.Read(t, "videos")[0], 1)
 	status := p.status().Topics[0]

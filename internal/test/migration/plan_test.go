@@ -3,11 +3,16 @@ package migration
 import (
 	"bytes"
 	"context"
+	"errors"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
@@ -63,6 +68,105 @@ func TestPlanPredictsTheRefusalOfAFilter(t *testing.T) {
 		require.Equal(t, []string{"blocked", other}, []string{plan.Topics[0].Action, plan.Topics[1].Action})
 		require.Contains(t, p.fail(), "mirror.exempt_plugins")
 	}
+}
+
+// planBeyondOffsets returns the plan's findings without the warning that all translated offsets get.
+func (p *pair) planBeyondOffsets() []migrate.Finding {
+	return slices.DeleteFunc(p.plan().Findings, func(f migrate.Finding) bool { return f.Subject == "offsets" })
+}
+
+func TestPlanWarnsOfOffsetsOutsideKafka(t *testing.T) {
+	p := orders(t)
+	p.source.Create(t, "control-iceberg", 1)
+	require.Regexp(t, "warning: control-iceberg: .*Iceberg sink.*\nwarning: offsets: .*outside Kafka will break", text(p.plan().Findings))
+	p.same()
+	require.NotRegexp(t, "Iceberg|outside Kafka", text(p.plan().Findings))
+}
+
+// configureGroup gives a group of the source a config.
+func (p *pair) configureGroup(group, name, value string) {
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+	}}}
+	resp, err := req.RequestWith(p.t.Context(), p.source.Client)
+	require.NoError(p.t, err)
+	require.Zero(p.t, resp.Resources[0].ErrorCode)
+}
+
+// refusingGroupConfigs is a target that takes no config of a group, as if its value were out of range.
+func refusingGroupConfigs(ctx context.Context, _ handler.Call, req *kmsg.IncrementalAlterConfigsRequest,
+	next plugin.Next[*kmsg.IncrementalAlterConfigsResponse],
+) (*kmsg.IncrementalAlterConfigsResponse, error) {
+	if req.Resources[0].ResourceType != kmsg.ConfigResourceTypeGroupConfig {
+		return next(ctx)
+	}
+	refusal := kmsg.IncrementalAlterConfigsResponseResource{ErrorCode: kerr.InvalidConfig.Code, ErrorMessage: new("out of range")}
+	return &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{refusal}}, nil
+}
+
+func TestPlanNamesWhatTheTargetWillRefuse(t *testing.T) {
+	t.Parallel()
+	shareGroup := func(p *pair) {
+		_, err := p.source.Admin.AlterShareGroupOffsets(p.t.Context(), "workers", kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
+		require.NoError(p.t, err)
+		p.configureGroup("workers", "share.auto.offset.reset", "earliest")
+	}
+	for name, c := range map[string]struct {
+		target    gatewaytest.Option
+		prepare   func(*pair)
+		plan, run string
+	}{
+		"the configs of a share group": {
+			plugin.New("strict", plugin.Around(refusingGroupConfigs)), shareGroup,
+			`error: group workers: .*its configs \(share.auto.offset.reset=earliest\) are refused: .*out of range`, "error: group workers: .*out of range",
+		},
+		"the metadata of a commit": {
+			gatewaytest.Config(func(c *app.Config) { c.Offsets.MetadataMax = 3 }),
+			func(p *pair) {
+				for group, metadata := range map[string]string{"billing": "long", "fits": "äöü"} {
+					committed, err := p.source.Admin.CommitOffsets(p.t.Context(), group, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1, Metadata: metadata}}})
+					require.NoError(p.t, errors.Join(err, committed.Error()))
+				}
+			},
+			"error: group billing: .*has 4 characters, and the target's offset.metadata.max.bytes is 3", "error: group billing: .*OFFSET_METADATA_TOO_LARGE",
+		},
+		"more partitions": {
+			gatewaytest.Config(func(c *app.Config) { c.Topics.MaxNewPartitions = 2 }),
+			func(p *pair) {
+				p.source.Create(p.t, "wide", 5)
+				p.target.Create(p.t, "wide", 1)
+			},
+			"error: wide: .*partitions cannot be added", "error: wide: partitions cannot be added",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := ordersBetween(t, start(t), start(t, c.target))
+			c.prepare(p)
+			plan := text(p.plan().Findings)
+			require.Regexp(t, c.plan, plan)
+			require.Equal(t, 1, strings.Count(plan, "error: "), plan)
+			require.Regexp(t, c.run, p.fail())
+		})
+	}
+	t.Run("nothing", func(t *testing.T) {
+		p := orders(t)
+		shareGroup(p)
+		p.source.Commit(t, "billing", "orders", 0, 1)
+		p.configureGroup("billing", "consumer.session.timeout.ms", "50000")
+		for range 2 {
+			plan := p.plan()
+			require.False(t, migrate.HasErrors(plan.Findings), text(plan.Findings))
+			require.Contains(t, text(plan.Findings), "group billing: run does not copy its configs, so set them on the target: consumer.session.timeout.ms=50000")
+			p.run()
+		}
+	})
+	t.Run("the state topic", func(t *testing.T) {
+		p := orders(t)
+		p.options.StateTopic = "not a name"
+		require.Contains(t, text(p.plan().Findings), "error: not a name: the state topic cannot be created")
+	})
 }
 
 func TestPlanEstimatesTheSizeOnTheTarget(t *testing.T) {

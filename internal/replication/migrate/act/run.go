@@ -79,9 +79,13 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 
 // start is Start for a pair that is open. It does not wait for the source.
 func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection) (err error) {
-	r.Profile, err = r.Target.Profile(ctx, target, &r.Findings)
+	r.Profile, err = r.Target.Profile(ctx, target)
 	if err != nil {
 		return err
+	}
+	if r.pair.Options.Offsets == "" && !r.pair.State().Started() { // nobody has chosen the mode
+		r.Findings.Add(assess.Warning, assess.OffsetsSubject, "they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
+			"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
 	}
 	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
 	if err != nil {

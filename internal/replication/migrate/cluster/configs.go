@@ -135,7 +135,25 @@ func (c *Cluster) DescribeTopic(ctx context.Context, name string) (d Description
 
 // AlterConfigs changes the configs of a group, or those of the cluster.
 func (c *Cluster) AlterConfigs(ctx context.Context, resource kmsg.IncrementalAlterConfigsRequestResource) error {
-	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+	return c.alterConfigs(ctx, resource, false)
+}
+
+// ValidateConfigs returns the error that AlterConfigs would, and changes nothing.
+func (c *Cluster) ValidateConfigs(ctx context.Context, resource kmsg.IncrementalAlterConfigsRequestResource) error {
+	return c.alterConfigs(ctx, resource, true)
+}
+
+// Setting returns the change that sets the configs on a topic or group.
+func (c Configs) Setting(kind kmsg.ConfigResourceType, name string) kmsg.IncrementalAlterConfigsRequestResource {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	for _, config := range slices.Sorted(maps.Keys(c)) {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config, Value: new(c[config])})
+	}
+	return resource
+}
+
+func (c *Cluster) alterConfigs(ctx context.Context, resource kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: validateOnly}
 	resp, err := req.RequestWith(ctx, c.Client)
 	if err != nil || len(resp.Resources) == 0 {
 		return err

@@ -1,6 +1,6 @@
 // Package plan predicts what a run would copy, what it would take, and what would not fit.
 //
-// A plan changes neither side: it only validates topics, quotas and imports. Its findings are those of
+// A plan changes neither side: it only validates topics, configs, quotas and imports. Its findings are those of
 // the verdict on the present copy, and its predictions.
 package plan
 
@@ -84,7 +84,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	if p.snapshot, err = p.observer.Survey(ctx, p.GivenScope()); err != nil {
 		return nil, err
 	}
-	if p.profile, err = (provision.Target{Pair: sides}).Profile(ctx, p.snapshot.Target, &p.findings); err != nil {
+	if p.profile, err = (provision.Target{Pair: sides}).Profile(ctx, p.snapshot.Target); err != nil {
 		return nil, err
 	}
 	if p.catalog, err = topicconfig.NewCatalog(nil); err != nil {
@@ -94,7 +94,8 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	p.findings.Put(p.verdict.Findings...)
 	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets(), LeftOut: p.verdict.LeftOut}
 	for _, step := range []func(context.Context, *Plan) error{
-		p.topicPermissions, p.pluginRefusals, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users, p.brokers,
+		p.topicPermissions, p.pluginRefusals, p.stateRefusal, p.topics, p.applications, p.groups, p.groupRefusals, p.groupConfigs,
+		p.access, p.clusterPermissions, p.users, p.brokers,
 	} {
 		if err := step(ctx, plan); err != nil {
 			return nil, err
@@ -182,13 +183,8 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 		return err
 	}
 	planned.Configs = c.Final
-	if !t.Target.Present() {
-		if err := p.Target.Retry(ctx, func() error {
-			_, err := p.profile.Validate(ctx, t.Name, planned.Partitions, c.Copying)
-			return err
-		}); err != nil {
-			return err
-		}
+	if err := p.Target.Retry(ctx, func() error { return p.topicRefusal(ctx, t, c.Copying) }); err != nil {
+		return err
 	}
 	if planned.Format, err = p.formatOf(ctx, t); err != nil {
 		return err
@@ -269,6 +265,7 @@ func (p *planner) applications(context.Context, *Plan) error {
 	}
 	assess.ReportRegistry(p.snapshot, &p.findings)
 	assess.ReportStreams(p.snapshot, &p.findings)
+	assess.ReportOwnOffsets(p.snapshot, &p.findings)
 	return nil
 }
 

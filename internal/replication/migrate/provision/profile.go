@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
 	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
@@ -33,8 +32,8 @@ type Profile struct {
 	refusals    map[[2]string]error // by name and value; nil if accepted
 }
 
-// Profile returns an error if the target cannot keep offsets that it must keep. It warns if nobody has chosen the mode.
-func (t Target) Profile(ctx context.Context, target cluster.Metadata, f *assess.Findings) (*Profile, error) {
+// Profile returns an error if the target cannot keep offsets that it must keep.
+func (t Target) Profile(ctx context.Context, target cluster.Metadata) (*Profile, error) {
 	o := t.Pair.Options
 	p := &Profile{
 		Brokers: len(target.Brokers), RequestLimit: 100 << 20, Defaults: cluster.Configs{},
@@ -45,10 +44,6 @@ func (t Target) Profile(ctx context.Context, target cluster.Metadata, f *assess.
 		if cluster.Fatal(ctx, err) {
 			return nil, err
 		}
-	}
-	if o.Offsets == "" && !t.Pair.State().Started() {
-		f.Add(assess.Warning, "offsets", "they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
-			"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
 	}
 	if !t.Pair.Same() {
 		return p, nil

@@ -92,19 +92,24 @@ func (t Target) AwaitTopics(ctx context.Context, partitions map[string]int) (tar
 	return target, err
 }
 
-// CreateState creates the state topic if it is missing, and reads it.
-func (t Target) CreateState(ctx context.Context) error {
-	if t.Pair.Log != nil {
-		return nil
-	}
-	name := t.Pair.Options.StateTopic
+// StateConfigs returns the configs of the state topic.
+func (t Target) StateConfigs() cluster.Configs {
 	c := cluster.Configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 	if t.Pair.Same() {
 		// A snapshot is one record, and the space before it is freed in whole segments.
 		c[MaxMessageBytes], c["segment.bytes"] = held[MaxMessageBytes], strconv.Itoa(128<<20)
 		c["flush.messages"] = "1" // promote needs the state after a power failure of both sides
 	}
-	if _, err := t.CreateTopic(ctx, name, 1, c); err != nil {
+	return c
+}
+
+// CreateState creates the state topic if it is missing, and reads it.
+func (t Target) CreateState(ctx context.Context) error {
+	if t.Pair.Log != nil {
+		return nil
+	}
+	name := t.Pair.Options.StateTopic
+	if _, err := t.CreateTopic(ctx, name, 1, t.StateConfigs()); err != nil {
 		return fmt.Errorf("creating the state topic %s: %w", name, err)
 	}
 	target, err := t.AwaitTopics(ctx, map[string]int{name: 1})

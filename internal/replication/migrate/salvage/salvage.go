@@ -162,7 +162,7 @@ func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *obse
 		err = errors.New("the replica has not been promoted")
 	}
 	if err == nil && s.profile == nil {
-		s.profile, err = target.Profile(ctx, snapshot.Target, &s.findings)
+		s.profile, err = target.Profile(ctx, snapshot.Target)
 	}
 	var configs provision.TopicConfigs
 	if err == nil {

@@ -35,11 +35,7 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 // copyShareGroup sets a share group's configs and start offsets. The target refuses the offsets while it has members.
 func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
 	if len(g.Share.Missing) > 0 {
-		resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Name}
-		for name, value := range g.Share.Missing.Pointers() {
-			resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value})
-		}
-		if err := target.AlterConfigs(ctx, resource); err != nil {
+		if err := target.AlterConfigs(ctx, g.Share.Missing.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {
 			return cluster.Needing(err, "ALTER_CONFIGS on the group")
 		}
 	}
