@@ -84,6 +84,9 @@ func (s *scene) requireOnlyCopyIsKept() {
 		require.Contains(t, out, "has lost its first records", command)
 	}
 
+	plan, _ := s.run(t.Context(), "migrate plan"+s.sides())
+	require.Regexp(t, "orders +resume", plan)
+
 	warning := strings.Join(strings.Fields(s.must(s.source, "topics accept-loss orders -p 0")), " ")
 	require.Contains(t, warning, "replicas delete their copies")
 	require.Contains(t, warning, "consume TOPIC -p PARTITION -o :2 --json")

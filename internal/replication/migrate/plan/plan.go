@@ -150,7 +150,9 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 }
 
 // blocks reports whether a problem keeps a run from copying a topic.
-func blocks(p assess.Problem) bool { return p.Severity == assess.Error && p.Kind != assess.Stale }
+func blocks(p assess.Problem) bool {
+	return p.Severity == assess.Error && p.Kind != assess.Stale && p.Kind != assess.Kept
+}
 
 // formatNotes say what differs on Iggy, for each iggy.format.
 var formatNotes = map[string]string{
