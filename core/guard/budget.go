@@ -135,7 +135,8 @@ func (l *Lease) releaseEarly(n int64) {
 
 // Reserve charges n more bytes to the lease. It fails with ErrBudget after the
 // budget's wait time, or with the context's error when ctx ends. Earlier
-// reservations stay held.
+// reservations stay held. A Produce request with acks=0 waits longer, and
+// also if ctx has ended.
 func (l *Lease) Reserve(ctx context.Context, n int64) error {
 	b := l.budget
 	if b != nil && n > 0 {

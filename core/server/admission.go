@@ -31,8 +31,9 @@ import (
 // Besides, a request waits for its connection's quota, and for the earlier requests of that connection (overlap.go),
 // which have the same limits. No wait counts towards read_timeout.
 //
-// All three queues have the order of package fair: small requests pass large ones, but only a bounded number of
-// bytes passes any request. One that gives up in a queue has left it, and nothing that was waiting there is stored.
+// The queues for the share, for those steps and for the embedded store have the order of package fair: small requests
+// pass large ones, but only a bounded number of bytes passes any request. One that gives up in a queue has left it,
+// and nothing that was waiting there is stored.
 //
 // A request with acks=0 has one grace period of noAcksWait (package grace), which extends whichever of these waits
 // runs out. A shutdown closes the connections whose requests have not arrived, and ends the grace periods of the
