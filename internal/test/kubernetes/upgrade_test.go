@@ -12,15 +12,13 @@ import (
 
 func TestUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	t.Run("latest", func(t *testing.T) { upgradeAndRollBack(t, releasetest.Latest, setting(t, "RELEASE_IMAGE"), "") })
-	// That chart had other Services, so its users' certificates have only the names that it advertised.
-	t.Run("0.8.0", func(t *testing.T) {
-		upgradeAndRollBack(t, releasetest.V080, setting(t, "0_8_0_IMAGE"), "kafka {,kafka-0.,kafka-1.}kafka.$domain")
-	})
+	t.Run("latest", func(t *testing.T) { upgradeAndRollBack(t, releasetest.Latest, setting(t, "RELEASE_IMAGE")) })
+	t.Run("0.8.0", func(t *testing.T) { upgradeAndRollBack(t, releasetest.V080, setting(t, "0_8_0_IMAGE")) })
 }
 
-// upgradeAndRollBack begins with the chart of a commit. names are those of the certificate, or empty for the manual's.
-func upgradeAndRollBack(t *testing.T, commit, image, names string) {
+// upgradeAndRollBack begins with the chart of a commit. The certificate has only the names that a chart advertises
+// without scaleOut.stableNames, which that of 0.8.0 lacks.
+func upgradeAndRollBack(t *testing.T, commit, image string) {
 	t.Parallel()
 	const (
 		tls      = " -f deploy/production/secure-values.yaml"
@@ -41,10 +39,8 @@ func upgradeAndRollBack(t *testing.T, commit, image, names string) {
 			o := newOperator(t)
 			o.run("cp -R '" + releasetest.Source(t, commit, "deploy") + "/deploy' released")
 			o.lowerRequests("released")
-			if names != "" {
-				o.run("rm kafka/tls.crt; deploy/production/credentials.sh --names " + names)
-				o.follow("secret kafka-tls")
-			}
+			o.run("rm kafka/tls.crt; deploy/production/credentials.sh --names kafka {,kafka-0.,kafka-1.}kafka.$domain")
+			o.follow("secret kafka-tls")
 			if name != "embedded" {
 				o.startIggy()
 				o.run("secret iggy --from-file=token=iggy.token; secret gateways --from-file=secret=gateways.secret")
@@ -55,7 +51,6 @@ func upgradeAndRollBack(t *testing.T, commit, image, names string) {
 				o.run("helm upgrade kafka released/helm/kafka-gateway --wait --reuse-values --set embedded.createStore=false")
 			}
 			o.startClient()
-			o.await(client + "cluster health" + mode.connection) // a ready pod's name may not be in DNS yet
 			o.run(client + "topics create orders" + mode.connection)
 			serves := func(image string) {
 				o.awaitPods(mode.pods)
