@@ -16,59 +16,60 @@ func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted 
 	if err != nil {
 		return nil, err
 	}
+	fixed, err := c.candidate(s.withFixedLineEnds())
+	if err != nil {
+		return nil, err
+	}
 	slices.Reverse(versions)
-	return c.lookupAmong(ctx, s, versions)
+	return c.lookupAmong(ctx, s, fixed, versions)
 }
 
-// Superseded returns the version that a look-up of the schema finds, if the subject's latest version
-// does not match the schema too. Otherwise it returns nil.
+// superseded returns the version that a look-up of the schema finds, if the subject's latest version
+// does not match the schema too. Otherwise it returns nil. Its arguments are those of lookupAmong.
 //
 // Such a registration comes from an application that was built before the latest version, and whose
 // library prints the schema in its own way. As a new version, it would take the subject backwards:
 // serializers that use the latest version would drop the newer fields, and later changes would be
 // checked against a schema without them.
-func (c *Catalog) Superseded(ctx context.Context, subject string, r Registration) *Version {
-	versions := slices.Collect(newestFirst(c.versionsOf(subject, false)))
-	if r.IsImport() || len(versions) < 2 {
+func (c *Catalog) superseded(ctx context.Context, s Schema, fixed candidate, versions []*Version) *Version {
+	if len(versions) < 2 {
 		return nil
 	}
-	found, _ := c.lookupAmong(ctx, r.Schema, versions) // Register reports the errors
+	found, _ := c.lookupAmong(ctx, s, fixed, versions) // Register reports the errors
 	if found == nil || found == versions[0] {
 		return nil
 	}
-	if latest, _ := c.lookupAmong(ctx, r.Schema, versions[:1]); latest != nil || ctx.Err() != nil {
+	if latest, _ := c.lookupAmong(ctx, s, fixed, versions[:1]); latest != nil || ctx.Err() != nil {
 		return nil
 	}
 	return found
 }
 
-// lookupAmong is Lookup for some versions, which have the newest first.
-func (c *Catalog) lookupAmong(ctx context.Context, s Schema, versions []*Version) (*Version, error) {
-	fixed := s.withFixedLineEnds()
+// lookupAmong is Lookup for some versions, which have the newest first. fixed is s with its line ends
+// fixed. The steps of a request share it, so that they parse the schema only once.
+func (c *Catalog) lookupAmong(ctx context.Context, s Schema, fixed candidate, versions []*Version) (*Version, error) {
 	v, err := c.search(ctx, fixed, versions)
 	if fixed.Text == s.Text || v != nil && v.variant {
 		return v, err
 	}
 	// A text that was stored with such line ends keeps its ID, until it is registered again.
 	unfixed := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
-	if old, _ := c.search(ctx, s, unfixed); old != nil {
-		return old, nil
+	if asSent, err := c.candidate(s); err == nil {
+		if old, _ := c.search(ctx, asSent, unfixed); old != nil {
+			return old, nil
+		}
 	}
 	return v, cmp.Or(ctx.Err(), err)
 }
 
 // search widens the match until it finds one of some versions, which have the newest first.
-func (c *Catalog) search(ctx context.Context, s Schema, versions []*Version) (*Version, error) {
-	wanted, err := c.candidate(s)
-	if err != nil {
-		return nil, err
-	}
+func (c *Catalog) search(ctx context.Context, wanted candidate, versions []*Version) (*Version, error) {
 	v, err := c.find(ctx, wanted, slices.Values(versions))
 	switch {
 	case v != nil || ctx.Err() != nil:
-	case len(s.References) > 0:
+	case len(wanted.References) > 0:
 		v, err = c.findWithAlikeReferences(ctx, wanted, versions)
-	case err == nil && s.Type == sr.TypeAvro:
+	case err == nil && wanted.Type == sr.TypeAvro:
 		v, err = c.findOrigin(ctx, wanted, versions)
 	}
 	if v != nil {

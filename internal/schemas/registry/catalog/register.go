@@ -42,29 +42,43 @@ func (r Registration) schema() Schema {
 	return r.withFixedLineEnds()
 }
 
-// Registered returns the version that makes a registration unnecessary, because it has the same content,
-// or nil. A serializer registers its schema whenever it starts, and that works in every mode.
-func (c *Catalog) Registered(ctx context.Context, subject string, r Registration) *Version {
-	if r.IsImport() {
-		return nil
-	}
+// Registered returns the version that makes a registration unnecessary, or nil. A serializer registers
+// its schema whenever it starts, and that works in every mode. The version has the same content, unless
+// superseded is set: then it is an older version with the same meaning.
+func (c *Catalog) Registered(ctx context.Context, subject string, r Registration) (v *Version, superseded bool) {
 	s, err := c.candidate(r.schema())
 	if err != nil { // Register reports the errors
-		return nil
+		return nil, false
 	}
-	v, _ := c.withSameContent(ctx, s, s.similar(newestFirst(c.versionsOf(subject, false))))
-	return v
+	return c.registered(ctx, subject, r, s)
+}
+
+// registered is Registered for a caller that has the registration's candidate.
+func (c *Catalog) registered(ctx context.Context, subject string, r Registration, s candidate) (v *Version, superseded bool) {
+	if r.IsImport() {
+		return nil, false
+	}
+	versions := c.liveVersions(subject)
+	if v, _ = c.withSameContent(ctx, s, s.similar(slices.Values(versions))); v != nil {
+		return v, false
+	}
+	v = c.superseded(ctx, r.Schema, s, versions)
+	return v, v != nil
+}
+
+// liveVersions returns the versions of a subject that are not deleted, with the newest first.
+func (c *Catalog) liveVersions(subject string) []*Version {
+	return slices.Collect(newestFirst(c.versionsOf(subject, false)))
 }
 
 // Register returns the subject's version with the schema, and the records that add it if it is new.
 func (c *Catalog) Register(ctx context.Context, subject string, r Registration) (*Version, []Record, error) {
-	if v := c.Registered(ctx, subject, r); v != nil {
-		return v, nil, nil
-	}
-	if v := c.Superseded(ctx, subject, r); v != nil {
-		return v, nil, nil
-	}
 	s, err := c.candidate(r.schema())
+	if err == nil {
+		if v, _ := c.registered(ctx, subject, r, s); v != nil {
+			return v, nil, nil
+		}
+	}
 	if err = cmp.Or(ctx.Err(), c.checkWritable(subject), err, c.checkNoRules(subject)); err != nil {
 		return nil, nil, err
 	}
@@ -90,7 +104,7 @@ func (c *Catalog) Register(ctx context.Context, subject string, r Registration) 
 	case r.Version > 0 && r.Version != v.Version:
 		err = Errorf(InvalidSchema, "The next version of subject '%s' is %d, not %d.", subject, v.Version, r.Version)
 	default:
-		alike, _ := c.Lookup(ctx, subject, r.Schema, false) // admit reports the errors
+		alike, _ := c.lookupAmong(ctx, r.Schema, s, c.liveVersions(subject)) // admit reports the errors
 		v.variant = alike != nil
 		err = c.admit(ctx, v, s)
 	}

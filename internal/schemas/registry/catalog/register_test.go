@@ -88,16 +88,14 @@ func compiledWith(t *testing.T, text, importName, importText string) string {
 // makeWayFor soft-deletes the older versions that a registration would get, as an author does who wants
 // an edit stored. It returns their IDs.
 func (c subjects) makeWayFor(subject string, s Schema) (deleted []int) {
-	r := Registration{Schema: s}
-	for c.Registered(c.t.Context(), subject, r) == nil {
-		older := c.Superseded(c.t.Context(), subject, r)
-		if older == nil {
-			break
+	for {
+		older, superseded := c.Registered(c.t.Context(), subject, Registration{Schema: s})
+		if !superseded {
+			return deleted
 		}
 		c.Apply(0, older.softDeleted().record())
 		deleted = append(deleted, older.ID)
 	}
-	return deleted
 }
 
 func TestTheReturnedIDServesEveryEdit(t *testing.T) {

@@ -157,6 +157,22 @@ func TestOldReferenceGetsItsVersion(t *testing.T) {
 	require.Equal(t, first, c.register("user", user(2)))
 }
 
+// An old application repeats its registration at every start. Allocations stand for the parser's work.
+func TestOldSpellingCostsLittleMoreThanALookup(t *testing.T) {
+	c := subjects{New(), t}
+	var fields string
+	for i := range 50 {
+		fields += fmt.Sprintf(`,{"name":"f%d","type":"long"}`, i)
+	}
+	c.register("s", avroRecord("Order", `{"name":"id","type":"long"}`+fields))
+	c.register("s", avroRecord("Order", `{"name":"id","type":"long"}`))
+	spelled := avroRecord("Order", `{"name":"id","type":{"type":"long"}}`+fields)
+	lookup := testing.AllocsPerRun(5, func() { c.lookup("s", spelled) })
+	registration := testing.AllocsPerRun(5, func() { c.register("s", spelled) })
+	require.Equal(t, 2, c.Len())
+	require.Less(t, registration, 1.5*lookup)
+}
+
 func TestInterruptedLookupAddsNoVersion(t *testing.T) {
 	c := subjects{New(), t}
 	c.inherit("s", order, orderExtended)

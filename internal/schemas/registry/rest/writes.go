@@ -52,12 +52,9 @@ func (r *request) register() (response, error) {
 
 // existing returns the version that a registration gets without a change to the subject, or nil.
 func (r *request) existing(c *catalog.Catalog, posted catalog.Registration) *catalog.Version {
-	if v := c.Registered(r.ctx, r.subject, posted); v != nil {
+	v, superseded := c.Registered(r.ctx, r.subject, posted)
+	if !superseded {
 		return v
-	}
-	v := c.Superseded(r.ctx, r.subject, posted)
-	if v == nil {
-		return nil
 	}
 	if logged, _ := r.spellings.ContainsOrAdd(spelling{v.Subject, v.Version, sha256.Sum256([]byte(posted.Text))}, struct{}{}); !logged {
 		r.log.Info("a schema has the meaning of an older version, so it gets that version's ID and its spelling is not kept; "+
