@@ -113,9 +113,21 @@ func (s *schemaCommands) create() *cobra.Command {
 		if written.Distance(schemas.ContentOf(v.Type, v.Text)) > 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when the subject is read-only or an older version has the same meaning; see \"schemas get --id %[1]d\"\n", v.ID)
 		}
+		warnOfOlderVersion(ctx, c.ErrOrStderr(), registry, v)
 		return rowsOfVersions(v), nil
 	})
 	return c
+}
+
+// warnOfOlderVersion tells an author who wants to return to an earlier schema that nothing has changed.
+// A user who may register but not read gets no warning.
+func warnOfOlderVersion(ctx context.Context, notes io.Writer, registry *schemas.Registry, v schemas.Version) {
+	latest, err := registry.Version(ctx, v.Subject, schemas.Latest, false)
+	if err != nil || v.Version == 0 || latest.Version <= v.Version {
+		return
+	}
+	fmt.Fprintf(notes, "kafka-gateway: warning: the subject has this schema as version %d, so version %d is still the latest; "+
+		"to return to it, soft-delete version %[1]d with \"schemas delete\", and create it again\n", v.Version, latest.Version)
 }
 
 type schemaVerdict struct {

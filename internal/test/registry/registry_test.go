@@ -158,6 +158,13 @@ func TestCreateWarnsOfAnEditThatIsNotStored(t *testing.T) {
 	}
 	require.NotContains(t, create(`{"type": "int"}`)+create(`{ "type":"int" }`)+create(`"long"`), "warning")
 	require.Contains(t, create(`{"type":"int","doc":"d"}`), "warning: the text of ID 1 differs")
+
+	const older = "warning: the subject has this schema as version 1, so version 2 is still the latest"
+	require.Contains(t, create(`{"type": "int"}`), older)
+	require.Contains(t, create(`"int"`), older)
+	require.Equal(t, "s version 1 deleted", g.run("schemas delete s --version 1 -b $ADDR"))
+	require.NotContains(t, g.run("schemas create s $DIR/s.avsc --compatibility NONE -b $ADDR"), "error")
+	require.NotContains(t, create(`"int"`), "warning")
 }
 
 func TestCopyKeepsIDs(t *testing.T) {
