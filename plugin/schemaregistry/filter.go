@@ -63,7 +63,7 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 		})
 	}
 	if flaw != nil && !v.mayDescribe(ctx, call, from, r.Value, header) {
-		return validation.Withhold(flaw, "invalid value; the gateway's log has the reason, which needs READ on "+schemas.StorageTopic)
+		return validation.Withhold(flaw, "invalid value; without READ on "+schemas.StorageTopic+", only the gateway's log has the reason")
 	}
 	return result
 }

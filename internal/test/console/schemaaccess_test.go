@@ -134,7 +134,7 @@ func TestRejectionsRevealOnlyTheSchemasOfTheTopic(t *testing.T) {
 			}
 			require.Contains(t, reject("root", foreign), cause)
 			page := reject("alice", foreign)
-			require.Contains(t, page, "needs READ on _schemas")
+			require.Contains(t, page, "without READ on _schemas")
 			require.NotContains(t, page, cause)
 			require.Contains(t, reject("alice", own), "ends early")
 		})
