@@ -35,7 +35,6 @@
 //	internal/agreement   compares the settings of the gateways that share a journal
 //	internal/member      a gateway's lease and its cache of the journal, among several active ones
 //	internal/control     the controller's leases and assignments; protocol has the calls and records
-//	internal/placement   which gateway should lead each partition
 //
 //	client    the exported facade of the driver for Iggy 0.8
 //	message   converts records and batches to messages and back, without I/O

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/placement"
+	"github.com/iggykafka/gateway/internal/scaleout/placement"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
