@@ -93,6 +93,7 @@ func TestCompactCutShort(t *testing.T) {
 				boot := fmt.Sprint("boot ", one.percent)
 				b.opts.BootID = func() string { return boot }
 				b.open()
+				requireLostStart(b, p, 0, 0)
 				got := newest(t, b.store, p)
 				// Without storage.sync, a power failure loses the last segment.
 				if bounds, err := b.store.Bounds(t.Context(), p); !sync && one.percent < 100 {

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/test/simdisk"
 )
 
 // Each case has a small batch behind a large one, whose place in the file has only zeros after a power failure.
@@ -151,14 +152,17 @@ func TestTornFilesReachTheQuarantineAfterAnyCrash(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, left.Close())
 
-			var count atomic.Int64
-			v.process = v.disk.Attach(func(op errorfs.Op) error {
+			var (
+				count  atomic.Int64
+				doomed *simdisk.FS
+			)
+			doomed = v.disk.Attach(func(op errorfs.Op) error {
 				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && count.Add(1) > writes {
-					v.process.Kill()
+					doomed.Kill()
 				}
 				return nil
 			})
-			v.fs = v.process
+			v.process, v.fs = doomed, doomed
 			v.store, _ = v.try()
 			completed = !v.process.Killed()
 			v.crash()

@@ -251,6 +251,7 @@ func TestSizeLimitCutShort(t *testing.T) {
 			require.EqualValues(t, 7, stable.LastStable, one.op)
 			_, aborted := stable.AbortFinder()(7, 4)
 			require.True(t, aborted, one.op)
+			requireLostStart(b.box, p, 0, 0)
 			noOrphans(b.box, p)
 		}
 	})

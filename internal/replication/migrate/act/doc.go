@@ -25,4 +25,6 @@
 //  4. A run judges nothing. It adds what it knows to a snapshot, and publishes the verdict on that.
 //  5. Access changes, and a commit moves back or is removed, only if the source has lost no tail
 //     by the time it was read, or an operator has accepted that.
+//  6. A mirror deletes records only if its source is known not to have lost them, or keeps no list
+//     of problems that could tell (observe/starts.go).
 package act
