@@ -137,6 +137,10 @@ func TestHelmOpensThePortOfTheRelay(t *testing.T) {
 	require.Equal(t, ":9700", showPorts(objects["NetworkPolicy"].Spec.Ingress[1].Ports))
 	require.Equal(t, "10.0.0.7:9700", relayConfig(l.Config, "10.0.0.7").Listen)
 
+	objects, l = renderChart(t, helmIggy+"config: {listen: '0.0.0.0:9646'}") // earlier charts accepted this
+	require.Equal(t, ":9646", showPorts(objects["NetworkPolicy"].Spec.Ingress[1].Ports))
+	require.Contains(t, relayConfig(l.Config, "10.0.0.7").Reserved, "0.0.0.0:9646")
+
 	objects, l = renderChart(t, helmIggy+"headless: true\nconfig: {iggy.relay_port: off}")
 	require.Len(t, objects["NetworkPolicy"].Spec.Ingress, 1)
 	require.Empty(t, relayConfig(l.Config, "10.0.0.7").Listeners)
@@ -223,6 +227,10 @@ func TestHelmRejectsValuesThatCannotWork(t *testing.T) {
 		helmIggy + "config: {listen: '0.0.0.0:0'}":                     "config.listen needs a fixed port",
 		helmIggy + "config: {listen: ''}":                              "config has no Kafka listener",
 		helmIggy + "config: {iggy.relay_port: off}":                    "without the relay",
+		helmIggy + "config: {iggy.relay_port: 0}":                      "set 1 to 65535, or off",
+		helmIggy + "config: {iggy.relay_port: 70000}":                  "set 1 to 65535, or off",
+		helmIggy + "config: {iggy.relay_port: '0.0.0.0:9000'}":         "set 1 to 65535, or off",
+		helmIggy + "config: {iggy.relay_port: 9092}":                   "the port of a listener",
 		helmIggy + "scaleOut: {enabled: true}":                         "set scaleOut.secret",
 		helmIggy + "config: {scale_out.enabled: true}":                 "set scaleOut.enabled",
 		helmScaleOut + "config: {advertise: example.com}":              "config.advertise must differ between pods",

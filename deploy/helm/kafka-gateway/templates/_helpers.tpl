@@ -186,13 +186,23 @@ kafka-{{ $port }}: {{ $port }}
 {{/*
 The port on which standbys reach the active gateway, or nothing if the relay is off. The chart does not write
 this key, because it also runs images that do not know it. YAML reads an unquoted "off" as false.
+The gateway would replace a listener's port with a random one, which the NetworkPolicy blocks.
 */}}
 {{- define "gateway.relayPort" -}}
-{{- $port := dig "iggy" "relay_port" "" (include "gateway.config" . | fromYaml) | toString | trim | lower | default "9646" }}
-{{- if not (has $port (list "off" "false")) }}
-  {{- include "gateway.port" (list "iggy.relay_port" (printf ":%s" $port)) }}
-{{- else if and (not .Values.headless) (gt (include "gateway.replicas" . | int) 1) }}
-  {{- fail "without the relay, a standby refuses the connections that the cluster IP sends to it; remove config.iggy.relay_port, or set headless" }}
+{{- $text := dig "iggy" "relay_port" "" (include "gateway.config" . | fromYaml) | toString | trim | lower }}
+{{- $port := atoi $text }}
+{{- if eq $text "" }}
+  {{- 9646 }}
+{{- else if has $text (list "off" "false") }}
+  {{- if and (not .Values.headless) (gt (include "gateway.replicas" . | int) 1) }}
+    {{- fail "without the relay, a standby refuses the connections that the cluster IP sends to it; remove config.iggy.relay_port, or set headless" }}
+  {{- end }}
+{{- else if or (lt $port 1) (gt $port 65535) }}
+  {{- fail (printf "config.iggy.relay_port is %q, which is not a port; set 1 to 65535, or off" $text) }}
+{{- else if include "gateway.ports" . | fromYaml | values | toStrings | has (toString $port) }}
+  {{- fail (printf "config.iggy.relay_port is %d, which is the port of a listener; set another" $port) }}
+{{- else }}
+  {{- $port }}
 {{- end }}
 {{- end }}
 
