@@ -1,0 +1,219 @@
+package logend
+
+import (
+	"math"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// State says how far the end can be trusted. The package's comment describes each.
+type State int
+
+const (
+	Unknown State = iota
+	Confirmed
+	Doubted
+	Lost
+)
+
+// notHeld is Machine.heldAt while readers may see the whole log.
+const notHeld = math.MaxInt64
+
+// Machine is the end of one log. Its fields change only through its methods, and a copy is a snapshot.
+type Machine struct {
+	// End was right at EndAt, which is the zero time if it is unknown.
+	End       message.Position
+	EndAt     time.Time
+	doubtedAt time.Time
+
+	floor message.Position
+	// Durable is the highest end that Iggy has certainly saved, which the journal may therefore demand of it.
+	// Earlier is what that was one checkpoint interval ago.
+	Durable, Earlier message.Position
+
+	// Loss is the error for a loss that nobody has accepted, as last seen at LossAt.
+	Loss        error
+	LossAt      time.Time
+	Truncations int // accepted ones
+	// Lineage is stored in the journal. latest, the last message that is known, is not.
+	Lineage Lineage
+	latest  Landmark
+
+	// These are set by BeginSend, Freeze, Fence and Hold.
+	Sending, Frozen, Fencing bool
+	SendBase                 int64
+	heldAt                   message.Position
+
+	offsets offsets
+}
+
+// Actions are what the host has to do after an event.
+type Actions struct {
+	// Wake wakes the consumers that wait for the partition.
+	Wake bool
+	// With EnterEpoch, the log certainly ends at Offset, so a new leader epoch can begin there.
+	EnterEpoch bool
+	Offset     int64
+}
+
+// New returns a machine in the state Unknown, with what the journal has. The zero values are those of an empty log.
+func New(n Numbering, lineage Lineage, stored Tail) Machine {
+	return Machine{Lineage: lineage, heldAt: notHeld, offsets: offsets{numbering: n, tail: stored, loaded: stored.Position}}
+}
+
+// State returns the current state.
+func (m *Machine) State() State {
+	switch {
+	case m.Loss != nil:
+		return Lost
+	case m.EndAt.IsZero():
+		return Unknown
+	case m.EndDoubted():
+		return Doubted
+	}
+	return Confirmed
+}
+
+// EndKnown reports whether the state is Confirmed or Doubted.
+func (m *Machine) EndKnown() bool { return m.State() != Unknown && m.State() != Lost }
+
+// EndDoubted reports whether a doubt is later than the last confirmation, in whichever state.
+func (m *Machine) EndDoubted() bool { return m.EndAt.Before(m.doubtedAt) }
+
+// Shown returns the end of the messages that readers may get.
+func (m *Machine) Shown() message.Position { return min(m.End, m.heldAt) }
+
+// Foreign reports whether only another writer can have made the log reach an end.
+func (m *Machine) Foreign(end message.Position) bool { return end > m.End && !m.Sending }
+
+// PollStart is what was known about the log when a request began.
+type PollStart struct {
+	Floor       message.Position
+	Truncations int
+	Lineage     Lineage
+	Began       time.Time
+	// Synced is true if a barrier has ruled out a stale response.
+	Synced bool
+}
+
+// BeginPoll returns what the response to a request that begins now has to be compared with.
+func (m *Machine) BeginPoll(now time.Time) PollStart {
+	return PollStart{Floor: m.floor, Truncations: m.Truncations, Lineage: m.Lineage, Began: now}
+}
+
+// Observe takes the end in the response to a poll, which has reached its floor. Unless it is certain, the log may
+// be longer. counts is false if a loss was found or accepted since the poll began.
+func (m *Machine) Observe(poll PollStart, end message.Position, certain bool) (todo Actions, counts bool) {
+	if m.outdated(poll.Truncations) {
+		return todo, false
+	}
+	m.Loss = nil
+	if m.advance(end) {
+		m.ObserveDurable(end)
+		todo.Wake = !m.Sending
+	}
+	if !certain {
+		return todo, true
+	}
+	// A frozen end is meant to differ from the server's.
+	if (end == m.End || m.Frozen) && poll.Began.After(m.EndAt) {
+		m.EndAt = poll.Began
+	}
+	tail := m.offsets.at(m.End)
+	todo.EnterEpoch, todo.Offset = tail.Position == m.End, tail.Offset
+	return todo, true
+}
+
+// outdated reports whether the results of a request that began after a number of truncations must be dropped.
+func (m *Machine) outdated(truncations int) bool {
+	return m.Truncations != truncations || m.Lineage.Lost
+}
+
+// Confirm takes an end that is certain at this moment, such as that of a send, and that readers may see.
+func (m *Machine) Confirm(end message.Position, now time.Time) {
+	m.advance(end)
+	if end == m.End {
+		m.EndAt = now
+	}
+}
+
+func (m *Machine) advance(end message.Position) (grew bool) {
+	if m.Frozen || m.Fencing {
+		return false
+	}
+	grew = end > m.End
+	m.End = max(m.End, end)
+	m.floor = max(m.floor, m.End)
+	return grew
+}
+
+// Doubt takes a sign that the end has changed.
+func (m *Machine) Doubt(now time.Time) { m.doubtedAt = now }
+
+// Announce takes an end that the server has announced. It wakes the consumers only if that is news.
+func (m *Machine) Announce(end message.Position, now time.Time) Actions {
+	if !m.Foreign(end) {
+		return Actions{}
+	}
+	m.Doubt(now)
+	return Actions{Wake: true}
+}
+
+// Report is what the server's statistics say about the end.
+type Report struct {
+	End message.Position
+	// Unexplained is true if the partition is missing, or shorter than it is known to be.
+	Unexplained bool
+	// Changed is true if the report differs from the one before, until it is reconciled.
+	Changed bool
+}
+
+// News reports whether a report justifies another doubt while one is open. Otherwise that would only outdate the
+// poll that is in flight.
+func (r Report) News() bool { return r.Changed || r.Unexplained }
+
+// Reconcile doubts the end if a report contradicts it, and wakes the consumers while a poll is due. One poll may not
+// be enough, because it can reach a node that lags behind.
+func (m *Machine) Reconcile(r Report, now time.Time) (_ Actions, pollDue bool) {
+	contradicts := r.End > m.End || r.Unexplained
+	if contradicts && (r.News() || !m.EndDoubted()) {
+		m.Doubt(now)
+	}
+	pollDue = contradicts || !m.EndAt.IsZero() && m.EndDoubted()
+	return Actions{Wake: pollDue && !m.Sending}, pollDue
+}
+
+// BeginSend tells readers that the offsets from base on are about to be in the cache.
+func (m *Machine) BeginSend(base int64) { m.Sending, m.SendBase = true, base }
+
+// EndSend tells them that the batches are there, or that the send has failed.
+func (m *Machine) EndSend() Actions {
+	todo := Actions{Wake: m.Sending}
+	m.Sending = false
+	return todo
+}
+
+// Freeze stops the end, or lets it move again. It must stand still from the start of a send until it is known that
+// the server has saved that. Consumers would get records that can still disappear, and that would count as a loss.
+func (m *Machine) Freeze(frozen bool) { m.Frozen = frozen }
+
+// FreezeAt advances the end to a position, and freezes it there.
+func (m *Machine) FreezeAt(end message.Position) {
+	m.Frozen = false
+	m.advance(end)
+	m.Frozen = true
+}
+
+// Fence stops the end until the journal has a new fence there, or lets it move again. Unlike a frozen end, it is not
+// confirmed by a poll that shows more.
+func (m *Machine) Fence(fencing bool) { m.Fencing = fencing }
+
+// Hold lets the end move, but hides from readers what is appended from now on, because it may still be discarded.
+func (m *Machine) Hold() { m.heldAt = m.End }
+
+// Unhold ends Hold.
+func (m *Machine) Unhold() Actions {
+	m.heldAt = notHeld
+	return Actions{Wake: true}
+}
