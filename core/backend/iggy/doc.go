@@ -18,6 +18,7 @@
 //	                     partition/loss has the one path by which lost records are found and given up
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
 //	internal/rewrite     when compaction copies records to free disk space, and why that is safe
+//	internal/logend      the state machine for the end of a log: whether it is confirmed, doubted or lost
 //	internal/logstart    the rules for the start of a log: when segments may go, and whether too many have
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
 //	internal/metastore   offsets, groups, ids and entries, in the journal

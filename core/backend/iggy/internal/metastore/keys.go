@@ -90,7 +90,7 @@ func declaredKey(id uuid.UUID) string { return TopicKey(KeyFormat, id) + "d" }
 // LostMarkersKey returns the key of a partition's list of txnindex.Loss.
 func LostMarkersKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLost }
 
-// LineageKey returns the key of a partition's bounds.Lineage.
+// LineageKey returns the key of a partition's logend.Lineage.
 func LineageKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLineage }
 
 // SplitTopicKey returns the topic that a key is removed with, and its partition, whose Index is

@@ -27,12 +27,18 @@ const (
 	maxSendBytes    = 64 << 20
 )
 
+// auditBounds is what an auditor needs of a bounds.Tracker.
+type auditBounds interface {
+	Snapshot() bounds.Snapshot
+	EndConfirmedAt(bounds.Snapshot) time.Time
+}
+
 // auditor does the I/O for the logstart.Audit of one partition. A partition that has lost its first records is
 // still served, because no offset is used twice, and refusing the others would bring nothing back.
 type auditor struct {
 	who    *part.Identity
 	env    *shared
-	bounds bounds.View
+	bounds auditBounds
 	hidden *bounds.Hidden
 	sizes  *bounds.Sizes
 	audits *bounds.Audits
@@ -67,7 +73,7 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 	f := logstart.Facts{
 		Seen: s.Seen, Now: now, Sparse: a.sparse, End: s.Tail.Offset, EndAt: now.Add(-time.Since(a.bounds.EndConfirmedAt(s))),
 	}
-	first := a.bounds.Lineage().First
+	first := s.Lineage.First
 	f.HasFirst = s.First.Size > 0 || first.Known() && first.Position == s.Start
 	if clock := a.env.cfg.Clock; clock.Reliable() {
 		f.OldestMs = clock.LocalMs(cmp.Or(s.First.Appended, t.CreatedAt()))
@@ -205,7 +211,7 @@ func (a *auditor) sizeBefore(ctx context.Context) (int64, error) {
 		if d.Id == a.who.Index {
 			end, size := int64(d.CurrentOffset)+1, int64(d.SizeBytes) // #nosec G115 -- no log is that large
 			// The statistics may be from a node that lags.
-			size += max(int64(a.bounds.Stored().End)-end, 0) * a.sizes.MeanSize()
+			size += max(int64(a.bounds.Snapshot().End)-end, 0) * a.sizes.MeanSize()
 			return size + cmp.Or(t.SegmentSize(), maxSegmentBytes) + maxSendBytes, nil
 		}
 	}
@@ -237,7 +243,7 @@ func (a *auditor) reportOverrun(ctx context.Context) {
 	}
 	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Overrun = now })
 	a.who.Log.Error("Iggy has deleted segments that the gateway's consumer offset should have kept, so records may be lost; that offset was lost or removed. Restore a backup",
-		zap.Int64("first_position", int64(a.bounds.Stored().Start)), zap.Error(err))
+		zap.Int64("first_position", int64(a.bounds.Snapshot().Start)), zap.Error(err))
 }
 
 // pending returns the loss that nobody has accepted.

@@ -145,7 +145,7 @@ func TestLateBatchIsVoid(t *testing.T) {
 					}
 					f.requireLog("0=a 1=b")
 					require.Equal(t, storedAt(2), f.append(0, by(1, 1, "c")), "its sequences do not count")
-					require.Zero(t, f.part(0).bounds.Marks.NativeMessages())
+					require.Zero(t, f.part(0).bounds.NativeMessages())
 				}, withFences)
 			})
 		}

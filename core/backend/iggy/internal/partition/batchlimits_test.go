@@ -142,7 +142,7 @@ func TestCleanerKeepsUncountedNativeMessages(t *testing.T) {
 				require.NoError(t, err)
 				log := f.part(0).ForCleaner()
 				require.NoError(t, log.Scan(t.Context(), 0, 6, func(cleaner.Record) bool { return true }))
-				require.EqualValues(t, 1, f.part(0).bounds.Marks.NativeMessages())
+				require.EqualValues(t, 1, f.part(0).bounds.NativeMessages())
 				require.ErrorIs(t, f.part(0).segments.Delete(t.Context(), cleaner.Sample{Count: 1}, nil), reclaim.ErrNativeMessages)
 			})
 		})

@@ -57,7 +57,7 @@ func (l *Logs) Checkpoint(ctx context.Context) { l.saveAll(ctx, l.all()) }
 
 func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 	for p := range partitions {
-		p.bounds.Checkpoint.MarkLast()
+		p.bounds.KeepLatest()
 	}
 	l.saveEnds(ctx, partitions, (*bounds.Checkpoint).Seen)
 	l.eachTransactional(partitions, func(p *Partition) { p.txns.Save(ctx) })
@@ -109,7 +109,7 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 			changes = append(changes, c.EndChange(end))
 			changes = append(changes, c.UnsavedProfile()...)
 			changes = append(changes, p.loss.UnsavedIdentity()...)
-			confirmations = append(confirmations, func() { c.MarkSaved(end) })
+			confirmations = append(confirmations, func() { c.SetSaved(end) })
 		} else if end > 0 {
 			changes = append(changes, c.UnsavedLineage()...)
 		}
@@ -117,12 +117,12 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 		changes = append(changes, c.UnsavedTail(end)...)
 		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && c.OffsetUpTo(end) > h.Latest().Offset {
 			changes = append(changes, p.bounds.History.Change(h))
-			confirmations = append(confirmations, func() { p.bounds.History.MarkSaved(h) })
+			confirmations = append(confirmations, func() { p.bounds.History.SetSaved(h) })
 		}
 	}
 	err := l.commitAndConfirm(ctx, changes, confirmations)
 	for p := range partitions {
-		p.bounds.Checkpoint.NextInterval()
+		p.bounds.NextInterval()
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func TestVoidsAreForgotten(t *testing.T) {
 	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
 	require.Equal(t, []gaps.Range{{First: 2, Next: 5}, {First: 8, Next: 9}}, voids())
 	field[sync.Mutex](p.bounds, "mu").Lock()
-	*field[message.Position](p.bounds, "state.Start") = 5
+	*field[message.Position](p.bounds, "start.Start") = 5
 	field[sync.Mutex](p.bounds, "mu").Unlock()
 	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 10, Next: 12}))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 12}}, voids())

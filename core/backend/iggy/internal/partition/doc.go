@@ -6,7 +6,7 @@
 // of which depends only on those above it:
 //
 //	part      what does not depend on the log: settings, identity and errors
-//	bounds    what is known about the log without a poll
+//	bounds    what is known about the log without a poll; the host of packages logstart and logend
 //	loss      whether records are lost, without I/O
 //	stored    polls and scans, also around unreadable messages
 //	format    how records lie in messages

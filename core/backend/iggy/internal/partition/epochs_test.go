@@ -63,7 +63,7 @@ func TestOnlyGrownPartitionsStoreAHistory(t *testing.T) {
 	require.Zero(t, f.journal.Keys(metastore.KeyHistory))
 	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
 	require.Equal(t, 1, f.journal.Keys(metastore.KeyHistory), "stored before the write")
-	f.part(1).bounds.Checkpoint.Observe(7) // a native client has written
+	f.part(1).bounds.ObserveDurable(7) // a native client has written
 	f.Checkpoint(t.Context())
 	require.Equal(t, 2, f.journal.Keys(metastore.KeyHistory))
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))

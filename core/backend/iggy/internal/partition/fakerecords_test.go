@@ -227,7 +227,7 @@ func (f *readerFakes) produce(index int32, b recordtest.Batch, micros uint64) re
 
 // publish is the last step of a send in the record format.
 func (p *Partition) publish(end int64, batches ...record.Batch) {
-	p.bounds.Sends.ConfirmEnd(message.Position(end))
+	p.bounds.ConfirmEnd(message.Position(end))
 	p.Publish(batches)
 }
 

@@ -26,14 +26,19 @@ import (
 // fenceWorkers is the number of partitions that FenceAll handles at a time.
 const fenceWorkers = 8
 
+// fenceBounds is what a fencer needs of a bounds.Tracker.
+type fenceBounds interface {
+	Stored() bounds.Extent
+	SetFencing(fencing bool) bounds.Extent
+}
+
 // fencer adds a partition's fences.
 //
 // Invariant: a fence is at the end of the log as readers know it. That end stands still from the
 // choice of a fence until the journal has it.
 type fencer struct {
 	who        *part.Identity
-	bounds     bounds.View
-	holds      bounds.Holds
+	bounds     fenceBounds
 	hidden     *bounds.Hidden
 	log        *stored.Log
 	loss       *recovery.Loss
@@ -79,7 +84,7 @@ func (f *fencer) commit(ctx context.Context) error {
 	f.hidden.Fences.Store(&list)
 	f.pending = nil
 	f.ready.Store(true)
-	f.holds.SetFencing(false)
+	f.bounds.SetFencing(false)
 	return nil
 }
 
@@ -93,7 +98,7 @@ func (f *fencer) planFence(ctx context.Context) error {
 	if list.Latest().Epoch >= epoch {
 		epoch = f.term.Next()
 	}
-	at := f.holds.SetFencing(true)
+	at := f.bounds.SetFencing(true)
 	f.pending = list.Add(fence.Fence{Epoch: epoch, Position: at.End}, at.Start)
 	return nil
 }

@@ -35,7 +35,7 @@ func TestIncarnationIsStoredBeforeItIsUsed(t *testing.T) {
 	f, used := newPinned(t, 7)
 	p := f.part(0)
 	handle := func() error {
-		return p.loss.HandleRecreation(t.Context(), p.bounds.Polls.BeginPoll(), &driver.Recreated{Incarnation: 8})
+		return p.loss.HandleRecreation(t.Context(), p.bounds.BeginPoll(), &driver.Recreated{Incarnation: 8})
 	}
 	require.NoError(t, p.log.PollEnd(t.Context()))
 	f.journal.Fail(backend.ErrUnavailable)

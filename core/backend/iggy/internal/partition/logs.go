@@ -317,7 +317,7 @@ func (t *Topic) Envelopes() int64 { return t.stats.envelopes.Count.Load() }
 // this gateway serves, if the topic has the batch format. Kafka clients do not get them.
 func (t *Topic) NativeMessages() (n int64) {
 	for _, p := range t.Partitions {
-		n += p.bounds.Marks.NativeMessages()
+		n += p.bounds.NativeMessages()
 	}
 	return n
 }

@@ -88,10 +88,10 @@ func TestOutdatedFindingIsNotAccepted(t *testing.T) {
 			require.ErrorAs(t, p.loss.PollBounds(t.Context()), &refusal)
 			require.Equal(t, loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: 2, To: 4}, Refused: true}, p.loss.Known())
 			outdate(f, whole)
-			end := p.bounds.Losses.KnownEnd()
+			end := p.bounds.KnownEnd()
 			_, err := p.loss.Accept(t.Context(), refusal.Finding, "User:admin")
 			require.True(t, recovery.Outdated(err), err)
-			require.Equal(t, end, p.bounds.Losses.KnownEnd())
+			require.Equal(t, end, p.bounds.KnownEnd())
 		})
 	}
 }
@@ -104,7 +104,7 @@ func TestSendIsRefusedWhileItsLossGrows(t *testing.T) {
 	require.Zero(t, f.pendingLoss())
 	f.records.change(0, func(l *fakeLog) { l.last = 2 })
 	require.ErrorIs(t, p.loss.PollBounds(t.Context()), backend.ErrStorage)
-	before := p.bounds.Sends.BeforeSend()
+	before := p.bounds.BeginPoll()
 	f.records.change(0, func(l *fakeLog) { l.last = 1 })
 	require.ErrorIs(t, p.loss.PollBounds(t.Context()), backend.ErrStorage)
 	var refusal loss.Refusal

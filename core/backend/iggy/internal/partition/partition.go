@@ -57,11 +57,11 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	}
 	b := bounds.New(who, stats.kind.Numbering, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
 	p := &Partition{
-		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b.Losses, b.Hidden, b.Watchers, env.txns),
+		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b, b.Hidden, b.Watchers, env.txns),
 		gate: &recovery.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
 	}
 	p.loss = &recovery.Loss{
-		Partition: who, Bounds: b.Losses, Checkpoint: b.Checkpoint, Hidden: b.Hidden, Watchers: b.Watchers,
+		Partition: who, Bounds: b, Checkpoint: b.Checkpoint, Hidden: b.Hidden, Watchers: b.Watchers,
 		Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
 		Checkpoints: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() }, SaveState: cleanerLog{p}.SaveState,
 		Confirm: func(ctx context.Context) error {
@@ -75,15 +75,15 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{
 		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock,
-		Bounds: b.Polls, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
+		Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
 	}
 	damage := &stored.Damage{
-		Partition: who, Bounds: b.View, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
+		Partition: who, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
 	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
 	p.format = stats.kind.New(format.Deps{
-		Shared: env.formats, Bounds: b.Marks, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
+		Shared: env.formats, Bounds: b, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
 		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
 	})
 	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases}
@@ -91,30 +91,30 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		p.bases.Barrier = remedy.barrier
 	}
 	p.segments = &reclaim.Segments{
-		Partition: who, Server: env.Server, Caps: *caps, Bounds: b.Marks, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
+		Partition: who, Server: env.Server, Caps: *caps, Bounds: b, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
 		Generation: env.Generation, Now: env.Now,
 	}
 	p.auditor = &auditor{
-		who: who, env: env, bounds: b.View, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,
+		who: who, env: env, bounds: b, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,
 		sparse: caps.SparseOffsets && !p.format.Conditional(), busy: part.NewMutex(),
 	}
 	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.auditor.reportOverrun
-	suspension := &recovery.Suspension{Partition: who, Holds: b.Holds, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
+	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
-		who: who, bounds: b.View, holds: b.Holds, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
+		who: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
 		term: t.term, barrier: remedy.barrier, acquired: t.acquired, busy: part.NewMutex(),
 	}
 	p.fencer.ready.Store(!t.term.Fences())
 	p.Reader = reader.New(reader.Deps{
 		Partition: who, Format: p.format, Shared: env.readers,
-		Bounds: b.Reads, Hidden: b.Hidden, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers, Stats: stats.Stats,
+		Bounds: b, Hidden: b.Hidden, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers, Stats: stats.Stats,
 		Stored: p.log, Scanner: p.scanner, Bases: p.bases, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
 	})
 	p.Writer = writer.New(writer.Deps{
 		Shared: env.writers, Format: p.format, Bases: p.bases, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
-		History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
+		Bounds: b, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
 		Deps: recovery.Deps{
-			Partition: who, Server: env.Server, Bounds: b.Sends, Holds: b.Holds, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,
+			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,
 			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && !t.term.Fences(), Resent: &env.resent,
 		},
 	})

@@ -343,7 +343,7 @@ func TestWrongStatisticsAreNotBelieved(t *testing.T) {
 				c.run(time.Second)
 				p, _ := c.part(0)
 				require.NoError(t, c.errs[0])
-				require.EqualValues(t, 2, p.bounds.Losses.KnownEnd())
+				require.EqualValues(t, 2, p.bounds.KnownEnd())
 				c.writeNatively(0, "c")
 				c.run(pollInterval)
 				require.Equal(t, backend.Bounds{End: 3}, c.bounds[0])

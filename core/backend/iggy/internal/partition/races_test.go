@@ -60,12 +60,12 @@ func TestStartIsNotBehindTheEnd(t *testing.T) {
 	f := newReaderFakes(t, 1, soleReader)
 	f.records.add(0, 1, natives("a", "b")...)
 	f.bounds(0)
-	f.part(0).bounds.Holds.Hold()
+	f.part(0).bounds.Hold()
 	f.records.add(0, 1, natives("c", "d")...)
 	f.records.change(0, func(l *fakeLog) { l.first = 4 })
 	f.part(0).expire()
 	require.Equal(t, backend.Bounds{Start: 2, End: 2}, f.bounds(0))
-	f.part(0).bounds.Holds.Unhold()
+	f.part(0).bounds.Unhold()
 	require.Equal(t, backend.Bounds{Start: 4, End: 4}, f.bounds(0))
 }
 

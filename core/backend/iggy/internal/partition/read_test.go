@@ -285,7 +285,7 @@ func TestCacheMakesNoDifference(t *testing.T) {
 func (p *Partition) expire() {
 	field[sync.Mutex](p.bounds, "mu").Lock()
 	defer field[sync.Mutex](p.bounds, "mu").Unlock()
-	*field[time.Time](p.bounds, "state.StartAt"), *field[time.Time](p.bounds, "state.endAt") = field[time.Time](p.bounds, "state.StartAt").Add(-1e12), field[time.Time](p.bounds, "state.endAt").Add(-1e12)
+	*field[time.Time](p.bounds, "start.StartAt"), *field[time.Time](p.bounds, "end.EndAt") = field[time.Time](p.bounds, "start.StartAt").Add(-1e12), field[time.Time](p.bounds, "end.EndAt").Add(-1e12)
 }
 
 // What is cached of a topic goes with it.

@@ -17,7 +17,7 @@ func TestEndOfARemovedPartitionIsStoredDuringShutdown(t *testing.T) {
 	topic := f.create("t", 2)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
 	require.NoError(t, err)
-	p.bounds.Checkpoint.Observe(7)
+	p.bounds.ObserveDurable(7)
 
 	held := make(chan struct{})
 	go func() {

@@ -51,7 +51,7 @@ func (w *rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compac
 	before, err := w.Measure(ctx)
 	now, size, disk := before, min(segmentSize/4, maxFillerBytes), diskguard.SpaceMeter{Server: w.p.env.Server}
 	// No segment is deleted while the log has native messages.
-	for filled := int64(0); err == nil && now.Sealed <= before.Sealed && w.p.bounds.Marks.NativeMessages() == 0; filled += size {
+	for filled := int64(0); err == nil && now.Sealed <= before.Sealed && w.p.bounds.NativeMessages() == 0; filled += size {
 		if filled > segmentSize+size {
 			return now, errors.New("the Iggy server does not seal the active segment, although it is full")
 		}
@@ -107,7 +107,7 @@ func (w *rewriter) copy(ctx context.Context, state *cleaner.State, estimate int6
 	}()
 	to, err := p.bases.Create(ctx, rewrite.Base{
 		Name: name, Start: state.Start(), Cut: cut, Erased: max(old.Erased, min(state.HiddenEnd(), cut)),
-		Native: old.Native || p.bounds.Marks.NativeMessages() > 0,
+		Native: old.Native || p.bounds.NativeMessages() > 0,
 	}, estimate, throttle)
 	if err != nil {
 		return old, err

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -88,7 +88,7 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	err := p.Meta.Amend(ctx, func() []journal.Change {
 		switch trimmed := p.hidden.Trimmed.Load(); {
 		case errors.Is(outdated, backend.ErrUnknownTopic) && !p.Meta.HasTopic(p.ID.Topic): // otherwise the topic may return
-			return []journal.Change{{Key: key}, p.bounds.Checkpoint.LineageChange(bounds.Lineage{})}
+			return []journal.Change{{Key: key}, p.bounds.Checkpoint.LineageChange(logend.Lineage{})}
 		case trimmed > 0:
 			return append(p.bounds.Checkpoint.UnsavedLineage(), metastore.SetNumber(key, trimmed))
 		}

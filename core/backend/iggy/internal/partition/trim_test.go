@@ -131,7 +131,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f.journal.Mu.Lock()
 		delete(f.journal.Pairs, metastore.PartitionKey(metastore.KeyEnd, f.id(0)))
 		f.journal.Mu.Unlock()
-		f.part(0).bounds.Checkpoint.MarkSaved(1 << 40) // so that the end of the store does not note it
+		f.part(0).bounds.Checkpoint.SetSaved(1 << 40) // so that the end of the store does not note it
 		f.records.change(0, func(l *fakeLog) { l.last = 4 })
 		f.fakes.restart()
 		f.wire.Writer = f.records
@@ -191,7 +191,7 @@ func TestTruncatedWhileTrimming(t *testing.T) {
 	f.bounds(0)
 	p := f.part(0)
 	field[sync.Mutex](p.bounds, "mu").Lock()
-	*field[message.Position](p.bounds, "state.End"), *field[message.Position](p.bounds, "state.floor"), *field[int](p.bounds, "state.Truncations") = 4, 4, 1
+	*field[message.Position](p.bounds, "end.End"), *field[message.Position](p.bounds, "end.floor"), *field[int](p.bounds, "end.Truncations") = 4, 4, 1
 	field[sync.Mutex](p.bounds, "mu").Unlock()
 	p.trimming <- struct{}{}
 	_, err := p.trimAndUnlock(t.Context(), 8, 0)

@@ -127,7 +127,7 @@ func TestDeleteRecordsOfBeforeTheTruncation(t *testing.T) {
 	_, err = f.DeleteRecords(t.Context(), f.id(0), 4)
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 	require.Equal(t, backend.Bounds{Start: 1, End: 5}, f.bounds(0))
-	require.EqualValues(t, 5, p.bounds.Losses.KnownEnd())
+	require.EqualValues(t, 5, p.bounds.KnownEnd())
 	f.again()
 	require.Equal(t, backend.Bounds{Start: 1, End: 5}, f.bounds(0))
 }
@@ -168,17 +168,17 @@ func TestEndsOfBeforeTheTruncation(t *testing.T) {
 	t.Parallel()
 	f := newLogToCut(t)
 	p := f.part(0)
-	before := p.bounds.Polls.BeginPoll()
+	before := p.bounds.BeginPoll()
 	f.journal.Before = func(changes []journal.Change) {
 		if changes[len(changes)-1].Key == metastore.PartitionKey(metastore.KeyEnd, p.ID) {
 			f.journal.Before = nil
-			p.bounds.Polls.ObserveEnd(before, 6, true)
+			p.bounds.ObserveEnd(before, 6, true)
 		}
 	}
 	f.cutTo(2)
 	_, err := p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
-	require.EqualValues(t, 2, p.bounds.Losses.KnownEnd())
+	require.EqualValues(t, 2, p.bounds.KnownEnd())
 	f.cfg.AcceptTruncation = false
 	f.again()
 	require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))
@@ -212,7 +212,7 @@ func TestRestOfJustBeforeTheTruncation(t *testing.T) {
 	})
 	_, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: 1500, AtLeastOne: true})
 	require.NoError(t, err)
-	require.Equal(t, 1, p.bounds.Polls.BeginPoll().Truncations)
+	require.Equal(t, 1, p.bounds.BeginPoll().Truncations)
 	f.records.add(0, 1, natives("C", "D")...)
 	p.expire()
 	var got []string

@@ -364,14 +364,14 @@ func TestHold(t *testing.T) {
 	p := f.part(0)
 	woken, stop := f.Watch([]backend.Partition{f.id(0)})
 	defer stop()
-	p.bounds.Holds.Hold()
+	p.bounds.Hold()
 	f.records.add(0, f.writes.micros(), natives("b")...)
 	_, err := p.log.RefreshEnd(context.Background())
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.bounds(0).End)
 	require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))
 	<-woken
-	p.bounds.Holds.Unhold()
+	p.bounds.Unhold()
 	<-woken
 	require.Equal(t, map[int64]string{0: "a", 1: "b"}, f.consumed(0))
 }

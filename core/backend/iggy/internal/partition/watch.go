@@ -38,7 +38,7 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 	}
 	return w, sync.OnceFunc(func() {
 		for _, p := range watched {
-			p.bounds.Reads.Unwatch(w)
+			p.bounds.Unwatch(w)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package bounds
 import (
 	"sync"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
@@ -30,6 +31,6 @@ func (a *Audits) Change(change func(*logstart.Audit)) {
 // write that value again without it when they lead the partition. They do not follow the topic's limits, so
 // the audit has to begin again after them.
 type storedLineage struct {
-	Lineage
+	logend.Lineage
 	Audit *logstart.Audit `json:"audit,omitempty"`
 }

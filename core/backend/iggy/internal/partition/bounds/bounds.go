@@ -1,10 +1,16 @@
-// Package bounds is what is known about a partition's log without a poll: where it starts and ends,
-// which offsets are hidden, its leader epochs and the sizes of its messages. That comes from the journal,
-// from what other packages report, and from the server's statistics, which [Poller] requests to find
-// the changes that others make.
+// Package bounds is what is known about a partition's log without a poll. That comes from the journal, from what
+// other packages report, and from the server's statistics.
 //
-// It reads no message: that belongs in package stored. It records a loss, but package loss
-// decides what is one. The rules for the start of the log are in package logstart.
+// The rules are elsewhere, and do no I/O: those for the end of the log in package logend, whose comment defines the
+// terms and is the place to begin, and those for its start in package logstart. [Tracker] is their host. It has the
+// lock and the clock, passes events in (events.go), and tells readers whether they have to poll (freshness.go). Each of
+// its users declares the methods that it calls. [Poller] and [Stats] request the statistics, to find the changes that
+// others make.
+//
+// The other types hold one subject each, and have their own locks: [Hidden] offsets, the [History] of leader epochs,
+// the [Skew] of timestamps, the [Sizes] of messages, [Audits] of the start, and the [Checkpoint] in the journal.
+//
+// The package reads no message, which belongs in package stored. It records a loss, but package loss decides what is one.
 package bounds
 
 import (
@@ -14,6 +20,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -21,194 +28,117 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-const (
-	// endTTL is how long a log end offset is trusted if native clients may write. Readers at
-	// the end rely on the poller instead, while it follows the topic.
-	endTTL = 10 * time.Millisecond
-	// LossTTL is how long a log that has lost records is not checked again.
-	LossTTL = time.Second
-	// PastEnd is an offset or a position past the end of every log.
-	PastEnd = math.MaxInt64
-)
+// PastEnd is an offset or a position past the end of every log.
+const PastEnd = math.MaxInt64
 
-// Tracker is the parts of what is known about a log. Only its partition holds it, and gives each
-// component the parts that it needs.
+// Tracker holds the start and the end of one log. It is safe for concurrent use.
 type Tracker struct {
-	// These are the ways to read and change where the log starts and ends.
-	View
-	Polls      Polls
-	Marks      Marks
-	Sends      Sends
-	Holds      Holds
-	Reads      Reads
-	Losses     Losses
+	Audits     *Audits
 	Checkpoint *Checkpoint
+	Hidden     *Hidden
+	History    *History
+	Skew       *Skew
+	Sizes      *Sizes
+	Watchers   *watch.List
 
-	Audits   *Audits
-	Hidden   *Hidden
-	History  *History
-	Skew     *Skew
-	Sizes    *Sizes
-	Watchers *watch.List
-}
-
-// shared is the state behind the parts of a Tracker.
-//
-// Invariant: the end is a position that Iggy has reached, and only an accepted truncation lowers
-// it. Readers never see an end that covers records which may still be withdrawn.
-type shared struct {
-	who        *part.Identity
-	numbering  Numbering
-	hidden     *Hidden
-	history    *History
-	sizes      Sizes
-	audits     Audits
-	watchers   watch.List
-	checkpoint Checkpoint
-	stats      *Stats
+	who       *part.Identity
+	numbering logend.Numbering
+	stats     *Stats
 
 	// The lock order is that of recovery.Loss, the mutex of txn.Index, Audits.mu, mu, History.mu.
 	mu    sync.Mutex
-	state State
-	// lineage is stored in the journal. latest, the last message that is known, is not.
-	lineage Lineage
-	latest  Landmark
-	// required is an end offset that the journal proves, besides those of Hidden.
-	required int64
-	// native counts the messages before the tail that Kafka clients do not get.
-	native int64
-	// previousTail is the tail's checkpoint one interval earlier.
-	previousTail metastore.BatchEnd
+	start logstart.Seen
+	end   logend.Machine
+	// polled is true once a poll has begun.
+	polled bool
+	// sent is Snapshot.Sent.
+	sent chan struct{}
+	// watchedAt is when a consumer last stopped waiting at the end.
+	watchedAt time.Time
 }
 
 // New loads a partition's state from the journal. epoch returns its current leader epoch.
-func New(who *part.Identity, numbering Numbering, stats *Stats, term *fence.Term, epoch func() int32) *Tracker {
-	b := &shared{who: who, numbering: numbering, hidden: loadHidden(who, term), history: loadHistory(who, epoch), stats: stats}
-	b.lineage, b.audits.audit = loadLineage(who)
-	b.sizes.of, b.checkpoint.shared = b, b
-	b.loadTail()
-	if b.hidden.Compacted.Load().Base().Native { // no pass reads those messages again
-		b.native = max(b.native, 1)
+func New(who *part.Identity, numbering logend.Numbering, stats *Stats, term *fence.Term, epoch func() int32) *Tracker {
+	lineage, audit := loadLineage(who)
+	t := &Tracker{
+		Audits: &Audits{audit: audit}, Hidden: loadHidden(who, term), History: loadHistory(who, epoch), Skew: &Skew{who: who}, Watchers: &watch.List{},
+		who: who, numbering: numbering, stats: stats, end: logend.New(numbering, lineage, loadTail(who)),
+	}
+	t.Checkpoint, t.Sizes = &Checkpoint{of: t}, &Sizes{of: t}
+	if t.Hidden.Compacted.Load().Base().Native { // no pass reads those messages again
+		t.end.ObserveNative()
 	}
 	profile, _ := who.Meta.Get(who.Key(metastore.KeyProfile))
-	b.sizes.Profile.Load(profile)
-	v := View{b}
-	return &Tracker{
-		View: v, Polls: Polls{v}, Marks: Marks{v}, Sends: Sends{v}, Holds: Holds{b}, Reads: Reads{v}, Losses: Losses{v}, Checkpoint: &b.checkpoint,
-		Audits: &b.audits, Hidden: b.hidden, History: b.history, Skew: &Skew{who: who}, Sizes: &b.sizes, Watchers: &b.watchers,
-	}
+	t.Sizes.Profile.Load(profile)
+	return t
 }
 
 // Extent is the positions of a log in Iggy, from Start up to, but excluding, End.
 type Extent struct{ Start, End message.Position }
 
-// State is where a log starts and ends.
-type State struct {
+// Snapshot is where a log starts and ends at one moment.
+type Snapshot struct {
 	logstart.Seen
-	// End is the end in Iggy as of endAt. A zero time means unknown.
-	End   message.Position
-	endAt time.Time
-	// watchedAt is when a consumer last stopped waiting at the end.
-	watchedAt time.Time
+	logend.Machine
 	// Tail is the mark at Shown if Numbered is true, and otherwise the last one that was known.
 	Tail message.Mark
-	// loadedTail is the position of the stored checkpoint that Tail began with, or 0.
-	loadedTail message.Position
-	// The end is marked when the server's statistics suggest that it has changed. It then needs
-	// a poll that begins after that time.
-	endMarkedAt time.Time
-
-	// floor is the position below which the log cannot end without having lost records.
-	floor       message.Position
-	floorLoaded bool
-	Truncations int // accepted ones
-	// Loss is the error for a loss that nobody has accepted, as last seen at lossAt.
-	Loss   error
-	lossAt time.Time
-
-	// While held, readers see heldEnd as the end.
-	held    bool
-	heldEnd message.Position
-	// While Frozen, polls do not advance the end.
-	Frozen bool
-	// While Fencing, nothing advances the end.
-	Fencing bool
-
-	// Sending is set during a normal send, which gets offsets from SendBase on. It is closed
-	// when the batches are in the cache, or the send has failed.
-	Sending  chan struct{}
-	SendBase int64
+	// While Sending is true, Sent is closed when the batches are in the cache, or the send has failed.
+	Sent <-chan struct{}
 }
 
 // Known reports whether polls have shown both bounds of a log that has lost nothing.
-func (s State) Known() bool { return !s.StartAt.IsZero() && !s.endAt.IsZero() && s.Loss == nil }
-
-// Shown returns the end of the messages that readers may get.
-func (s State) Shown() message.Position {
-	if s.held {
-		return min(s.End, s.heldEnd)
-	}
-	return s.End
-}
+func (s Snapshot) Known() bool { return !s.StartAt.IsZero() && s.EndKnown() }
 
 // Numbered reports whether the offsets of both bounds are known.
-func (s State) Numbered() bool { return s.Head.Position == s.Start && s.Tail.Position >= s.Shown() }
-
-// advance moves the end forward.
-func (s *State) advance(end message.Position) (grew bool) {
-	if s.Frozen || s.Fencing {
-		return false
-	}
-	grew = end > s.End
-	s.End = max(s.End, end)
-	s.floor = max(s.floor, s.End)
-	return grew
-}
-
-// View reads the bounds.
-type View struct{ *shared }
+func (s Snapshot) Numbered() bool { return s.Head.Position == s.Start && s.Tail.Position >= s.Shown() }
 
 // Snapshot returns a copy of the state.
-func (b View) Snapshot() State {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	s := b.state
-	s.Number(b.numbering.mark(s.Start, s.Head))
-	s.Tail = b.numbering.mark(s.Shown(), s.Tail)
+func (t *Tracker) Snapshot() Snapshot {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := Snapshot{Seen: t.start, Machine: t.end, Tail: t.end.ShownTail(), Sent: t.sent}
+	s.Number(t.numbering.Mark(s.Start, s.Head))
 	return s
 }
 
 // TruncationCount returns the number of accepted truncations.
-func (b View) TruncationCount() int { return b.Snapshot().Truncations }
+func (t *Tracker) TruncationCount() int { return t.Snapshot().Truncations }
+
+// NativeMessages returns the number of native messages that are known.
+func (t *Tracker) NativeMessages() int64 {
+	s := t.Snapshot()
+	return s.Native()
+}
 
 // Stored returns the last known bounds of the log in Iggy.
-func (b View) Stored() Extent {
-	s := b.Snapshot()
-	return Extent{Start: s.Start, End: s.End}
+func (t *Tracker) Stored() Extent {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return Extent{Start: t.start.Start, End: t.end.End}
 }
 
 // Visible returns the last known bounds that Kafka clients see.
-func (b View) Visible() backend.Bounds { return b.VisibleAt(b.Snapshot()) }
+func (t *Tracker) Visible() backend.Bounds { return t.VisibleAt(t.Snapshot()) }
 
-func (b View) VisibleAt(s State) backend.Bounds {
-	return backend.Bounds{Start: min(b.hidden.logStart(s.Head.Offset), s.Tail.Offset), End: s.Tail.Offset}
+// VisibleAt is Visible for a snapshot.
+func (t *Tracker) VisibleAt(s Snapshot) backend.Bounds {
+	return backend.Bounds{Start: min(t.Hidden.logStart(s.Head.Offset), s.Tail.Offset), End: s.Tail.Offset}
 }
 
-// Lineage returns the current lineage.
-func (b View) Lineage() Lineage {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.lineage
+// KnownEnd returns the highest position that this process or the journal knows the log to have reached, or 0.
+func (t *Tracker) KnownEnd() message.Position {
+	end, _ := t.Reached()
+	return end
 }
 
-// StartConfirmedAt returns when the start of a snapshot was last known to be right.
-func (b View) StartConfirmedAt(s State) time.Time {
-	at, _ := b.stats.confirmedAt(s.StartAt, s.DoubtedAt())
-	return at
+// Reached is KnownEnd, and returns the highest such offset too.
+func (t *Tracker) Reached() (message.Position, int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.end.Reached(t.proof())
 }
 
-// EndConfirmedAt returns when the end of a snapshot was last known to be right.
-func (b View) EndConfirmedAt(s State) time.Time {
-	at, _ := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
-	return at
+func (t *Tracker) proof() logend.Proof {
+	saved := message.Position(t.who.StoredNumber(metastore.KeyEnd, "log end offset"))
+	return logend.Proof{End: max(saved, t.Hidden.FenceList().Latest().Position), Offset: t.Hidden.reachedOffset()}
 }

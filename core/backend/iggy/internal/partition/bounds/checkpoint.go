@@ -4,94 +4,91 @@ import (
 	"encoding/json"
 	"sync/atomic"
 
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Checkpoint is the progress of a log's end and lineage into the journal. Iggy can forget the
+// Checkpoint turns snapshots of a log's end and lineage into changes of the journal. Iggy can forget the
 // end. A partition whose segments have all expired may restart at 0, and a server that
 // acknowledges before it saves loses the last messages when it is killed. Either way,
 // offsets would be assigned again to other records.
 type Checkpoint struct {
-	*shared
-	seen, previous, saved atomic.Int64
+	of    *Tracker
+	saved atomic.Int64
 }
 
 // Seen returns the highest end that is certainly stored in Iggy.
-func (c *Checkpoint) Seen() message.Position { return message.Position(c.seen.Load()) }
+func (c *Checkpoint) Seen() message.Position { return c.of.Snapshot().Durable }
 
 // Previous returns Seen as it was one interval earlier.
-func (c *Checkpoint) Previous() message.Position { return message.Position(c.previous.Load()) }
+func (c *Checkpoint) Previous() message.Position { return c.of.Snapshot().Earlier }
 
 // Saved returns what this process has written to the journal.
 func (c *Checkpoint) Saved() message.Position { return message.Position(c.saved.Load()) }
 
-// MarkSaved sets Saved.
-func (c *Checkpoint) MarkSaved(end message.Position) { c.saved.Store(int64(end)) }
-
-// Observe raises Seen.
-func (c *Checkpoint) Observe(end message.Position) { raise(&c.seen, int64(end)) }
-
-// Rewind lowers the end after an accepted truncation, and begins the audit again.
-func (c *Checkpoint) Rewind(end message.Position) {
-	c.audits.Change((*logstart.Audit).Restart)
-	c.rewindEnd(end)
-}
-
-func (c *Checkpoint) rewindEnd(end message.Position) {
-	c.seen.Store(int64(end))
-	c.previous.Store(int64(end))
-}
-
-// raise sets v to at least n.
-func raise(v *atomic.Int64, n int64) {
-	for {
-		if old := v.Load(); n <= old || v.CompareAndSwap(old, n) {
-			return
-		}
-	}
-}
-
-// NextInterval ends an interval between checkpoints.
-func (c *Checkpoint) NextInterval() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.previous.Store(c.seen.Load())
-	c.previousTail = c.tailCheckpoint()
-}
-
-// MarkLast adds the latest message to the lineage.
-func (c *Checkpoint) MarkLast() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.latest.Known() {
-		c.lineage.Last = c.latest
-	}
-}
+// SetSaved sets Saved.
+func (c *Checkpoint) SetSaved(end message.Position) { c.saved.Store(int64(end)) }
 
 // OffsetUpTo returns an offset that the log has reached at the position of a Checkpoint.
 func (c *Checkpoint) OffsetUpTo(end message.Position) int64 {
-	return c.numbering.mark(end, message.Mark{Offset: c.tailUpTo(end).Offset}).Offset
+	s := c.of.Snapshot()
+	return c.of.numbering.Mark(end, s.TailUpTo(end).Mark).Offset
 }
 
 // EndChange returns the change that stores the position of the log's end.
 func (c *Checkpoint) EndChange(end message.Position) journal.Change {
-	return metastore.SetNumber(c.who.Key(metastore.KeyEnd), int64(end))
+	return metastore.SetNumber(c.of.who.Key(metastore.KeyEnd), int64(end))
 }
 
-// TailChanges returns the changes that store where a truncated log continues.
-func (c *Checkpoint) TailChanges(at message.Mark) []journal.Change {
-	return c.numbering.save(c.who.ID, metastore.BatchEnd{Position: at.Position, Offset: at.Offset, MaxTime: at.MaxTime})
+// TailChanges returns the changes that store a tail. A log whose offsets are its positions needs none.
+func (c *Checkpoint) TailChanges(t logend.Tail) []journal.Change {
+	if c.of.numbering == logend.ByPosition {
+		return nil
+	}
+	end := metastore.BatchEnd{Position: t.Position, Offset: t.Offset, MaxTime: t.MaxTime, Native: t.Native}
+	return []journal.Change{metastore.SetBatchEnd(c.of.who.ID, end)}
+}
+
+// UnsavedTail returns the change that stores the offset at the position of a Checkpoint, unless the
+// journal has it.
+func (c *Checkpoint) UnsavedTail(end message.Position) []journal.Change {
+	s := c.of.Snapshot()
+	latest := s.TailUpTo(end)
+	if latest.Position == 0 {
+		return nil
+	}
+	if saved, _ := metastore.LoadBatchEnd(c.of.who.Meta, c.of.who.ID); latest.Position <= saved.Position {
+		return nil
+	}
+	return c.TailChanges(latest)
+}
+
+func loadTail(who *part.Identity) logend.Tail {
+	end, err := metastore.LoadBatchEnd(who.Meta, who.ID)
+	if err != nil {
+		who.Log.Error("ignoring the stored log end offset of a partition", zap.Error(err))
+	}
+	return logend.Tail{Mark: message.Mark{Position: end.Position, Offset: end.Offset, MaxTime: end.MaxTime}, Native: end.Native}
+}
+
+// UnsavedProfile returns the change that stores the partition's profile, if the journal lacks it.
+func (c *Checkpoint) UnsavedProfile() []journal.Change {
+	return c.of.who.Unsaved(journal.Change{Key: c.of.who.Key(metastore.KeyProfile), Value: c.of.Sizes.Profile.Encode()})
 }
 
 // LineageChange returns the change that stores a lineage.
-func (c *Checkpoint) LineageChange(l Lineage) journal.Change {
-	change := journal.Change{Key: metastore.LineageKey(c.who.ID)}
-	if l != (Lineage{}) {
+func (c *Checkpoint) LineageChange(l logend.Lineage) journal.Change {
+	change := journal.Change{Key: metastore.LineageKey(c.of.who.ID)}
+	if l != (logend.Lineage{}) {
 		stored := storedLineage{Lineage: l}
-		if audit := c.audits.Get(); audit.Begun {
+		if audit := c.of.Audits.Get(); audit.Begun {
 			stored.Audit = &audit
 		}
 		change.Value, _ = json.Marshal(stored) // all fields encode
@@ -101,23 +98,27 @@ func (c *Checkpoint) LineageChange(l Lineage) journal.Change {
 
 // UnsavedLineage returns the change that stores the current lineage, unless the journal has it.
 func (c *Checkpoint) UnsavedLineage() []journal.Change {
-	return c.who.Unsaved(c.LineageChange(View{c.shared}.Lineage()))
+	return c.of.who.Unsaved(c.LineageChange(c.of.Snapshot().Lineage))
 }
 
-// UnsavedTail returns the change that stores the offset at the position of a Checkpoint, unless the
-// journal has it.
-func (c *Checkpoint) UnsavedTail(end message.Position) []journal.Change {
-	latest := c.tailUpTo(end)
-	if latest.Position == 0 {
-		return nil
-	}
-	if saved, _ := metastore.LoadBatchEnd(c.who.Meta, c.who.ID); latest.Position <= saved.Position {
-		return nil
-	}
-	return c.numbering.save(c.who.ID, latest)
+// ReadLineage returns a partition's stored lineage, or the zero value.
+func ReadLineage(view journal.View, p backend.Partition) (logend.Lineage, error) {
+	l, _, err := readLineage(view, p)
+	return l, err
 }
 
-// UnsavedProfile returns the change that stores the partition's profile, if the journal lacks it.
-func (c *Checkpoint) UnsavedProfile() []journal.Change {
-	return c.who.Unsaved(journal.Change{Key: c.who.Key(metastore.KeyProfile), Value: c.sizes.Profile.Encode()})
+func readLineage(view journal.View, p backend.Partition) (_ logend.Lineage, audit logstart.Audit, _ error) {
+	key, l := metastore.LineageKey(p), storedLineage{Audit: &audit}
+	if b, ok := view.Get(key); ok && (json.Unmarshal(b, &l) != nil || l.From < 0) {
+		return logend.Lineage{}, logstart.Audit{}, metastore.Corrupt(key)
+	}
+	return l.Lineage, audit, nil
+}
+
+func loadLineage(who *part.Identity) (logend.Lineage, logstart.Audit) {
+	l, audit, err := readLineage(who.Meta, who.ID)
+	if err != nil {
+		who.Log.Error("ignoring what is stored to recognize the log of a partition; a purge may go unnoticed", zap.Error(err))
+	}
+	return l, audit
 }

@@ -110,7 +110,8 @@ func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
 // for the journal. Fences are limited to length, which includes the messages written since.
 // The journal may hide more than memory does, if an earlier commit failed. Only recovery.Loss.Accept leads here.
 func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []journal.Change) {
-	key, trimmed, end := h.who.Key(metastore.KeyStart), h.Trimmed.Load(), at.Offset
+	key := h.who.Key(metastore.KeyStart)
+	trimmed, end := h.Trimmed.Load(), at.Offset
 	if stored, _ := h.who.Meta.Number(key); max(trimmed, stored) > end {
 		h.Trimmed.Store(min(trimmed, end))
 		changes = append(changes, metastore.SetNumber(key, min(trimmed, end)))

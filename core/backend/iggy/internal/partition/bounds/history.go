@@ -83,7 +83,7 @@ func (e *History) Change(h epochs.History) journal.Change {
 	return journal.Change{Key: e.who.Key(metastore.KeyHistory), Value: h.Encode()}
 }
 
-func (e *History) MarkSaved(h epochs.History) {
+func (e *History) SetSaved(h epochs.History) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.saved = h.Latest().Epoch
@@ -98,7 +98,7 @@ func (e *History) Save(ctx context.Context, start int64) error {
 	if err := e.who.Meta.Commit(ctx, []journal.Change{e.Change(h)}); err != nil {
 		return err
 	}
-	e.MarkSaved(h)
+	e.SetSaved(h)
 	return nil
 }
 
@@ -139,6 +139,9 @@ func (s *Skew) Raise(ctx context.Context, ms int64) error {
 	if err := s.who.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(s.who.Key(metastore.KeySkew), ms)}); err != nil {
 		return err
 	}
-	raise(&s.ms, ms)
-	return nil
+	for {
+		if old := s.ms.Load(); ms <= old || s.ms.CompareAndSwap(old, ms) {
+			return nil
+		}
+	}
 }

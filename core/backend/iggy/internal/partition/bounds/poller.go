@@ -20,7 +20,7 @@ import (
 //
 //  1. One request lists the topics of a stream, with their numbers of messages.
 //  2. A topic is described if the gateway's own writes do not explain its number.
-//  3. A partition whose description differs from its known bounds is marked, and its watchers
+//  3. A partition whose description differs from its known bounds is doubted, and its watchers
 //     are woken. Its next reader polls it.
 //
 // The readers of all other partitions use the known bounds without a request. Counters can hide
@@ -214,7 +214,8 @@ func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 		}
 		streams[t.At.Stream] = append(streams[t.At.Stream], t)
 	}
-	if o.running = len(streams) > 0; !o.running {
+	o.running = len(streams) > 0
+	if !o.running {
 		return nil
 	}
 	return streams

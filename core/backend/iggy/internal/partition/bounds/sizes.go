@@ -25,7 +25,7 @@ const (
 // count and not by bytes, so the count is derived from it.
 type Sizes struct {
 	Profile Profile
-	of      *shared
+	of      *Tracker
 
 	mu    sync.Mutex
 	bytes float64 // 0 if unknown
@@ -105,11 +105,12 @@ func (s *Sizes) swapSeeded(seeded bool) (old bool) {
 func (s *Sizes) addStatistics(d *iggcon.PartitionContract) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.described = true; d.MessagesCount > 0 {
+	s.described = true
+	if d.MessagesCount > 0 {
 		s.bytes = max(s.bytes, float64(d.SizeBytes)/float64(d.MessagesCount))
 	}
 	if d.SizeBytes <= SafePollBytes {
-		s.smallEnd = reportOf(d, 0).end
+		s.smallEnd = reportOf(d, 0).End
 	}
 }
 
@@ -138,30 +139,30 @@ func (s *Sizes) Seed(ctx context.Context) {
 	for _, d := range statistics {
 		// The zeros of another partition mean nothing: the server may not have loaded it yet.
 		i, ok := search(partitions, int64(d.Id))
-		if ok && (partitions[i].shared == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
+		if ok && (partitions[i] == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
 			partitions[i].Sizes.addStatistics(&d)
 		}
 	}
 }
 
 // statistics returns those of all partitions. The last ones will do if they have all that is known of this one.
-func (b *shared) statistics(ctx context.Context) ([]iggcon.PartitionContract, error) {
-	t := b.stats
-	if t.seeding.TryLock() {
-		defer t.seeding.Unlock()
-	} else if err := t.seeding.Await(ctx); err != nil {
+func (t *Tracker) statistics(ctx context.Context) ([]iggcon.PartitionContract, error) {
+	stats := t.stats
+	if stats.seeding.TryLock() {
+		defer stats.seeding.Unlock()
+	} else if err := stats.seeding.Await(ctx); err != nil {
 		return nil, err
 	}
-	if last := t.statistics.Load(); last != nil {
-		i, ok := part.Search(*last, int64(b.who.Index), func(d iggcon.PartitionContract) uint32 { return d.Id })
-		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).end >= (View{b}).Stored().End {
+	if last := stats.statistics.Load(); last != nil {
+		i, ok := part.Search(*last, int64(t.who.Index), func(d iggcon.PartitionContract) uint32 { return d.Id })
+		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).End >= t.Stored().End {
 			return *last, nil
 		}
 	}
 	backend.Waiting(ctx)
-	details, err := t.Server.Topic(driver.WithCause(ctx, driver.CauseStatistics), b.who.At)
+	details, err := stats.Server.Topic(driver.WithCause(ctx, driver.CauseStatistics), t.who.At)
 	if err == nil {
-		t.statistics.Store(&details.Partitions)
+		stats.statistics.Store(&details.Partitions)
 	}
 	return details.Partitions, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -23,10 +24,10 @@ import (
 // lose. A poll waits for both.
 
 const (
-	// A sweep of a topic marks one partition, and one more for each sweepShare, up to maxSwept.
+	// A sweep of a topic doubts one partition, and one more for each sweepShare, up to maxSwept.
 	sweepShare = 200
 	maxSwept   = 10
-	// A sweep marks a bound from the age of sweepAge. The start gets that again for each sweepBytes
+	// A sweep doubts a bound from the age of sweepAge. The start gets that again for each sweepBytes
 	// of the first message.
 	sweepAge   = 10 * logstart.MinTTL
 	sweepBytes = 1 << 10
@@ -81,16 +82,15 @@ type Stats struct {
 
 // report is what a description says about a partition.
 type report struct {
-	end message.Position
+	logend.Report
 	// removed is the number of offsets below the end that have no message. It is the log start
 	// offset if the log has no gaps, and it changes whenever that offset does.
 	removed message.Position
 	bytes   uint64
-	// unexplained is true if the partition is missing, or shorter than it is known to be.
-	unexplained bool
-	// changed is true if the report differs from the one before, until it is reconciled.
-	changed bool
 }
+
+// missing is the report of a partition that a description lacks, or whose numbers make no sense.
+var missing = report{Report: logend.Report{Unexplained: true}}
 
 // SetPartitions replaces the partitions, which are sorted by index. A deleted topic has none.
 func (t *Stats) SetPartitions(partitions []*Tracker) { t.tracked.Store(&partitions) }
@@ -104,10 +104,10 @@ func (t *Stats) AssumeEmpty() {
 		return
 	}
 	for _, p := range t.partitions() {
-		if before := p.Polls.BeginPoll(); before.Floor == 0 {
+		if before := p.BeginPoll(); before.Floor == 0 {
 			before.Began = before.Began.Add(-2 * logstart.MinTTL)
-			p.Polls.ObserveEnd(before, 0, true)
-			p.Polls.ObserveStart(0, logstart.FirstMessage{}, before.Began)
+			p.ObserveEnd(before, 0, true)
+			p.ObserveStart(0, logstart.FirstMessage{}, before.Began)
 		}
 	}
 }
@@ -139,17 +139,17 @@ func (t *Stats) urgent(now time.Time) bool {
 	return !t.current.Load() || now.Sub(t.reachedAt) < Linger || t.watched()
 }
 
-// sweep makes the next check describe the topic, and marks the next few partitions.
+// sweep makes the next check describe the topic, and doubts the next few partitions.
 func (t *Stats) sweep(now time.Time) {
 	t.swept = true
 	partitions := t.partitions()
 	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
 		t.sweptTo = (t.sweptTo + 1) % len(partitions)
-		partitions[t.sweptTo].markIfOld(now)
+		partitions[t.sweptTo].doubtIfOld(now)
 	}
 }
 
-// check marks the partitions that have changed. listed is the topic in a list that was requested
+// check doubts the partitions that have changed. listed is the topic in a list that was requested
 // at the given time, or nil. check reports whether a native client has written to a watched
 // partition.
 func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time) (native bool, err error) {
@@ -232,12 +232,12 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	}
 	expected := t.described.MessagesCount
 	for i, p := range partitions {
-		expected += uint64(max(p.Stored().End-t.reports[i].end, 0))
+		expected += uint64(max(p.Stored().End-t.reports[i].End, 0))
 	}
 	return listed.MessagesCount == expected
 }
 
-// describe asks the server about each partition, and marks those that have changed.
+// describe asks the server about each partition, and doubts those that have changed.
 func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native bool, err error) {
 	began, generation := time.Now(), t.Generation()
 	known := make([]message.Position, len(partitions))
@@ -251,7 +251,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 	if t.reports != nil && details.CreatedAt != t.described.CreatedAt {
 		partitions[0].who.Invalidate() // it may be another topic of the same name
 	}
-	reports := slices.Repeat([]report{{unexplained: true}}, len(partitions))
+	reports := slices.Repeat([]report{missing}, len(partitions))
 	for i := range details.Partitions {
 		d := &details.Partitions[i]
 		if j, ok := search(partitions, int64(d.Id)); ok {
@@ -265,15 +265,16 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 			previous = t.reports[j]
 		}
 		// A node of a cluster may lag behind, but it does not go back.
-		if r.end < known[i] && (!t.StaleReads || r.end < previous.end) {
-			r.unexplained = true
+		if r.End < known[i] && (!t.StaleReads || r.End < previous.End) {
+			r.Unexplained = true
 		}
-		t.unexplained = t.unexplained || r.unexplained
-		r.changed = *r != previous
+		t.unexplained = t.unexplained || r.Unexplained
+		r.Changed = *r != previous
 		native = p.noteChange(previous, *r) || native
 	}
-	t.described, t.listed, t.generation, t.reports = details.Topic, details.Topic, generation, reports
-	t.reported = partitions
+	t.described, t.listed = details.Topic, details.Topic
+	t.reports, t.reported = reports, partitions
+	t.generation = generation
 	t.statistics.Store(&details.Partitions)
 	t.reconcile(partitions)
 	t.checkedAt.Store(&began)
@@ -283,28 +284,28 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 // reportOf interprets the description of a partition whose log is known to reach an end.
 func reportOf(d *iggcon.PartitionContract, known message.Position) report {
 	if d.CurrentOffset >= math.MaxInt64 || d.MessagesCount > math.MaxInt64 {
-		return report{unexplained: true}
+		return missing
 	}
 	end := message.Position(d.CurrentOffset) + 1
 	if d.CurrentOffset == 0 && d.MessagesCount == 0 {
 		end = min(known, 1) // the log has had no message, or one
 	}
-	return report{end: end, removed: end - message.Position(d.MessagesCount), bytes: d.SizeBytes}
+	return report{Report: logend.Report{End: end}, removed: end - message.Position(d.MessagesCount), bytes: d.SizeBytes}
 }
 
 func (t *Stats) reconcile(partitions []*Tracker) {
 	now := time.Now()
 	t.settled = true
 	for i, p := range partitions {
-		t.settled = p.reconcile(t.reports[i], now) && t.settled
-		t.reports[i].changed = false
+		t.settled = p.reconcile(t.reports[i].Report, now) && t.settled
+		t.reports[i].Changed = false
 	}
 }
 
 // confirmedAt returns when a bound was last known to be right: when it was polled, or at the
-// last check of the topic. It returns false if it is unknown, or was marked since its poll.
-func (t *Stats) confirmedAt(polledAt, markedAt time.Time) (at time.Time, ok bool) {
-	if polledAt.IsZero() || polledAt.Before(markedAt) {
+// last check of the topic. It returns false if it is unknown, or was doubted since its poll.
+func (t *Stats) confirmedAt(polledAt time.Time, doubted bool) (at time.Time, ok bool) {
+	if polledAt.IsZero() || doubted {
 		return polledAt, false
 	}
 	if checkedAt := t.checkedAt.Load(); checkedAt != nil && checkedAt.After(polledAt) {
@@ -318,16 +319,16 @@ func (t *Stats) confirmedAt(polledAt, markedAt time.Time) (at time.Time, ok bool
 func (t *Stats) Ends() map[uint32]uint64 {
 	ends := map[uint32]uint64{}
 	for _, p := range t.partitions() {
-		if s := p.Snapshot(); !s.endAt.IsZero() && s.Loss == nil {
+		if s := p.Snapshot(); s.EndKnown() {
 			ends[p.who.Index] = uint64(s.End)
 		}
 	}
 	return ends
 }
 
-// Arrived implements driver.Watcher. It marks the end, so that the next reader polls for it.
+// Arrived implements driver.Watcher. It doubts the end, so that the next reader polls for it.
 func (t *Stats) Arrived(partition uint32, end uint64) bool {
 	partitions := t.partitions()
 	i, ok := search(partitions, int64(partition))
-	return ok && end <= math.MaxInt64 && partitions[i].noteArrival(message.Position(end))
+	return ok && end <= math.MaxInt64 && partitions[i].announce(message.Position(end))
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -59,69 +60,69 @@ var events = map[string]func(s *story, a, b message.Position){
 	// Time and processes.
 	"wait-ms":   func(_ *story, ms, _ message.Position) { time.Sleep(time.Duration(ms) * time.Millisecond) },
 	"save":      func(s *story, _, _ message.Position) { s.save() },
-	"interval":  func(s *story, _, _ message.Position) { s.log.Checkpoint.NextInterval() },
+	"interval":  func(s *story, _, _ message.Position) { s.log.NextInterval() },
 	"take-over": func(s *story, _, _ message.Position) { s.open() },
 
 	// Polls. The others refer to the last begin-poll.
 	"begin-poll": func(s *story, _, _ message.Position) {
-		s.poll = s.log.Polls.BeginPoll()
+		s.poll = s.log.BeginPoll()
 		s.print("floor", s.poll.Floor)
 	},
-	"end":          func(s *story, end, _ message.Position) { s.print("counts", s.log.Polls.ObserveEnd(s.poll, end, true)) },
-	"end-at-least": func(s *story, end, _ message.Position) { s.print("counts", s.log.Polls.ObserveEnd(s.poll, end, false)) },
+	"end":          func(s *story, end, _ message.Position) { s.print("counts", s.log.ObserveEnd(s.poll, end, true)) },
+	"end-at-least": func(s *story, end, _ message.Position) { s.print("counts", s.log.ObserveEnd(s.poll, end, false)) },
 	"start": func(s *story, start, kib message.Position) {
-		s.log.Polls.ObserveStart(start, logstart.FirstMessage{Size: int64(kib) << 10}, s.poll.Began)
+		s.log.ObserveStart(start, logstart.FirstMessage{Size: int64(kib) << 10}, s.poll.Began)
 	},
-	"compared": func(s *story, _, _ message.Position) { s.log.Polls.NoteCompared(s.poll) },
+	"compared": func(s *story, _, _ message.Position) { s.log.NoteCompared(s.poll) },
 	"continues": func(s *story, first, end message.Position) {
-		s.log.Polls.CheckContinuity(end, landmark(first), s.clock)
+		s.log.CheckContinuity(end, landmark(first), s.clock)
 	},
 	"messages": func(s *story, first, last message.Position) {
-		s.log.Polls.ObserveMessages(s.poll.Truncations, landmark(first), landmark(last), false)
+		s.log.ObserveMessages(s.poll.Truncations, landmark(first), landmark(last), false)
 	},
 	"first-messages": func(s *story, first, last message.Position) {
-		s.log.Polls.ObserveMessages(s.poll.Truncations, landmark(first), landmark(last), true)
+		s.log.ObserveMessages(s.poll.Truncations, landmark(first), landmark(last), true)
 	},
 
 	// The offsets that a format finds at positions.
 	"head": func(s *story, at, offset message.Position) {
-		s.log.Marks.ObserveHead(s.poll.Truncations, mark(at, offset))
+		s.log.ObserveHead(s.poll.Truncations, mark(at, offset))
 	},
 	"tail": func(s *story, at, offset message.Position) {
-		s.print("plausible", s.log.Marks.ObserveTail(s.poll.Truncations, mark(at, offset), int64(offset%2)))
+		s.print("plausible", s.log.ObserveTail(s.poll.Truncations, mark(at, offset), int64(offset%2)))
 	},
 	"readable": func(s *story, at, offset message.Position) {
-		s.log.Marks.ObserveReadable(s.poll.Truncations, mark(at, offset))
+		s.log.ObserveReadable(s.poll.Truncations, mark(at, offset))
 	},
-	"native": func(s *story, _, _ message.Position) { s.log.Marks.ObserveNative() },
+	"native": func(s *story, _, _ message.Position) { s.log.ObserveNative() },
 
 	// Sends.
-	"begin-send": func(s *story, base, _ message.Position) { s.log.Sends.BeginSend(int64(base)) },
-	"stored":     func(s *story, end, _ message.Position) { s.log.Sends.ObserveStored(end) },
-	"confirm":    func(s *story, end, _ message.Position) { s.log.Sends.ConfirmEnd(end) },
-	"end-send":   func(s *story, _, _ message.Position) { s.print("was-sending", s.log.Sends.EndSend()) },
-	"hold":       func(s *story, _, _ message.Position) { s.log.Holds.Hold() },
-	"unhold":     func(s *story, _, _ message.Position) { s.log.Holds.Unhold() },
-	"freeze":     func(s *story, _, _ message.Position) { s.log.Holds.FreezeEnd(true) },
-	"freeze-at":  func(s *story, end, _ message.Position) { s.log.Holds.FreezeEndAt(end) },
-	"thaw":       func(s *story, _, _ message.Position) { s.log.Holds.FreezeEnd(false) },
-	"fence":      func(s *story, _, _ message.Position) { s.print("at", s.log.Holds.SetFencing(true).End) },
-	"fenced":     func(s *story, _, _ message.Position) { s.log.Holds.SetFencing(false) },
+	"begin-send": func(s *story, base, _ message.Position) { s.log.BeginSend(int64(base)) },
+	"stored":     func(s *story, end, _ message.Position) { s.log.ObserveDurable(end) },
+	"confirm":    func(s *story, end, _ message.Position) { s.log.ConfirmEnd(end) },
+	"end-send":   func(s *story, _, _ message.Position) { s.print("was-sending", s.log.EndSend()) },
+	"hold":       func(s *story, _, _ message.Position) { s.log.Hold() },
+	"unhold":     func(s *story, _, _ message.Position) { s.log.Unhold() },
+	"freeze":     func(s *story, _, _ message.Position) { s.log.FreezeEnd(true) },
+	"freeze-at":  func(s *story, end, _ message.Position) { s.log.FreezeEndAt(end) },
+	"thaw":       func(s *story, _, _ message.Position) { s.log.FreezeEnd(false) },
+	"fence":      func(s *story, _, _ message.Position) { s.print("at", s.log.SetFencing(true).End) },
+	"fenced":     func(s *story, _, _ message.Position) { s.log.SetFencing(false) },
 
 	// Losses.
-	"require":      func(s *story, offset, _ message.Position) { s.log.Losses.RequireOffset(int64(offset)) },
+	"require":      func(s *story, offset, _ message.Position) { s.log.RequireOffset(int64(offset)) },
 	"trim":         func(s *story, offset, _ message.Position) { s.log.Hidden.Trimmed.Store(int64(offset)) },
-	"forget-start": func(s *story, _, _ message.Position) { s.log.Losses.ForgetStart() },
+	"forget-start": func(s *story, _, _ message.Position) { s.log.ForgetStart() },
 	"lost-from": func(s *story, from, noticed message.Position) {
-		s.print("from", s.log.Losses.MarkLost(from, uint64(noticed)))
+		s.print("from", s.log.RecordLoss(from, uint64(noticed)))
 	},
-	"refuse":      func(s *story, _, _ message.Position) { s.print("news", s.log.Losses.ObserveLoss(errRefused)) },
-	"partly-back": func(s *story, end, _ message.Position) { s.log.Losses.MarkPartlyRestored(s.poll.Lineage, end) },
-	"back":        func(s *story, _, _ message.Position) { s.log.Losses.MarkRestored() },
-	"rewind":      func(s *story, end, _ message.Position) { s.log.Checkpoint.Rewind(end) },
+	"refuse":      func(s *story, _, _ message.Position) { s.print("news", s.log.Refuse(errRefused)) },
+	"partly-back": func(s *story, end, _ message.Position) { s.log.RestoreUpTo(s.poll.Lineage, end) },
+	"back":        func(s *story, _, _ message.Position) { s.log.Restore() },
+	"rewind":      func(s *story, end, _ message.Position) { s.log.Rewind(end) },
 	"truncate": func(s *story, at, offset message.Position) {
 		s.epoch++
-		s.log.Losses.Truncate(mark(at, offset))
+		s.log.Truncate(mark(at, offset))
 	},
 
 	// The server's statistics.
@@ -132,14 +133,14 @@ var events = map[string]func(s *story, a, b message.Position){
 
 	// Readers and writers that ask.
 	"watch":   func(s *story, _, _ message.Position) { s.watch() },
-	"unwatch": func(s *story, _, _ message.Position) { s.log.Reads.Unwatch(s.watcher) },
+	"unwatch": func(s *story, _, _ message.Position) { s.log.Unwatch(s.watcher) },
 	"read":    func(s *story, offset, _ message.Position) { s.read(int64(offset)) },
 	"count": func(s *story, offset, _ message.Position) {
-		s.print("as-of", s.since(s.log.Reads.CountedAt(int64(offset))))
-		s.print("start-due", s.log.Reads.StartDoubted(s.poll.Began))
+		s.print("as-of", s.since(s.log.CountedAt(int64(offset))))
+		s.print("start-due", s.log.StartDoubted(s.poll.Began))
 	},
 	"prepare-send": func(s *story, _, _ message.Position) {
-		s.print("end-ok", s.log.Sends.EndWithin(s.Context(), time.Second))
+		s.print("end-ok", s.log.EndWithin(s.Context(), time.Second))
 	},
 }
 
@@ -149,8 +150,8 @@ func mark(at, offset message.Position) message.Mark {
 	return message.Mark{Position: at, Offset: int64(offset)}
 }
 
-func landmark(at message.Position) Landmark {
-	return Landmark{Position: at, ID: uuid.UUID{1}, Appended: uint64(time.Now().Add(-time.Minute).UnixMicro())}
+func landmark(at message.Position) logend.Landmark {
+	return logend.Landmark{Position: at, ID: uuid.UUID{1}, Appended: uint64(time.Now().Add(-time.Minute).UnixMicro())}
 }
 
 // randomStory returns events in any order, also those that no caller would cause. Ordinary ones are more frequent, so
@@ -191,7 +192,7 @@ type story struct {
 	log     *Tracker
 	stats   *Stats
 	watcher watch.Watcher
-	poll    PollStart
+	poll    logend.PollStart
 
 	results []string
 	last    map[string]string
@@ -244,9 +245,9 @@ func (s *story) print(name string, value any) {
 func (s *story) open() {
 	source := Source{Server: s, Generation: func() uint64 { return 1 }, StaleReads: s.td.HasArg("cluster"), SoleWriter: s.td.HasArg("sole-writer")}
 	s.stats = (&Poller{Source: source}).NewStats(driver.Topic{})
-	var numbering Numbering = ByPosition{}
+	numbering := logend.ByPosition
 	if s.td.HasArg("batches") {
-		numbering = ByMessage{}
+		numbering = logend.ByMessage
 	}
 	s.log = New(&part.Identity{Meta: s.meta, Log: zap.NewNop()}, numbering, s.stats, fence.NoTerm(), func() int32 { return s.epoch })
 	s.stats.SetPartitions([]*Tracker{s.log})
@@ -256,7 +257,7 @@ func (s *story) open() {
 // save stores a checkpoint, as a gateway does when it gives the partition up.
 func (s *story) save() {
 	c := s.log.Checkpoint
-	c.MarkLast()
+	s.log.KeepLatest()
 	changes := slices.Concat(c.UnsavedLineage(), c.UnsavedTail(c.Seen()))
 	require.NoError(s, s.meta.Commit(s.Context(), append(changes, c.EndChange(c.Seen()))))
 }
@@ -268,8 +269,8 @@ func (s *story) watch() {
 
 // read prints the poll that a reader at an offset needs.
 func (s *story) read(offset int64) {
-	s.log.Reads.Confirm(s.Context(), offset, time.Now())
-	switch _, startOK, endOK, loss := s.log.Reads.Freshness(offset, time.Now()); {
+	s.log.Confirm(s.Context(), offset, time.Now())
+	switch _, startOK, endOK, loss := s.log.Freshness(offset, time.Now()); {
 	case loss != nil:
 		s.print("gets", loss)
 	case !startOK && !endOK:
@@ -318,8 +319,9 @@ func (s *story) changes() (changed []string) {
 			changed = append(changed, name+"="+text)
 		}
 	}
-	now, c, lineage := s.log.Snapshot(), s.log.Checkpoint, s.log.Lineage()
-	show("state", stateOf(now))
+	now, c := s.log.Snapshot(), s.log.Checkpoint
+	end, offset := s.log.Reached()
+	show("state", stateNames[now.State()])
 	show("stored", s.log.Stored())
 	show("visible", s.log.Visible())
 	show("known", now.Known())
@@ -327,40 +329,30 @@ func (s *story) changes() (changed []string) {
 	show("start-doubted", now.Doubted())
 	show("start-at", s.since(s.log.StartConfirmedAt(now)))
 	show("end-at", s.since(s.log.EndConfirmedAt(now)))
-	show("reached", []int64{int64(s.log.Losses.KnownEnd()), s.log.Losses.KnownEndOffset()})
+	show("reached", []int64{int64(end), offset})
 	show("checkpoint", []int64{int64(c.Seen()), c.OffsetUpTo(c.Seen())})
 	show("previous", []int64{int64(c.Previous()), c.OffsetUpTo(c.Previous())})
 	show("frozen", now.Frozen)
 	show("fencing", now.Fencing)
-	show("sending", now.Sending != nil)
+	show("sending", now.Sending)
 	show("send-base", now.SendBase)
 	show("truncations", s.log.TruncationCount())
-	show("first", positionOf(lineage.First))
-	show("last", positionOf(lineage.Last))
-	show("lost", lineage.Lost)
-	show("lost-from", lineage.From)
-	show("noticed", lineage.Noticed)
+	show("first", positionOf(now.Lineage.First))
+	show("last", positionOf(now.Lineage.Last))
+	show("lost", now.Lineage.Lost)
+	show("lost-from", now.Lineage.From)
+	show("noticed", now.Lineage.Noticed)
 	show("epochs", s.log.History.Get())
-	show("native", s.log.Marks.NativeMessages())
+	show("native", s.log.NativeMessages())
 	show("awaited", s.stats.Ends()[0])
 	return changed
 }
 
-func positionOf(l Landmark) string {
+func positionOf(l logend.Landmark) string {
 	if !l.Known() {
 		return "none"
 	}
 	return fmt.Sprint(l.Position)
 }
 
-func stateOf(s State) string {
-	switch {
-	case s.Loss != nil:
-		return "lost"
-	case s.endAt.IsZero():
-		return "unknown"
-	case s.endAt.Before(s.endMarkedAt):
-		return "doubted"
-	}
-	return "confirmed"
-}
+var stateNames = map[logend.State]string{logend.Unknown: "unknown", logend.Confirmed: "confirmed", logend.Doubted: "doubted", logend.Lost: "lost"}

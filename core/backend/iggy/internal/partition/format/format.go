@@ -11,9 +11,11 @@ import (
 	"context"
 	"sync"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
@@ -127,10 +129,21 @@ type Shared struct {
 	batchers sync.Pool // of *message.Batcher
 }
 
+// Bounds is what a Format needs of a bounds.Tracker.
+type Bounds interface {
+	Snapshot() bounds.Snapshot
+	VisibleAt(bounds.Snapshot) backend.Bounds
+	TruncationCount() int
+	ObserveHead(truncations int, head message.Mark)
+	ObserveTail(truncations int, tail message.Mark, native int64) (plausible bool)
+	ObserveReadable(truncations int, last message.Mark)
+	ObserveNative()
+}
+
 // Deps are the dependencies of a Format.
 type Deps struct {
 	*Shared
-	Bounds  bounds.Marks
+	Bounds  Bounds
 	Hidden  *bounds.Hidden
 	History *bounds.History
 	Sizes   *bounds.Sizes
@@ -143,16 +156,16 @@ type Deps struct {
 
 // Kind is one of the formats.
 type Kind struct {
-	Numbering bounds.Numbering
+	Numbering logend.Numbering
 	New       func(Deps) Format
 }
 
 // Of returns the format of a topic.
 func Of(cfg *topicconfig.Config) Kind {
 	if cfg.BatchFormat {
-		return Kind{bounds.ByMessage{}, func(d Deps) Format { return &Batches{Deps: d, refreshing: refresher{busy: part.NewMutex()}} }}
+		return Kind{logend.ByMessage, func(d Deps) Format { return &Batches{Deps: d, refreshing: refresher{busy: part.NewMutex()}} }}
 	}
-	return Kind{bounds.ByPosition{}, func(d Deps) Format { return &Records{d} }}
+	return Kind{logend.ByPosition, func(d Deps) Format { return &Records{d} }}
 }
 
 // Span returns the positions of the messages that hold the offsets from first up to, but excluding, next.

@@ -55,7 +55,7 @@ func (k *marks) add(truncations int, list *[]message.Mark, limit int, m message.
 
 // around returns the last known mark whose key is at most target, and the first whose key is above.
 // Both are the head or the tail of the log if the target is beyond that.
-func (k *marks) around(s bounds.State, keyOf key, target int64) (low, high message.Mark) {
+func (k *marks) around(s bounds.Snapshot, keyOf key, target int64) (low, high message.Mark) {
 	switch low, high = s.Head, s.Tail; {
 	case target < keyOf(low):
 		return low, low

@@ -169,7 +169,7 @@ func (s *search) explainAbsence(ctx context.Context, err error) error {
 }
 
 // seek finds the mark before the first batch after which a key is above a target.
-func (f *Batches) seek(ctx context.Context, state bounds.State, keyOf key, target int64, low, high message.Mark) (message.Mark, error) {
+func (f *Batches) seek(ctx context.Context, state bounds.Snapshot, keyOf key, target int64, low, high message.Mark) (message.Mark, error) {
 	// Each probe has to leave at most width positions on either side, and that halves each time.
 	width := message.Position(1) << min(bits.Len64(uint64(high.Position-low.Position))+interpolationSlack, 62) // #nosec G115 -- not negative
 	s := search{Batches: f, poll: f.Stored.Poll, keyOf: keyOf, target: target, aim: func(low, high message.Mark) message.Position {
@@ -307,7 +307,7 @@ func (f *Batches) Refresh(ctx context.Context) error {
 
 // refreshTail finds the mark at the end of a snapshot. settled is false if the log has been truncated
 // since, or has had a higher offset.
-func (f *Batches) refreshTail(ctx context.Context, s bounds.State) (settled bool, err error) {
+func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled bool, err error) {
 	end := s.Shown()
 	if s.Tail.Position >= end {
 		return true, nil

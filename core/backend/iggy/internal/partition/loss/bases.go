@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 )
@@ -113,7 +114,7 @@ func lacks(cause Cause, from, to int64, next rewrite.Base, detail error) Verdict
 
 // Journal is what the journal says of a partition. Its findings have no offsets.
 type Journal struct {
-	Lineage bounds.Lineage
+	Lineage logend.Lineage
 	Base    rewrite.Base
 }
 

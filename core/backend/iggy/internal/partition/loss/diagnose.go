@@ -3,7 +3,7 @@ package loss
 import (
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -62,7 +62,7 @@ type Question struct {
 
 // Answer has the fields for the subject of its Question.
 type Answer struct {
-	Message  bounds.Landmark // the zero value if there is none
+	Message  logend.Landmark // the zero value if there is none
 	Padding  bool            // the message was added by Pad
 	Time     uint64          // in µs, or 0 if it is unknown
 	Names    []rewrite.Name  // the latest generation first

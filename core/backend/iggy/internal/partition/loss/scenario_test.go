@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -86,7 +87,7 @@ func (s *scenario) position(key string) message.Position { return message.Positi
 // next returns the first of some messages from a position on.
 func (s *scenario) next(messages []string, from message.Position) Answer {
 	for _, text := range messages {
-		m := bounds.Landmark{ID: uuid.UUID{text[0]}}
+		m := logend.Landmark{ID: uuid.UUID{text[0]}}
 		n, _ := fmt.Sscanf(text[1:], "%d@%d", &m.Position, &m.Appended)
 		require.Positive(s, n, text)
 		if m.Position >= from {
@@ -96,8 +97,8 @@ func (s *scenario) next(messages []string, from message.Position) Answer {
 	return Answer{}
 }
 
-func (s *scenario) before() bounds.PollStart {
-	return bounds.PollStart{Floor: s.position("reached"), Lineage: bounds.Lineage{
+func (s *scenario) before() logend.PollStart {
+	return logend.PollStart{Floor: s.position("reached"), Lineage: logend.Lineage{
 		First: s.next(s.values("began"), 0).Message, Last: s.next(s.values("last"), 0).Message,
 		Lost: s.flag("lost-from"), From: s.position("lost-from"), Noticed: uint64(s.number("noticed")),
 	}}

@@ -1,7 +1,7 @@
 package loss
 
 import (
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -9,12 +9,12 @@ import (
 const maxPadding = 4 << 20
 
 // Poll is what a response shows of a log. Its length does not prove that it is still the same log: see
-// bounds.Lineage.
+// logend.Lineage.
 type Poll struct {
-	Before bounds.PollStart
+	Before logend.PollStart
 	End    message.Position
 	// First is the log's first message, if the response has it. It does not count once a loss is known.
-	First bounds.Landmark
+	First logend.Landmark
 }
 
 func (p Poll) diagnose(q *inquiry) Verdict {
@@ -49,7 +49,7 @@ func (p Poll) diagnoseShort(q *inquiry) Verdict {
 // Reuse is a send that has got the positions from First up to End, although the log had passed First
 // before. A poll would not show that, if the send has filled the log again.
 type Reuse struct {
-	Before     bounds.PollStart
+	Before     logend.PollStart
 	First, End message.Position
 }
 
@@ -58,14 +58,14 @@ func (r Reuse) diagnose(q *inquiry) Verdict {
 }
 
 // Recreation is a poll that has reached a new partition of the same number. It has none of the records.
-type Recreation struct{ Before bounds.PollStart }
+type Recreation struct{ Before logend.PollStart }
 
 func (r Recreation) diagnose(*inquiry) Verdict {
 	return Shortfall{Before: r.Before, Recreated: true}.report()
 }
 
 // firstLost returns where the loss of a log begins that now ends at a position.
-func (q *inquiry) firstLost(known bounds.Lineage, end message.Position) message.Position {
+func (q *inquiry) firstLost(known logend.Lineage, end message.Position) message.Position {
 	if end == 0 || !known.First.Known() || known.Lost && known.From == 0 {
 		return end
 	}
@@ -78,7 +78,7 @@ func (q *inquiry) firstLost(known bounds.Lineage, end message.Position) message.
 // replaced reports whether a log that began with one message is another log, now that it begins
 // with first. Retention explains a later message. A replica that has deleted less explains an earlier
 // one, if the known message still follows.
-func (q *inquiry) replaced(known, first bounds.Landmark, end message.Position) bool {
+func (q *inquiry) replaced(known, first logend.Landmark, end message.Position) bool {
 	switch {
 	case !known.Known() || !first.Known() || first.Position > known.Position:
 		return false
@@ -91,7 +91,7 @@ func (q *inquiry) replaced(known, first bounds.Landmark, end message.Position) b
 
 // restored reports whether a log that has reached a position again has its former records up to there.
 // A server can show a log as empty while it loads it, and an operator can put files back.
-func (q *inquiry) restored(known bounds.Lineage, end message.Position) bool {
+func (q *inquiry) restored(known logend.Lineage, end message.Position) bool {
 	if witness := known.Witness(); witness.Known() && witness.Position < end {
 		if present := q.messageFrom(witness.Position); present.Known() && present.Position == witness.Position {
 			return witness.Is(present)
@@ -105,18 +105,18 @@ func (q *inquiry) restored(known bounds.Lineage, end message.Position) bool {
 	return last.Known() && last.Appended < known.Noticed
 }
 
-func (q *inquiry) messageFrom(at message.Position) bounds.Landmark {
+func (q *inquiry) messageFrom(at message.Position) logend.Landmark {
 	return q.ask(Question{About: NextMessage, At: at, Optional: true}).Message
 }
 
 // Shortfall is the positions that a truncated log has lost.
 type Shortfall struct {
 	// Before is what was known when the request began that has shown it.
-	Before bounds.PollStart
+	Before logend.PollStart
 	// From is the first lost position. End is where the log ends now, which new messages may have
 	// moved beyond From.
 	From, End message.Position
-	// Noticed is for bounds.Lineage.Noticed.
+	// Noticed is for logend.Lineage.Noticed.
 	Noticed uint64
 	// PartlyRestored is true if the records before From were missing too, and are back.
 	PartlyRestored bool

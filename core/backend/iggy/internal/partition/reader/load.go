@@ -177,7 +177,7 @@ func (r *read) readAhead(first, wanted int64) {
 // firstMissing returns the first offset from at on that is neither cached nor being loaded, and
 // where a poll from there has to end. At limit it gives up, and the range is empty.
 func (r *read) firstMissing(at, limit int64) (first, until int64) {
-	if s := r.p.Bounds.Snapshot(); s.Sending != nil {
+	if s := r.p.Bounds.Snapshot(); s.Sending {
 		limit = min(limit, s.SendBase) // the writer is about to cache the rest
 	}
 	for {

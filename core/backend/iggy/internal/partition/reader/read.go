@@ -202,13 +202,13 @@ func (r *read) takeCached() (more bool) {
 func (r *read) find(ctx context.Context) int64 {
 	s := r.p.Bounds.Snapshot() // first, because a send ends after it has filled the cache
 	first, _ := r.p.Cache.Find(r.view, r.at)
-	if first <= r.at || s.Sending == nil || r.at < s.SendBase || r.waited {
+	if first <= r.at || !s.Sending || r.at < s.SendBase || r.waited {
 		return first
 	}
 	r.waited = true
 	backend.Waiting(ctx)
 	select {
-	case <-s.Sending:
+	case <-s.Sent:
 	case <-time.After(sendWait):
 	case <-ctx.Done():
 	}
@@ -226,7 +226,7 @@ func (r *read) skipHidden() {
 // or a long run of hidden offsets.
 func (r *read) pollLimit(from, until int64) int64 {
 	until = min(until, r.end)
-	if s := r.p.Bounds.Snapshot(); s.Sending != nil && from < s.SendBase {
+	if s := r.p.Bounds.Snapshot(); s.Sending && from < s.SendBase {
 		until = min(until, s.SendBase)
 	}
 	if from < r.view.Compacted.End() {

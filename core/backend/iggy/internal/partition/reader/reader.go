@@ -38,12 +38,23 @@ func NewShared(cfg part.Config, cache *batchcache.Cache) *Shared {
 	return &Shared{Config: cfg, all: cache, prefetches: semaphore.NewWeighted(int64(max(1, cfg.Prefetches)))}
 }
 
+// Bounds is what a Reader needs of a bounds.Tracker.
+type Bounds interface {
+	Snapshot() bounds.Snapshot
+	Visible() backend.Bounds
+	VisibleAt(bounds.Snapshot) backend.Bounds
+	Freshness(offset int64, asked time.Time) (visible backend.Bounds, startOK, endOK bool, loss error)
+	Confirm(ctx context.Context, offset int64, asked time.Time)
+	CountedAt(offset int64) time.Time
+	StartDoubted(since time.Time) bool
+}
+
 // Deps are the dependencies of a Reader.
 type Deps struct {
 	Partition *part.Identity
 	Format    format.Format
 	*Shared
-	Bounds    bounds.Reads
+	Bounds    Bounds
 	History   *bounds.History
 	Skew      *bounds.Skew
 	Watchers  *watch.List

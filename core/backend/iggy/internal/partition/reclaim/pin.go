@@ -48,7 +48,7 @@ func (s *Segments) store(ctx context.Context, valid func() bool) error {
 		pin, generation := s.pin(), s.Generation()
 		err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, pin.Offset())
 		if err == nil {
-			end := s.Bounds.Stored().End
+			end := s.Bounds.Snapshot().End
 			s.confirmed = confirmation{pin.Keep, generation}
 			s.pinnedAt = min(cmp.Or(s.pinnedAt, end), end)
 		}
@@ -132,7 +132,7 @@ func (s *Segments) restore(ctx context.Context) error {
 	if err != nil || now.End == 0 { // an empty log takes no pin
 		return err
 	}
-	valid := func() bool { return s.Bounds.Stored().Start >= now.Start }
+	valid := func() bool { return s.Bounds.Snapshot().Start >= now.Start }
 	if present {
 		if err := s.changePin(ctx, valid, func(p *logstart.Pin) { p.Recover(offset, now.Start) }); err != nil {
 			return err
@@ -152,5 +152,5 @@ func (s *Segments) followRetention(ctx context.Context) error {
 	if err != nil || at.Position <= s.pin().Keep {
 		return err
 	}
-	return s.raise(ctx, at.Position, func() bool { return s.Bounds.TruncationCount() == state.Truncations })
+	return s.raise(ctx, at.Position, func() bool { return s.Bounds.Snapshot().Truncations == state.Truncations })
 }

@@ -42,12 +42,19 @@ var (
 	errUnsettled = fmt.Errorf("%w: the partition's segments are changing", backend.ErrUnavailable)
 )
 
+// Bounds is what Segments need of a bounds.Tracker.
+type Bounds interface {
+	Snapshot() bounds.Snapshot
+	VisibleAt(bounds.Snapshot) backend.Bounds
+	NativeMessages() int64
+}
+
 // Segments are those of one partition. Only the cleaner's goroutine uses them.
 type Segments struct {
 	Partition *part.Identity
 	Server    driver.Storage
 	Caps      driver.Capabilities
-	Bounds    bounds.Marks
+	Bounds    Bounds
 	Hidden    *bounds.Hidden
 	Stored    *stored.Log
 	Offsets   format.Locator

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
@@ -64,7 +65,7 @@ func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, princip
 	}
 	err := r.pauseAll(ctx, func() (err error) {
 		// A finding with offsets has been shown to somebody, whose consent covers no others.
-		if !found.Empty() && r.Bounds.Lineage().From != found.Shortfall.From {
+		if !found.Empty() && r.Bounds.Snapshot().Lineage.From != found.Shortfall.From {
 			return errOutdated
 		}
 		if found.Shortfall, err = r.record(found.Shortfall); err != nil {
@@ -91,7 +92,7 @@ func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfal
 	if s.From > found.Shortfall.From {
 		base.Cut = int64(s.From) // the log may have no earlier message
 		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
-		r.Checkpoint.Observe(s.From + 1) // so measure still finds a loss, and its end is stored
+		r.Bounds.ObserveDurable(s.From + 1) // so measure still finds a loss, and its end is stored
 	}
 	return s, err
 }
@@ -104,14 +105,14 @@ func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, princip
 		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss", zap.String("principal", principal))
 	}
 	at, end := found.Surviving, found.Surviving.Position
-	r.Checkpoint.Rewind(end)
-	r.Checkpoint.MarkSaved(end)
+	r.Bounds.Rewind(end)
+	r.Checkpoint.SetSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Hidden.Truncate(at, found.Shortfall.End), r.Txns.LossChanges(found.Loss), r.Checkpoint.TailChanges(at),
+	changes := slices.Concat(r.Hidden.Truncate(at, found.Shortfall.End), r.Txns.LossChanges(found.Loss), r.Checkpoint.TailChanges(logend.Tail{Mark: at}),
 		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)),
 		// A past request to delete segments still applies, and the records that are left are shown again.
-		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Lower(min(end, r.Bounds.Stored().Start)) }))
-	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
+		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Lower(min(end, r.Bounds.Snapshot().Start)) }))
+	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Snapshot().Lineage.Truncated(end)), r.Checkpoint.EndChange(end)))
 }
 
 // acceptHole makes readers skip a hole, even if it becomes readable.
@@ -130,7 +131,7 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 		}
 		r.Txns.PassLoss()
 		r.Bounds.ConfirmEnd(h.Next)
-		hidden.Gaps.Discard(r.Bounds.Stored().Start, skipped)
+		hidden.Gaps.Discard(r.Bounds.Snapshot().Start, skipped)
 		hidden.Holes.Put(h)
 		r.Partition.Log.Warn("consumers skip records that Iggy cannot read, because an operator has accepted their loss",
 			zap.String("offsets", h.Offsets()), zap.String("principal", principal))

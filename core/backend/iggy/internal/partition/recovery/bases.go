@@ -117,7 +117,7 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 
 // recall returns the facts that need no request, and the state that they are from. It reads that after the
 // bounds, because the commit of a base precedes the deletion of segments.
-func (r *Loss) recall(s bounds.State) (loss.Bases, *cleaner.State) {
+func (r *Loss) recall(s bounds.Snapshot) (loss.Bases, *cleaner.State) {
 	state, trimmed, t := r.Hidden.Compacted.Load(), r.Hidden.Trimmed.Load(), r.Partition.Topic()
 	return loss.Bases{
 		Base: state.Base(), Log: bounds.Extent{Start: s.Start, End: s.End}, Head: s.Head.Offset, Tail: s.Tail.Offset,

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
@@ -18,9 +19,27 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
+
+// LossBounds is what a Loss needs of a bounds.Tracker.
+type LossBounds interface {
+	Snapshot() bounds.Snapshot
+	Visible() backend.Bounds
+	KnownEnd() message.Position
+	Reached() (message.Position, int64)
+	RequireOffset(end int64)
+	ObserveDurable(message.Position)
+	ConfirmEnd(message.Position)
+	ForgetStart()
+	RecordLoss(from message.Position, noticed uint64) message.Position
+	Refuse(refusal error) (news bool)
+	RestoreUpTo(before logend.Lineage, end message.Position)
+	Restore()
+	Rewind(message.Position)
+}
 
 // Loss does the I/O for package loss, which has the rules and the invariants. It gathers the facts of
 // one partition and repairs what it can: tail.go for the log, and bases.go for its base. accept.go gives
@@ -31,7 +50,7 @@ import (
 // Measuring or that of the base, recreating, truncating, that of txn.Index, that of Checkpoints.
 type Loss struct {
 	Partition        *part.Identity
-	Bounds           bounds.Losses
+	Bounds           LossBounds
 	Checkpoint       *bounds.Checkpoint
 	Hidden           *bounds.Hidden
 	Watchers         *watch.List
@@ -95,7 +114,7 @@ func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional b
 	polled, err := r.Stored.Peek(ctx, from, 1)
 	defer polled.Release()
 	if len(polled.Messages) > 0 {
-		a.Message, a.Padding = bounds.LandmarkOf(&polled.Messages[0]), isPadding(&polled.Messages[0])
+		a.Message, a.Padding = logend.LandmarkOf(&polled.Messages[0]), isPadding(&polled.Messages[0])
 	} else if !optional || !driver.Unreadable(err) {
 		return a, err
 	}
@@ -105,7 +124,7 @@ func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional b
 // Known returns the most serious finding that needs no request.
 func (r *Loss) Known() (found loss.Finding) {
 	s := r.Bounds.Snapshot()
-	if r.Bounds.Lineage().Lost {
+	if s.Lineage.Lost {
 		last, _ := errors.AsType[loss.Refusal](s.Loss) // there is none before the first poll
 		return loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: last.Finding.From, To: last.Finding.To}, Refused: true}
 	}

@@ -50,7 +50,7 @@ func (s *Sender) readBack(ctx context.Context, from message.Position, messages [
 	}
 	r.base = from
 	if found {
-		r.end = s.Bounds.Stored().End // as of that poll
+		r.end = s.Bounds.Snapshot().End // as of that poll
 	} else if found, err = s.searchFirst(ctx, &r, first); err != nil {
 		return r, err
 	} else if !found {

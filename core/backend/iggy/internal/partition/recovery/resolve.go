@@ -79,7 +79,7 @@ func (s *Sender) sendError(err error) error {
 
 // reportVanished handles records that the server has acknowledged and does not have.
 func (s *Sender) reportVanished() error {
-	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", s.Bounds.Visible().End))
+	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", s.Bounds.Snapshot().Tail.Offset))
 	s.Partition.Invalidate()
 	s.Bounds.ForgetStart() // the log may have been purged
 	s.state.Resync()
@@ -90,8 +90,8 @@ func (s *Sender) reportVanished() error {
 // findUnanswered finds out from the log whether an unanswered send was stored. If only a part
 // was, it discards that part. Unless all was, it returns ErrResend.
 func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *driver.Unanswered) (at Placement, err error) {
-	s.Holds.Hold()
-	defer s.Holds.Unhold()
+	s.Bounds.Hold()
+	defer s.Bounds.Unhold()
 	var count int
 	err = s.resolve(ctx, unanswered, func() (err error) {
 		if at.End, err = s.Stored.RefreshEnd(ctx); err != nil {
@@ -189,7 +189,7 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 	case err != nil && driver.Code(err) == 0:
 		return err
 	case !unsaved: // the caller's next poll reports an error of the server
-		s.Holds.FreezeEnd(false)
+		s.Bounds.FreezeEnd(false)
 		return nil
 	}
 	s.state.Reset()
@@ -232,7 +232,7 @@ func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) er
 // Discard makes readers skip ranges permanently: first in memory, then in the journal,
 // however long that takes. Its errors are those of resolve.
 func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
-	s.Hidden.Gaps.Discard(s.Bounds.Stored().Start, ranges...)
+	s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start, ranges...)
 	s.Cache.DropRebuilt()
 	return s.resolve(ctx, nil, func() error {
 		// Store the ranges as they are at the commit, because a truncation may come first.
@@ -248,7 +248,7 @@ func (s *Sender) DiscardPartial(ctx context.Context, base message.Position, mess
 	}
 	r := gaps.Range{First: base, Next: base + message.Position(len(messages))}
 	fields := []zap.Field{zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1))}
-	if s.Hidden.Gaps.Discard(s.Bounds.Stored().Start); len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
+	if s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start); len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
 		s.Partition.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
 		return false, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -66,10 +67,10 @@ func (r *Request) messages() (all []message.Message) {
 }
 
 // Landmarks returns the first and the last message of a request that is stored from an offset on.
-func (r *Request) Landmarks(base message.Position) (first, last bounds.Landmark) {
+func (r *Request) Landmarks(base message.Position) (first, last logend.Landmark) {
 	run := r.Runs[len(r.Runs)-1]
-	return bounds.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))},
-		bounds.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(run.ID(len(run.Entries) - 1))}
+	return logend.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))},
+		logend.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(run.ID(len(run.Entries) - 1))}
 }
 
 // scanFunc is Scanner.Scan or Scanner.ScanBackward.
@@ -96,12 +97,24 @@ func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position)
 	return base, err
 }
 
+// SendBounds is what a Sender needs of a bounds.Tracker.
+type SendBounds interface {
+	Snapshot() bounds.Snapshot
+	BeginPoll() logend.PollStart
+	ConfirmEnd(message.Position)
+	ObserveDurable(message.Position)
+	EndSend() (wasSending bool)
+	ForgetStart()
+	FreezeEnd(frozen bool)
+	Hold()
+	Unhold()
+}
+
 // Deps are the parts of a partition that a Sender uses.
 type Deps struct {
 	Partition  *part.Identity
 	Server     driver.Storage
-	Bounds     bounds.Sends
-	Holds      bounds.Holds
+	Bounds     SendBounds
 	Hidden     *bounds.Hidden
 	Stored     *stored.Log
 	Scanner    *stored.Scanner
@@ -197,7 +210,7 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 	}
 	if at.Base != r.Base {
 		s.Bounds.ConfirmEnd(at.End)
-		s.Bounds.ObserveStored(at.End)
+		s.Bounds.ObserveDurable(at.End)
 		return at, ErrDisplaced
 	}
 	return Placement{r.Base, r.End}, nil // nobody has read what follows yet
@@ -227,7 +240,7 @@ func (s *Sender) fence(ctx context.Context) error {
 
 // store is Method.Store for a request that needs no verification.
 func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
-	before := s.Bounds.BeforeSend()
+	before := s.Bounds.BeginPoll()
 	receipt, err := s.send(r, r.Base, transmit)
 	if err != nil {
 		return s.afterError(ctx, r, err)
@@ -249,7 +262,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 		s.Gate.endSend()
 		return receipt, err
 	}
-	s.Holds.FreezeEnd(s.servesUnsaved)
+	s.Bounds.FreezeEnd(s.servesUnsaved)
 	if s.Stamps {
 		for _, run := range r.Runs {
 			run.Stamp(s.Hidden.FenceList().Writer())
@@ -261,14 +274,14 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 		s.fenceDue = s.Stamps
 		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(r.endFrom(base)))
 	} else {
-		s.Holds.FreezeEnd(false)
+		s.Bounds.FreezeEnd(false)
 		s.Gate.endSend()
 	}
 	return receipt, err
 }
 
 // locate finds the offsets of an acknowledged send. It polls if the server does not return them.
-func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before bounds.PollStart) (at Placement, err error) {
+func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (at Placement, err error) {
 	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base >= r.Base {
 		return Placement{base, r.endFrom(base)}, nil

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
@@ -54,42 +54,43 @@ func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
 // record adds a shortfall to the lineage, and returns all that is lost so far; truncating is held. It fails
 // if the shortfall says nothing about the log as it is now.
 func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
-	then := s.Before.Lineage
-	if r.Bounds.TruncationCount() != s.Before.Truncations || then.Lost && !r.Bounds.Lineage().Lost {
+	then, now := s.Before.Lineage, r.Bounds.Snapshot()
+	if now.Truncations != s.Before.Truncations || then.Lost && !now.Lineage.Lost {
 		return s, stored.ErrTruncatedMeanwhile
 	}
 	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
 		return s, err
 	}
-	r.Checkpoint.Observe(s.Before.Floor)
+	r.Bounds.ObserveDurable(s.Before.Floor)
 	if s.From < r.Bounds.KnownEnd() {
 		if s.PartlyRestored {
-			r.Bounds.MarkPartlyRestored(then, s.From)
+			r.Bounds.RestoreUpTo(then, s.From)
 		}
-		s.From = r.Bounds.MarkLost(s.From, s.Noticed)
+		s.From = r.Bounds.RecordLoss(s.From, s.Noticed)
 	}
-	s.Before.Lineage, s.Cut = r.Bounds.Lineage(), r.Hidden.Compacted.Load().Base().Cut
+	s.Before.Lineage, s.Cut = r.Bounds.Snapshot().Lineage, r.Hidden.Compacted.Load().Base().Cut
 	return s, nil
 }
 
 // measure adds the offsets to the finding of a truncated log. They are empty if it has all known records.
 func (r *Loss) measure(ctx context.Context, found loss.Finding) (loss.Finding, error) {
 	at, err := r.Format.Surviving(ctx, found.Shortfall.From)
-	if err != nil || at.Position >= r.Bounds.KnownEnd() {
+	end, offset := r.Bounds.Reached()
+	if err != nil || at.Position >= end {
 		return loss.Finding{Shortfall: found.Shortfall, Surviving: at}, err
 	}
-	return found.ContinuedAt(at, r.Bounds.KnownEndOffset()), nil
+	return found.ContinuedAt(at, offset), nil
 }
 
 // resume continues a truncated log behind its surviving records, or keeps it stopped for an error.
 func (r *Loss) resume(ctx context.Context, found loss.Finding, err error) error {
-	if err == nil && r.Bounds.Stored().End > found.Shortfall.From { // clients may have seen offsets that other records will get
+	if err == nil && r.Bounds.Snapshot().End > found.Shortfall.From { // clients may have seen offsets that other records will get
 		err = r.RaiseEpoch(ctx)
 	}
 	switch {
 	case err == nil:
 		r.Txns.Truncate(found.Surviving)
-	case r.Bounds.ObserveLoss(err):
+	case r.Bounds.Refuse(err):
 		r.Partition.Log.Error("a partition is not served", zap.Error(err))
 	default: // it is stopped already
 		return err
@@ -115,13 +116,13 @@ func (r *Loss) saveLoss(ctx context.Context) {
 
 // restore ends the refusal of a log whose lost records are back. It returns
 // stored.ErrTruncatedMeanwhile, so that the caller polls again.
-func (r *Loss) restore(ctx context.Context, before bounds.PollStart) error {
+func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
 	return r.pauseAll(ctx, func() error {
-		if known := r.Bounds.Lineage(); known == before.Lineage {
+		if known := r.Bounds.Snapshot().Lineage; known == before.Lineage {
 			if err := r.Partition.Meta.CommitInTime(ctx, r.Checkpoint.LineageChange(known.Restored())); err != nil {
 				return part.NotSent(err)
 			}
-			r.Bounds.MarkRestored()
+			r.Bounds.Restore()
 			r.Partition.Log.Info("a partition is served again, because its records are back")
 		}
 		return stored.ErrTruncatedMeanwhile
@@ -130,11 +131,11 @@ func (r *Loss) restore(ctx context.Context, before bounds.PollStart) error {
 
 // A native client can remove a topic's last partitions and add them again. The topic keeps its
 // id, and a new log may soon be longer than the old one. If the server has incarnations, they
-// tell the two apart even without a bounds.Lineage. Both are stored with a fence or a log end offset.
+// tell the two apart even without a logend.Lineage. Both are stored with a fence or a log end offset.
 
 // HandleRecreation treats a recreated partition as one that has lost all its records. After nil,
 // the caller polls again.
-func (r *Loss) HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error {
+func (r *Loss) HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error {
 	r.recreating.Lock()
 	defer r.recreating.Unlock()
 	if r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index) == recreated.Incarnation {

@@ -11,12 +11,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
+
+// Freezer is what a Suspension needs of a bounds.Tracker.
+type Freezer interface {
+	FreezeEnd(frozen bool)
+	FreezeEndAt(message.Position)
+}
 
 // Suspension is for a server with driver.FailedWrites, which serves the messages of a failed
 // send from memory, and damages whatever is sent to that partition next. Such a partition is
@@ -24,7 +29,7 @@ import (
 // the server has dropped them, which takes a restart of the server.
 type Suspension struct {
 	Partition    *part.Identity
-	Holds        bounds.Holds
+	Bounds       Freezer
 	FailedWrites driver.FailedWrites
 	Guard        *diskguard.Guard
 	Tasks        *tasks.Group
@@ -58,7 +63,7 @@ func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSe
 func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
 	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
 		zap.Int64("offset", int64(from)))
-	s.Holds.FreezeEndAt(from)
+	s.Bounds.FreezeEndAt(from)
 	s.Guard.Suspend(s.Partition.ID)
 	if s.Partition.Deleted() || s.Partition.Refused() != nil { // close may have run before Suspend
 		s.Guard.Resume(s.Partition.ID)
@@ -81,7 +86,7 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 	if s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil) != nil {
 		return false
 	}
-	s.Holds.FreezeEnd(false)
+	s.Bounds.FreezeEnd(false)
 	s.Guard.Resume(s.Partition.ID)
 	s.Partition.Log.Info("the partition accepts writes again")
 	return true

@@ -110,8 +110,8 @@ func (t *tornWrites) markMisindexed(offset message.Position) error {
 func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, error) {
 	s := t.s
 	v := verifiedSend{tornWrites: t, messages: r.messages(), from: r.Base}
-	s.Holds.Hold()
-	defer s.Holds.Unhold()
+	s.Bounds.Hold()
+	defer s.Bounds.Unhold()
 	for {
 		var connection uint64
 		_, err := s.send(r, v.from, func() (none driver.Receipt, err error) {

@@ -31,7 +31,6 @@ type Salvager interface {
 // may still appear, so readers wait before it: that is a TornTail.
 type Damage struct {
 	Partition     *part.Identity
-	Bounds        bounds.View
 	Hidden        *bounds.Hidden
 	Stored        *Log
 	Salvager      Salvager
@@ -105,7 +104,7 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 	followed, err := d.Stored.Readable(ctx, r.Next)
 	if err == nil && !followed {
 		var later message.Position
-		later, err = d.Stored.SampleReadable(ctx, r.Next, d.Bounds.Stored().End-1)
+		later, err = d.Stored.SampleReadable(ctx, r.Next, d.Stored.Bounds.Stored().End-1)
 		followed = later >= 0
 	}
 	switch {
@@ -227,6 +226,6 @@ func (d *Damage) failedRead() error {
 // Salvage returns the message at an offset that polls reject, if the driver can find it.
 // An error says nothing about the message.
 func (d *Damage) Salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
-	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
+	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Stored.Bounds.Stored().Start))
 	return m, ok, d.Stored.PollError(err)
 }

@@ -52,7 +52,7 @@ func (l *Log) send(ctx context.Context, from iggcon.PollingStrategy, count uint3
 
 // knownStart returns the last start that this gateway or the journal knows.
 func (l *Log) knownStart() message.Position {
-	return max(l.Bounds.Stored().Start, l.Bounds.Lineage().First.Position)
+	return max(l.Bounds.Stored().Start, l.Bounds.Snapshot().Lineage.First.Position)
 }
 
 // PollFunc is Log.Poll or Log.Peek.

@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
@@ -35,10 +36,23 @@ var ErrTruncatedMeanwhile = errors.New("the log was truncated during the request
 // errBehind means that a server with stale reads shows less of a log than is known to exist.
 var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrUnavailable)
 
+// Bounds is what a Log needs of a bounds.Tracker.
+type Bounds interface {
+	Snapshot() bounds.Snapshot
+	Stored() bounds.Extent
+	BeginPoll() logend.PollStart
+	ObserveEnd(poll logend.PollStart, end message.Position, certain bool) (counts bool)
+	ObserveStart(start message.Position, first logstart.FirstMessage, began time.Time) bounds.Extent
+	ObserveMessages(truncations int, first, last logend.Landmark, fromStart bool)
+	NoteCompared(logend.PollStart)
+	CheckContinuity(end message.Position, first logend.Landmark, c *clock.Clock)
+	ConfirmEnd(message.Position)
+}
+
 // Loss handles a log that has lost records. See recovery.Loss.
 type Loss interface {
 	Examine(ctx context.Context, seen loss.Facts) error
-	HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error
+	HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error
 }
 
 // Log polls the log in Iggy, including the positions that readers do not see.
@@ -51,7 +65,7 @@ type Log struct {
 	Barrier    driver.Barrier
 	StaleReads bool
 	Clock      *clock.Clock
-	Bounds     bounds.Polls
+	Bounds     Bounds
 	Hidden     *bounds.Hidden
 	Sizes      *bounds.Sizes
 	Loss       Loss
@@ -80,7 +94,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 	return polled, err
 }
 
-func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (l *Log) pollSince(ctx context.Context, before logend.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := l.send(ctx, from, count)
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
 		if err := l.Loss.HandleRecreation(ctx, before, recreated); err != nil {
@@ -134,7 +148,7 @@ func (e RejectedPoll) Unwrap() error { return e.error }
 // observe records the log end position that a response shows. fromStart is true if the
 // response would contain the message at offset 0. Only such a response tells an empty log
 // from a log with one message.
-func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.PollStart, fromStart bool) error {
+func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
 	empty := polled.Current == 0 && len(polled.Messages) == 0
 	if empty && before.Floor == 1 && (before.Lineage.Lost || fromStart && l.keepsFirst(ctx, before.Lineage.First)) {
@@ -162,7 +176,7 @@ const expiryMargin = time.Minute
 
 // keepsFirst reports whether retention cannot have deleted the message at position 0. Nothing else tells
 // a log that has lost its only message from one whose only message has expired: both look like a new log.
-func (l *Log) keepsFirst(ctx context.Context, first bounds.Landmark) bool {
+func (l *Log) keepsFirst(ctx context.Context, first logend.Landmark) bool {
 	t := l.Partition.Topic()
 	switch {
 	case t == nil, t.Retention.MaxSize != driver.Unlimited:
@@ -177,7 +191,7 @@ func (l *Log) keepsFirst(ctx context.Context, first bounds.Landmark) bool {
 }
 
 // observeFullLength is observe for a log that is as long as it has ever been.
-func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end message.Position, certain, fromStart bool) error {
+func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before logend.PollStart, end message.Position, certain, fromStart bool) error {
 	first, last := landmarks(polled)
 	if fromStart || before.Lineage.Lost {
 		if err := l.Loss.Examine(ctx, loss.Poll{Before: before, End: end, First: first}); err != nil {
@@ -200,9 +214,9 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 }
 
 // landmarks returns the first and the last message of a response, if it has any.
-func landmarks(polled driver.Polled) (first, last bounds.Landmark) {
+func landmarks(polled driver.Polled) (first, last logend.Landmark) {
 	if n := len(polled.Messages); n > 0 {
-		return bounds.LandmarkOf(&polled.Messages[0]), bounds.LandmarkOf(&polled.Messages[n-1])
+		return logend.LandmarkOf(&polled.Messages[0]), logend.LandmarkOf(&polled.Messages[n-1])
 	}
 	return first, last
 }
@@ -219,7 +233,7 @@ func endOf(polled driver.Polled, floor message.Position) (end message.Position, 
 
 // RefreshEnd asks the server where the log ends, and returns that position.
 func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
-	if l.Bounds.MinEnd() == 0 {
+	if l.Bounds.BeginPoll().Floor == 0 {
 		// A current offset of 0 means no message or one. This response tells which.
 		if _, err := l.PollAt(ctx, 0, 1); !driver.Unreadable(err) {
 			return l.Bounds.Stored().End, err
@@ -233,7 +247,7 @@ func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
 // Probe asks the server for both bounds of the log in Iggy, including records that
 // DeleteRecords hides. For a log that has lost records it returns backend.ErrStorage.
 func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
-	floor, began := l.Bounds.MinEnd(), time.Now()
+	floor, began := l.Bounds.BeginPoll().Floor, time.Now()
 	polled, err := l.Poll(ctx, iggcon.FirstPollingStrategy(), 1)
 	if Failed(err) {
 		findStart := l.startBeforeHole
@@ -293,7 +307,7 @@ func (l *Log) findUnreadableStart(ctx context.Context) (message.Position, error)
 	if err := l.PollEnd(ctx); err != nil {
 		return 0, err
 	}
-	if l.Bounds.MinEnd() == 0 {
+	if l.Bounds.BeginPoll().Floor == 0 {
 		l.Bounds.ConfirmEnd(1)
 	}
 	s := l.Bounds.Snapshot()

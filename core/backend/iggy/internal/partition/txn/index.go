@@ -44,14 +44,14 @@ type Settings struct {
 	Aborted    atomic.Int64
 }
 
-// Bounds is what an Index needs of bounds.Losses.
+// Bounds is what an Index needs of a bounds.Tracker.
 type Bounds interface {
-	Snapshot() bounds.State
+	Snapshot() bounds.Snapshot
 	Visible() backend.Bounds
-	VisibleAt(bounds.State) backend.Bounds
+	VisibleAt(bounds.Snapshot) backend.Bounds
 	Stored() bounds.Extent
 	TruncationCount() int
-	StartConfirmedAt(bounds.State) time.Time
+	StartConfirmedAt(bounds.Snapshot) time.Time
 	RequireOffset(end int64)
 	Truncate(at message.Mark)
 }
@@ -95,7 +95,7 @@ func (t *Index) Stable() backend.Stable {
 }
 
 // StableAt is stable, and also returns the state of the bounds that it used.
-func (t *Index) StableAt() (backend.Stable, bounds.State) {
+func (t *Index) StableAt() (backend.Stable, bounds.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()

@@ -33,7 +33,7 @@ var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a 
 // not read yet. A batch is judged only when that suffices for its verdict.
 type appendState struct {
 	*Shared
-	bounds        bounds.View
+	bounds        Bounds
 	history       *bounds.History
 	skew          *bounds.Skew
 	txns          *txn.Index

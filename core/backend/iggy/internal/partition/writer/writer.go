@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
@@ -60,10 +61,25 @@ func NewShared(cfg part.Config, now func() time.Time) *Shared {
 	}
 }
 
+// Bounds is what a Writer needs of a bounds.Tracker.
+type Bounds interface {
+	Snapshot() bounds.Snapshot
+	Stored() bounds.Extent
+	Visible() backend.Bounds
+	TruncationCount() int
+	EndWithin(ctx context.Context, age time.Duration) bool
+	BeginSend(base int64)
+	ObserveDurable(message.Position)
+	ConfirmEnd(message.Position)
+	ObserveMessages(truncations int, first, last logend.Landmark, fromStart bool)
+	EndSend() (wasSending bool)
+}
+
 // Deps are the dependencies of a Writer.
 type Deps struct {
 	recovery.Deps
 	*Shared
+	Bounds      Bounds
 	History     *bounds.History
 	Skew        *bounds.Skew
 	Sizes       *bounds.Sizes
@@ -110,7 +126,7 @@ type Writer struct {
 // New returns a writer with an empty queue.
 func New(d Deps) *Writer {
 	w := &Writer{Deps: d, state: &appendState{
-		Shared: d.Shared, bounds: d.Bounds.View, history: d.History, skew: d.Skew, txns: d.Txns, scanner: d.Scanner, format: d.Format,
+		Shared: d.Shared, bounds: d.Bounds, history: d.History, skew: d.Skew, txns: d.Txns, scanner: d.Scanner, format: d.Format,
 		bases: d.Bases, issued: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
 	}}
 	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
@@ -316,7 +332,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	r.draft.Commit(first.Offset)
 	w.state.foreign = at.End > next.Position
 	w.state.advance(moved(next, at.End-next.Position))
-	w.Bounds.ObserveStored(at.End)
+	w.Bounds.ObserveDurable(at.End)
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
 	start := int64(-1)
 	if w.Stored.StoredStart(ctx) >= 0 {
@@ -338,7 +354,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	w.Format.Appended(w.state.truncations, first, next, sent.Bytes)
 	w.Publish(batches, buffers...)
 	earliest, latest := r.Landmarks(at.Base)
-	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest)
+	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false)
 	for i, b := range r.batches {
 		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}
 		if batches[i].LogAppendTime() {
