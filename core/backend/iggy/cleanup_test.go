@@ -269,7 +269,6 @@ func TestUnmanagedTopicsHideNothing(t *testing.T) {
 // partition before its native message has expired.
 func TestRetentionWithoutIggysCleaner(t *testing.T) {
 	eachServer(t, func(t *testing.T, b *box) {
-		b.store.startCleanup()
 		aged := b.create("aged", "retention.ms", "1")
 		b.sendNative("aged")
 		topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "sized", Partitions: 4, Overrides: map[string]string{"retention.bytes": "2500"}})
@@ -282,6 +281,8 @@ func TestRetentionWithoutIggysCleaner(t *testing.T) {
 			}
 			want[p] = max(int64(2*(i+1))-3, 0)
 		}
+		// A round between the writes would take a record's size from Iggy's statistics, which include the header of its send.
+		b.store.startCleanup()
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			for p, start := range want {
 				stored, _ := b.store.meta.Number(metastore.PartitionKey(metastore.KeyStart, p))
