@@ -246,3 +246,23 @@ func TestDefaultSizeLimitExplainsNoLoss(t *testing.T) {
 	b.awaitStart(p, 2)
 	require.Equal(t, []problem.Kind{problem.LostRecords}, b.problems())
 }
+
+// Each node has its own cleaner, so the next leader may have deleted less.
+func TestStartThatIggysCleanerLeavesIsStoredOnACluster(t *testing.T) {
+	t.Parallel()
+	b := onCluster(t, iggytest.RealCluster(t, iggytest.Retention()))
+	p := b.create("t", "retention.ms", "-1", "segment.bytes", "1048576")
+	for range 7 {
+		b.put(p, make([]byte, 600_000), "k")
+	}
+	b.awaitStart(p, 0)
+	require.Empty(t, b.problems())
+	b.set(p, "retention.ms", "1")
+	require.Eventually(t, func() bool { now, err := b.store.Bounds(t.Context(), p); return err == nil && now.Start >= 4 }, soon, 10*time.Millisecond)
+	require.Eventually(t, func() bool {
+		b.store.logs.AuditStarts(t.Context())
+		stored, _ := b.store.meta.Number(metastore.PartitionKey(metastore.KeyStart, p))
+		return stored >= 4
+	}, soon, 10*time.Millisecond)
+	require.Empty(t, b.problems())
+}

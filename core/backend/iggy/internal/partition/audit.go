@@ -45,6 +45,8 @@ type auditor struct {
 	saved  *bounds.Checkpoint
 	loss   *recovery.Loss
 	sparse bool
+	// keepStart is that of the Partition.
+	keepStart func(ctx context.Context, start int64, truncations int) error
 
 	busy part.Mutex // held while a loss is examined or accepted
 }
@@ -92,9 +94,9 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 
 func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Meta, a.who.ID) }
 
-// advance lets the audit pass the known start, or returns the offsets that keep it from doing so. more may add
-// facts. It sends no request.
-func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing) {
+// advance lets the audit pass the known start, or returns what has to be stored first: the offsets that are missing,
+// or the start that the cleaner of a cluster's node has left. more may add facts. It sends no request.
+func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing, cleaned int64) {
 	a.audits.Change(func(audit *logstart.Audit) {
 		f, ok := a.facts(audit)
 		if !ok {
@@ -103,12 +105,27 @@ func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing)
 		if more != nil {
 			more(&f)
 		}
-		missing = audit.Judge(f)
-		if !missing.Any() {
+		switch missing = audit.Judge(f); {
+		case missing.Any():
+		case a.env.caps.StaleReads && audit.Cleaned(f):
+			cleaned = f.Head.Offset
+		default:
 			audit.Pass(f)
 		}
 	})
-	return missing
+	return missing, cleaned
+}
+
+// judge is advance, but stores a cleaned start. Those records then count as given up, so the audit passes them.
+func (a *auditor) judge(ctx context.Context, more func(*logstart.Facts)) (logstart.Missing, error) {
+	truncations := a.bounds.Snapshot().Truncations
+	missing, cleaned := a.advance(more)
+	if cleaned == 0 {
+		return missing, nil
+	}
+	err := a.keepStart(ctx, cleaned, truncations)
+	a.advance(nil)
+	return missing, err
 }
 
 // settled reports whether all that is missing before the known start is either allowed or stored as a loss.
@@ -120,8 +137,8 @@ func (a *auditor) settled() bool {
 
 // check stores a loss at the known start of the log, or that its records are back. It usually sends no request.
 func (a *auditor) check(ctx context.Context) error {
-	if !a.advance(nil).Any() && !a.restored() {
-		return nil
+	if missing, err := a.judge(ctx, nil); err != nil || !missing.Any() && !a.restored() {
+		return err
 	}
 	if err := a.busy.Lock(ctx); err != nil {
 		return err
@@ -175,14 +192,14 @@ func (a *auditor) examine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	missing := a.advance(func(f *logstart.Facts) {
+	missing, err := a.judge(ctx, func(f *logstart.Facts) {
 		f.Bytes = bytes
 		if pinned {
 			f.Pin.Recover(offset, f.Start)
 		}
 	})
 	if !missing.Any() {
-		return nil
+		return err
 	}
 	return a.report(ctx, missing)
 }

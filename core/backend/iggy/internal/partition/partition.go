@@ -96,7 +96,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	}
 	p.auditor = &auditor{
 		who: who, env: env, bounds: b, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,
-		sparse: caps.SparseOffsets && !p.format.Conditional(), busy: part.NewMutex(),
+		sparse: caps.SparseOffsets && !p.format.Conditional(), keepStart: p.keepStart, busy: part.NewMutex(),
 	}
 	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.auditor.reportOverrun
 	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}

@@ -16,6 +16,7 @@ import (
 //
 // Iggy deletes only whole segments, so the journal holds this offset. The records stay in
 // Iggy, and native clients still read them. If Iggy's own start is higher, that one counts.
+// The journal gets the offset even then, because another node or a backup may have the records.
 // A cached batch is served whole even if it begins below the start, as in Kafka.
 func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
 	if err := p.trimming.Lock(ctx); err != nil {
@@ -29,11 +30,29 @@ func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, err
 	if err == nil && before > b.End {
 		err = part.OutOfRange(before, b)
 	}
-	if err != nil || before <= b.Start {
+	if err != nil || before <= p.storedStart() {
 		p.trimming.Unlock()
 		return b.Start, err
 	}
 	return p.trimAndUnlock(ctx, before, s.Truncations)
+}
+
+// storedStart returns the start that the journal has, whatever Iggy has deleted.
+func (p *Partition) storedStart() int64 {
+	return max(p.hidden.Trimmed.Load(), p.hidden.Compacted.Load().Start())
+}
+
+// keepStart stores a start that Iggy has shown after a number of truncations, so that it does not move back.
+func (p *Partition) keepStart(ctx context.Context, start int64, truncations int) error {
+	if err := p.trimming.Lock(ctx); err != nil {
+		return err
+	}
+	if start <= p.storedStart() || p.bounds.TruncationCount() != truncations {
+		p.trimming.Unlock()
+		return nil
+	}
+	_, err := p.trimAndUnlock(ctx, start, truncations)
+	return err
 }
 
 // trimAndUnlock runs trim, and waits for it as long as clients wait for a commit. The trim
