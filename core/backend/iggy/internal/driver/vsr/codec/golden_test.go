@@ -51,7 +51,11 @@ func goldenRequests(t *testing.T) map[string]Request {
 		"poll_last": Poll("s", "t", 2, iggcon.LastPollingStrategy(), 1), "poll_time": Poll("s", "t", 2, iggcon.TimestampPollingStrategy(9), 1),
 		"create_group": CreateConsumerGroup("s", "t", "barrier"), "delete_offset": DeleteConsumerOffset("barrier", "s", "t", 2),
 		"store_offset": StoreExternalOffset("barrier", "s", "t", 2, 0),
-		"wait":         Wait("s", "t", []WaitTarget{{0, 7, 41}, {2, 9, 42}}, 5*time.Second),
+		"store_pin":    StoreConsumerOffset("pin", "s", "t", 2, 7), "get_pin": GetConsumerOffset("pin", "s", "t", 2),
+		"get_group_offset": GetGroupOffset("g", "s", "t", 2), "get_external_offset": GetExternalOffset("g", "s", "t", 2),
+		"get_groups": GetGroups("s", "t"), "get_streams": GetStreams(), "get_tokens": GetTokens(),
+		"create_encrypted_stream": CreateEncryptedStream("s", [StreamKeySize]byte{6}),
+		"wait":                    Wait("s", "t", []WaitTarget{{0, 7, 41}, {2, 9, 42}}, 5*time.Second),
 	}
 }
 
@@ -130,12 +134,21 @@ func TestResponsesOfApacheCrate(t *testing.T) {
 	require.EqualValues(t, 2013, status)
 
 	decodes(t, body("session"), DecodeSession, Session{ID: 11, Protocol: V010.Version(), ServerVersion: "0.10.0"})
-	decodes(t, body("me"), DecodeMe, "127.0.0.1:5000")
+	me := body("me")
+	decodes(t, me, DecodeMe, "127.0.0.1:5000")
+	decodes(t, me, DecodeOwnUserID, 1)
 	decodes(t, body("clients"), DecodeClients, []string{"127.0.0.1:5000", "127.0.0.1:5001"})
 	decodes(t, body("cluster"), V010.DecodeMembers, []Member{{7, "n7", "10.0.0.7:8090", false}, {4, "n4", "10.0.0.4:8090", true}})
 	decodes(t, body("options"), V010.DecodeOptionKeys, []string{OptionDurability, OptionReplicas})
 	decodes(t, body("route"), DecodeRoute, Route{Context: goldenContext, View: 6, Primary: 7})
 	decodes(t, body("stream"), DecodeStream, iggcon.Stream{Id: 1, CreatedAt: 2, TopicsCount: 1, SizeBytes: 4, MessagesCount: 5, Name: "s"})
+	decodes(t, body("encrypted_stream"), DecodeStreamEncrypted, true)
+	decodes(t, body("streams"), V010.DecodeStreamNames, []string{"s", "other"})
+	decodes(t, body("tokens"), DecodeTokens, map[string]time.Time{"expiring": time.UnixMicro(9)})
+	decodes(t, body("offset"), func(body []byte) (uint64, error) { return DecodeOffset(body, 2) }, 7)
+	groups := body("groups")
+	decodes(t, groups, DecodeGroupNames, []string{"busy", "idle"})
+	decodes(t, groups, DecodeIdleGroups, []string{"idle"})
 	decodes(t, body("users"), V010.DecodeUserNames, []string{"iggy", "alice"})
 	decodes(t, body("waited"), DecodeWaited, []Waited{{Partition: 0, Status: uint32(NotPrimary)}, {Partition: 2, Current: 21, Messages: 2}})
 	stats, err := DecodeStats(body("stats"))

@@ -44,6 +44,9 @@ fn check_body(request: &str, b: &[u8]) -> u32 {
         let (consumer, stream_id, topic_id) = (consumer.clone(), id("s"), id("t"));
         same(b, POLL_MESSAGES_CODE, PollMessagesRequest { consumer, stream_id, topic_id, partition_id: Some(2), strategy, count, auto_commit: false })
     };
+    let get_offset = |consumer| {
+        same(b, GET_CONSUMER_OFFSET_CODE, GetConsumerOffsetRequest { consumer, stream_id: id("s"), topic_id: id("t"), partition_id: Some(2) })
+    };
     let (hour, gibibyte, mebibyte) = (3_600_000_000u64.to_le_bytes(), (1u64 << 30).to_le_bytes(), (1u64 << 20).to_le_bytes());
     let retention: [(&str, u8, &[u8]); 2] = [("message_expiry", U64, &hour), ("max_topic_size", U64, &gibibyte)];
 
@@ -112,6 +115,22 @@ fn check_body(request: &str, b: &[u8]) -> u32 {
             let consumer = WireConsumer { kind: KIND_EXTERNAL_GROUP, id: id("barrier") };
             let store = StoreConsumerOffsetRequest { consumer, stream_id, topic_id, partition_id: Some(2), offset: 0, ack: AckLevel::Quorum };
             same(b, STORE_CONSUMER_OFFSET_CODE, store)
+        }
+        "store_pin" => {
+            let consumer = WireConsumer::consumer(id("pin"));
+            let store = StoreConsumerOffsetRequest { consumer, stream_id, topic_id, partition_id: Some(2), offset: 7, ack: AckLevel::Quorum };
+            same(b, STORE_CONSUMER_OFFSET_CODE, store)
+        }
+        "get_pin" => get_offset(WireConsumer::consumer(id("pin"))),
+        "get_group_offset" => get_offset(WireConsumer::consumer_group(id("g"))),
+        "get_external_offset" => get_offset(WireConsumer::external_group(id("g"))),
+        "get_groups" => same(b, GET_CONSUMER_GROUPS_CODE, GetConsumerGroupsRequest { stream_id, topic_id }),
+        "get_streams" => same(b, GET_STREAMS_CODE, GetStreamsRequest),
+        "get_tokens" => same(b, GET_PERSONAL_ACCESS_TOKENS_CODE, GetPersonalAccessTokensRequest),
+        "create_encrypted_stream" => {
+            let mut key = [0; 32];
+            key[0] = 6;
+            same(b, CREATE_STREAM_CODE, CreateStreamRequest { name: name("s"), options: options(&[("encryption_key", RAW, &key)]) })
         }
         "wait" => {
             let max_bytes = MIN_DEFERRED_POLL_MAX_BYTES as u32;

@@ -1,7 +1,8 @@
 //! One response of each kind that the gateway reads.
 
 use iggy_binary_protocol::batch::{BATCH_HEADER_SIZE, BatchHeader};
-use iggy_binary_protocol::responses::{clients::*, messages::*, streams::*, system::*, topics::*, users::*};
+use iggy_binary_protocol::responses::{clients::*, consumer_groups::*, consumer_offsets::*, messages::*, personal_access_tokens::*};
+use iggy_binary_protocol::responses::{streams::*, system::*, topics::*, users::*};
 
 use crate::*;
 
@@ -152,6 +153,10 @@ pub fn all() -> Vec<(&'static str, Vec<u8>)> {
         |key, kind, default: &'static [u8]| OptionDescriptor { key: name(key), kind, flags: 16, default_value: default.into(), description: "text".into() };
     let (options, derived_options) = (WireOptions::empty(), options(&[("c", TEXT, b"d")]));
     let stream = StreamResponse { id: 1, created_at: 2, topics_count: 1, size_bytes: 4, messages_count: 5, name: name("s"), options, derived_options };
+    let other = StreamResponse { name: name("other"), ..stream.clone() };
+    let encrypted = StreamResponse { derived_options: crate::options(&[("encryption_key_source", TEXT, b"stream")]), ..stream.clone() };
+    let group = |group, members_count| ConsumerGroupResponse { id: 1, partitions_count: 3, members_count, name: name(group) };
+    let token = |token, expiry_at| PersonalAccessTokenResponse { name: name(token), expiry_at };
     let sent = SendMessagesConfirmationResponse { stream_id: 1, topic_id: 1, partition_id: 2, base_offset: 20 };
     let polled = PollMessagesResponseHeader { partition_id: 2, current_offset: 23, messages_count: 4, context: CONTEXT };
     let wrong_version = EvictionHeader::incompatible_protocol(0, 0, 0, CLIENT, IGGY_PROTOCOL_VERSION, IGGY_PROTOCOL_VERSION_MIN);
@@ -174,6 +179,11 @@ pub fn all() -> Vec<(&'static str, Vec<u8>)> {
         ("options", reply(DescribeOptionsResponse { entries: vec![option("durability", TEXT, b"replicated"), option("replication_factor", U32, b"")] })),
         ("stats", reply(stats())),
         ("route", reply(PartitionRouteResponse { incarnation: 42, metadata_op: 50, view: 6, partitions_count: 3, primary_replica: 7 })),
+        ("streams", reply(GetStreamsResponse { streams: vec![stream.clone(), other] })),
+        ("encrypted_stream", reply(GetStreamResponse { stream: encrypted, topics: vec![topic()] })),
+        ("groups", reply(GetConsumerGroupsResponse { groups: vec![group("busy", 2), group("idle", 0)] })),
+        ("tokens", reply(GetPersonalAccessTokensResponse { tokens: vec![token("lasting", 0), token("expiring", 9)] })),
+        ("offset", reply(ConsumerOffsetResponse { partition_id: 2, current_offset: 21, stored_offset: 7 })),
         ("stream", reply(GetStreamResponse { stream, topics: vec![topic()] })),
         ("topics", reply(GetTopicsResponse { topics: vec![topic(), topic()] })),
         ("topic", reply(GetTopicResponse { topic: topic(), partitions: vec![partition(0), partition(1)] })),
