@@ -136,7 +136,8 @@ type UnsupportedError struct {
 }
 
 func (e *UnsupportedError) Error() string {
-	return fmt.Sprintf("iggy.address: the Iggy server at %s is not supported: found %s; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)", e.Address, e.Found)
+	return fmt.Sprintf("iggy.address: the Iggy server at %s is not supported: found %s; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2); "+
+		"give the image apache/iggy the tag 0.8.0, 0.9.0 or 0.10.0, and not edge or latest", e.Address, e.Found)
 }
 
 // ConfigError is a failure to connect that only a change of the configuration fixes.
