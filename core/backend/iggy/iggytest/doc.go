@@ -34,6 +34,8 @@
 //
 //	IGGY_TEST_VERSION=0.9 go test ./core/backend/iggy/...
 //
+// A real server has one shard, or as many as IGGY_TEST_SHARDS says.
+//
 // FormatFor chooses iggy.format by the test's name. IGGY_TEST_FORMAT forces one, and batch makes 0.9 the
 // default version.
 //

@@ -1,6 +1,8 @@
 package iggytest
 
 import (
+	"cmp"
+	"os"
 	"strings"
 	"time"
 
@@ -93,7 +95,7 @@ func (o options) environment(address, data string, flat bool) []string {
 		"IGGY_ROOT_USERNAME=" + Username, "IGGY_ROOT_PASSWORD=" + Password,
 		"IGGY_SYSTEM_PATH=" + data, "IGGY_TCP_ADDRESS=" + address,
 		"IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false",
-		"IGGY_SYSTEM_LOGGING_FILE_ENABLED=false", "IGGY_SYSTEM_SHARDING_CPU_ALLOCATION=1",
+		"IGGY_SYSTEM_LOGGING_FILE_ENABLED=false", "IGGY_SYSTEM_SHARDING_CPU_ALLOCATION=" + cmp.Or(os.Getenv("IGGY_TEST_SHARDS"), "1"),
 	}
 	if o.version == V08 {
 		env = append(env, o.storage08()...)
