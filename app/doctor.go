@@ -37,6 +37,7 @@ func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		connection cli.Connection
 		json       bool
 		selfTest   bool
+		reportFile string
 		production bool
 		c          *cobra.Command
 	)
@@ -59,11 +60,16 @@ With --storage.size_limit, doctor shows which topics that limit would shorten. I
 nothing, and the running gateway need not have a limit.
 
 With --self-test, doctor instead checks that the configured Iggy server behaves as the
-gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.`,
+gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.
+--report saves the versions, the results, and the headers of all requests and responses,
+for a bug report. The file has the server's address, but no secrets and no records.`,
 		Example: "  kafka-gateway doctor --config gateway.yaml\n  kafka-gateway doctor --bootstrap kafka.example.com:9092\n  kafka-gateway doctor --config gateway.yaml --self-test",
 	}, func(p program, l loaded, _ []string) error {
 		if selfTest {
-			return p.selfTest(p.interruptible(ctx), l, json)
+			return p.selfTest(p.interruptible(ctx), l, json, reportFile)
+		}
+		if reportFile != "" {
+			return errors.New("--report saves a self-test; add --self-test")
 		}
 		// l.origin lists the configuration keys that are set. If none is, there is no local gateway
 		// to check. The current profile may be for any other cluster, so it applies only then.
@@ -112,6 +118,7 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 	c.Flags().StringSliceVarP(&bootstrap, "bootstrap", "b", nil, "addresses of a cluster to check as a client (alias: --bootstrap-server)")
 	c.Flags().BoolVar(&json, "json", false, "print the report as JSON")
 	c.Flags().BoolVar(&selfTest, "self-test", false, "test the configured Iggy server in a scratch stream, instead of the other checks")
+	c.Flags().StringVar(&reportFile, "report", "", "with --self-test, also write a `file` to attach to a bug report")
 	c.Flags().BoolVar(&production, "production", false, "also check the configuration against the production checklist")
 	c.MarkFlagsMutuallyExclusive("self-test", "bootstrap")
 	c.MarkFlagsMutuallyExclusive("production", "bootstrap")

@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,8 +43,31 @@ func TestDoctorSelfTest(t *testing.T) {
 	require.Regexp(t, `(?m)^OK +cleanup .*\nFAIL +self-test +interrupted`, out.String())
 }
 
+func TestReportOfASelfTest(t *testing.T) {
+	t.Parallel()
+	for version, failedRead := range map[iggytest.Version]string{
+		iggytest.V08:  `> code=100 body=\d+\n.* < status=41 `,
+		iggytest.V09:  `> operation=2 code=100 .*\n.* < number=\d+ status=41 `,
+		iggytest.V010: `> operation=2 code=100 .*\n.* < number=\d+ status=41 `,
+	} {
+		server := iggytest.StandIn(t, iggytest.At(version))
+		server.Inject(standintest.Fault{Code: wiretest.PollMessages, Topic: "polls", Kind: standintest.Refuse, Status: 41, Times: -1})
+		file := filepath.Join(t.TempDir(), "report.txt")
+		got := executeWith([]string{"KAFKA_GATEWAY_IGGY__PASSWORD=" + iggytest.Password}, "doctor", "--self-test", "--report="+file,
+			"--storage.backend=iggy", "--iggy.address="+server.Address(), "--iggy.connect_timeout=1m")
+		require.Equal(t, exitFailed, got.code)
+		require.Contains(t, got.out, "--report FILE")
+
+		report, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Regexp(t, `^kafka-gateway v(?s:.*)\nFAIL +polls (?s:.*) protocol `+string(version)+`, server \d(?s:.*) check polls\n(?s:.*)`+failedRead, string(report))
+		require.NotContains(t, string(report), iggytest.Password)
+	}
+}
+
 func TestDoctorSelfTestNeedsIggy(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, execute("doctor", "--self-test").err, "--storage.backend iggy")
+	require.Contains(t, execute("doctor", "--report=unused").err, "add --self-test")
 	require.Contains(t, execute("doctor", "--self-test", "--bootstrap=127.0.0.1:1").err, "bootstrap")
 }

@@ -111,6 +111,10 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 // connectOnce returns a started driver with few connections. Unlike a starting gateway, it
 // does not wait for an unreachable server.
 func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Driver, error) {
+	return connectOnceWith(ctx, cfg, Options{Log: log})
+}
+
+func connectOnceWith(ctx context.Context, cfg Config, opts Options) (driver.Driver, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout+inspectGrace)
 	defer cancel()
 	cfg.Connections, cfg.InternalStream = client.Connections{Send: 1, Poll: 1, Admin: 1}, ""
@@ -127,7 +131,7 @@ func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Drive
 	}); err != nil {
 		return nil, fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w", cfg.Address, err)
 	}
-	server, err := dial(ctx, cfg, Options{Log: log}.withDefaults())
+	server, err := dial(ctx, cfg, opts.withDefaults())
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transcript"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/selftest"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // selfTestTimeout is the least time that one check of SelfTest gets.
@@ -26,15 +29,35 @@ type SelfTestResult struct {
 // The last result is the removal of that stream, which also takes place after ctx has ended.
 // An error means that not all checks have run, and comes with the results so far.
 func SelfTest(ctx context.Context, cfg Config, log *zap.Logger) ([]SelfTestResult, error) {
-	server, err := connectOnce(ctx, cfg, log)
+	opts := Options{Log: log}
+	var script *transcript.Transcript
+	if w := network.TranscriptOf(ctx); w != nil {
+		script = transcript.New(w)
+		opts.network = script
+	}
+	server, err := connectOnceWith(ctx, cfg, opts)
 	if err != nil {
 		return nil, err
 	}
 	defer server.Close()
-	found, err := selftest.Run(ctx, server, selftest.Options{Durability: cfg.durability(), Timeout: max(selfTestTimeout, 2*cfg.RequestTimeout)})
+	if script != nil {
+		script.Note("protocol %s, server %s", server.Capabilities().Protocol, serverVersion(ctx, server))
+	}
+	found, err := selftest.Run(ctx, server, selftest.Options{
+		Durability: cfg.durability(), Timeout: max(selfTestTimeout, 2*cfg.RequestTimeout),
+		Begins: func(check string) { script.Note("check %s", check) },
+	})
 	results := make([]SelfTestResult, len(found))
 	for i, r := range found {
 		results[i] = SelfTestResult(r)
 	}
 	return results, err
+}
+
+func serverVersion(ctx context.Context, server driver.Driver) string {
+	stats, err := server.Stats(ctx)
+	if err != nil {
+		return "unknown: " + err.Error()
+	}
+	return stats.IggyServerVersion
 }

@@ -33,6 +33,8 @@ type Options struct {
 	Durability driver.Durability
 	// Timeout limits each check.
 	Timeout time.Duration
+	// Begins is called with the name of each check, before it runs. It may be nil.
+	Begins func(check string)
 }
 
 // check tests one assumption with a topic of its own, which has two empty partitions.
@@ -61,6 +63,9 @@ func Run(ctx context.Context, server driver.Driver, opts Options) (results []Res
 	for _, c := range checks {
 		if c.applies != nil && !c.applies(server.Capabilities()) {
 			continue
+		}
+		if opts.Begins != nil {
+			opts.Begins(c.name)
 		}
 		s := &scratch{server: server, topic: driver.Topic{Stream: stream, Name: c.name}, durability: opts.Durability}
 		err := c.runOn(ctx, s, opts.Timeout)

@@ -64,9 +64,22 @@ type conn struct {
 
 func (c conn) Close() error { return c.socket.Close() }
 
+// Observer is a Network that also sees what its connections carry inside TLS.
+type Observer interface {
+	Observe(net.Conn) net.Conn
+}
+
 // Dial connects and completes any TLS handshake. Closing the connection never blocks. A
 // rejected certificate is a *driver.ConfigError.
 func (d Dialer) Dial(ctx context.Context) (net.Conn, error) {
+	c, err := d.connect(ctx)
+	if observer, ok := d.network.(Observer); ok && err == nil {
+		return observer.Observe(c), nil
+	}
+	return c, err
+}
+
+func (d Dialer) connect(ctx context.Context) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
 	socket, err := network.Dial(ctx, d.network, &dialer, d.address)
 	if err != nil || d.tls == nil {

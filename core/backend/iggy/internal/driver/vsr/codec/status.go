@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
 // Error codes that the SDK does not know.
@@ -83,6 +85,12 @@ func StatusError(status uint32) error {
 	}
 	return statusError(code)
 }
+
+// MaxResultSize is the number of bytes at the beginning of a body that decide the status of Result.
+const MaxResultSize = 12
+
+// HasResult reports whether the response to a command is for Result.
+func HasResult(c frame.Command) bool { return c.Operation != frame.Read && c.Operation != opSend }
 
 // Result splits the body of a response to a write other than a send. The body starts
 // with a count of (index, error code) pairs, and the payload follows if there are none.

@@ -112,6 +112,18 @@ func Seal(request []byte, c Command, from Sender, payload ...[]byte) {
 	le.PutUint64(request[requestMetadataOpAt:], c.Context.MetadataOp)
 }
 
+// ParseRequest is the reverse of Seal, without the sender's identity and the stamp. ok is false if the
+// HeaderSize bytes are not the header of a request.
+func ParseRequest(header []byte) (c Command, number uint64, bodySize int64, ok bool) {
+	le := binary.LittleEndian
+	c = Command{
+		Operation: Operation(header[requestOperationAt]), Code: le.Uint32(header[requestCodeAt:]),
+		Context: Context{Incarnation: le.Uint64(header[requestIncarnationAt:]), MetadataOp: le.Uint64(header[requestMetadataOpAt:])},
+	}
+	bodySize = int64(le.Uint32(header[sizeAt:])) - HeaderSize
+	return c, le.Uint64(header[requestNumberAt:]), bodySize, header[kindAt] == kindRequest && bodySize >= 0
+}
+
 // ErrMalformed means that the bytes are not a frame that a server sends to a client.
 var ErrMalformed = errors.New("malformed frame")
 

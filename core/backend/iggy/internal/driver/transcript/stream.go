@@ -1,0 +1,137 @@
+package transcript
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+)
+
+// rest is the body size of a message after which the stream's boundaries are unknown. Whatever follows
+// could be part of a body, so it is skipped.
+const rest = 1 << 62
+
+// stream splits one direction of a connection into messages.
+type stream struct {
+	// describe gets the beginning of a message. It returns how long that must be at least, and once it is,
+	// a line and the number of bytes that follow.
+	describe func(head []byte) (need int, line string, skip int64)
+	head     []byte
+	skip     int64
+}
+
+func (s *stream) feed(p []byte, note func(line string)) {
+	for {
+		skipped := min(s.skip, int64(len(p)))
+		s.skip -= skipped
+		p = p[skipped:]
+		if s.skip > 0 {
+			return
+		}
+		need, line, skip := s.describe(s.head)
+		if len(s.head) >= need {
+			note(line)
+			s.head, s.skip = s.head[:0], skip
+			continue
+		}
+		if len(p) == 0 {
+			return
+		}
+		taken := min(need-len(s.head), len(p))
+		s.head = append(s.head, p[:taken]...)
+		p = p[taken:]
+	}
+}
+
+// streamsFor returns the streams of a connection that begins with a request.
+func streamsFor(first []byte) (requests, responses *stream) {
+	if len(first) >= frame.HeaderSize {
+		if _, _, size, ok := frame.ParseRequest(first); ok && size == int64(len(first)-frame.HeaderSize) {
+			f := new(frames)
+			return &stream{describe: f.request}, &stream{describe: f.response}
+		}
+	}
+	return &stream{describe: request08}, &stream{describe: response08}
+}
+
+func request08(head []byte) (need int, line string, skip int64) {
+	if len(head) < transport.ShortHeaderSize {
+		return transport.ShortHeaderSize, "", 0
+	}
+	size := max(0, int64(binary.LittleEndian.Uint32(head))-4) // the length includes the code
+	code := binary.LittleEndian.Uint32(head[4:])
+	login := code == login08 || code == tokenLogin08
+	return len(head), fmt.Sprintf("> code=%d body=%s", code, shownSize(size, login)), size
+}
+
+// The codes of Iggy 0.8's logins.
+const login08, tokenLogin08 = 38, 44
+
+// shownSize hides the size of a login, which gives the length of the password.
+func shownSize(size int64, login bool) string {
+	if login {
+		return "hidden"
+	}
+	return strconv.FormatInt(size, 10)
+}
+
+func response08(head []byte) (need int, line string, skip int64) {
+	if len(head) < transport.ShortHeaderSize {
+		return transport.ShortHeaderSize, "", 0
+	}
+	size := int64(binary.LittleEndian.Uint32(head[4:]))
+	return len(head), fmt.Sprintf("< status=%d body=%d", binary.LittleEndian.Uint32(head), size), size
+}
+
+// frames describes a connection with the protocol of Iggy 0.9 and later.
+type frames struct {
+	// last is the latest request. A connection has only one in flight, apart from pings.
+	last      frame.Command
+	responded bool
+}
+
+func (f *frames) request(head []byte) (need int, line string, skip int64) {
+	if len(head) < frame.HeaderSize {
+		return frame.HeaderSize, "", 0
+	}
+	c, number, size, ok := frame.ParseRequest(head)
+	if !ok {
+		return len(head), "> not a request", rest
+	}
+	f.last = c
+	return len(head), fmt.Sprintf("> operation=%d code=%d number=%d incarnation=%d metadata_op=%d body=%s",
+		c.Operation, c.Code, number, c.Context.Incarnation, c.Context.MetadataOp, shownSize(size, c.Operation == frame.Register)), size
+}
+
+func (f *frames) response(head []byte) (need int, line string, skip int64) {
+	if len(head) < frame.HeaderSize {
+		return frame.HeaderSize, "", 0
+	}
+	reply, err := frame.ParseReply(head)
+	if e, ok := errors.AsType[*frame.Eviction](err); ok {
+		return len(head), fmt.Sprintf("< eviction reason=%d (%v) protocols=%s..%s", e.Reason, e, e.Min, e.Max), rest
+	}
+	switch {
+	case err != nil && f.responded:
+		return len(head), "< " + err.Error(), rest
+	case err != nil: // The first response follows no body, and answers a ping or a login.
+		return len(head), fmt.Sprintf("< %v: %x", err, head), rest
+	}
+	line = fmt.Sprintf("< number=%d status=%d committed=%t incarnation=%d body=%d", reply.Number, reply.Status, reply.Committed, reply.Incarnation, reply.BodySize)
+	need = frame.HeaderSize
+	if codec.HasResult(f.last) {
+		need += int(min(reply.BodySize, codec.MaxResultSize))
+	}
+	if len(head) < need {
+		return need, "", 0
+	}
+	if status, _, err := codec.Result(head[frame.HeaderSize:]); err == nil {
+		line += fmt.Sprintf(" result=%d", status)
+	}
+	f.responded = true
+	return need, line, reply.BodySize - int64(len(head)-frame.HeaderSize)
+}
