@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
 // A migration's plan has its own table of the keys behind Kafka's broker configs.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/replication/migrate/salvage"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/health/problem"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
 var problemsNotChecked = found("problems", Note, "it was not checked whether partitions take and serve records", "authenticate as a user who may DESCRIBE the cluster")

@@ -21,8 +21,8 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/clienttest/internal/history"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/test/simnet"
 )

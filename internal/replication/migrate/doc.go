@@ -1,28 +1,17 @@
 // Package migrate copies topics, records, committed offsets, ACLs and quotas from one Kafka
 // cluster to another. It is an ordinary client of both, and never writes to the source.
 //
-// This package has the operations. The packages below it divide the work, and each states its invariants:
+// This package has the operations. They run the copy of package engine, as a replica does, and add these steps:
 //
-//   - [observe] reads both sides. Each fact is present, absent or unknown.
-//   - [assess] turns the facts and the state into one verdict, in a pure function.
-//   - [act] copies, each partition by itself, and changes topics and access through package provision.
 //   - [cutover] has the steps that cannot be undone.
 //   - [salvage] finds the records that a promoted replica never got.
-//   - [monitor], [plan], [verify] and [Migration.Status] present the verdict.
-//   - [pair] holds the clients of package cluster and the stored state of package state.
-//
-// Nothing but the verdict calls anything safe or healthy.
-//
-// Package replica runs the same engine inside a gateway. To report a new problem, add its fact to observe, and
-// its judgment and a scenario to assess. Then run this command, and review the diff:
-//
-//	go test ./internal/replication/migrate/assess -rewrite
+//   - [plan], [verify] and [Migration.Status] present the engine's verdict.
 //
 // # Selection
 //
 // plan estimates sizes from 16 samples of each topic. It looks for oversized records only in topics whose limit
 // exceeds the target's, unless it has --scan. A topic gets the source's overrides, and its defaults where the
-// target's differ. assess/brokerconfigs.go lists the defaults and limits that plan, finish and a replica compare.
+// target's differ. engine/assess/brokerconfigs.go lists the defaults and limits that plan, finish and a replica compare.
 //
 // An ACL that names exactly an unselected topic or group is left out. Denials go first, and if one is refused,
 // no ALLOW is added. To copy a group's offsets again, delete it on the target.
@@ -34,54 +23,6 @@
 // retention.ms counts from the copy. verify fails only on DIFFERENT records. It also counts those that
 // retention or compaction has removed on the source (REMOVED) or on the target (SOURCE ONLY), and those written
 // after finish (NEWER).
-//
-// # Comparison
-//
-// Topics, configs, commits, ACLs, quotas and users are each an Item (observe/compare.go). They are read on both
-// sides and paired, and one function, follow (assess/settings.go), repairs or reports every pair that differs.
-// For a new kind of state, implement Item, describe its kind in assess/kinds.go, and add it to the simulator's
-// oracle. Records are compared in the background (act/internal/audit): by offset, or by key where either side may have
-// compacted them. The state remembers those offsets after cleanup.policy has changed.
-//
-// The state only decides what may be removed. Before a change, a run stores the key that it owns, and a note
-// with a hash of the value. Reconcile returns the changes that are safe in any order. The run makes them and
-// compares again, until none is left or none succeeds.
-//
-// Before it changes access, or moves a commit back, a run checks that the source has lost no tail. A partition
-// that cannot be checked delays that until the next comparison. After a loss, such changes wait for accept, or
-// until the stopped topics are deleted and none waits. A restore that has lost no copied record goes unnoticed.
-//
-// The replica never allows what both its old state and the source deny: it takes permissions away first, then
-// changes passwords, and then grants permissions. A removed entry counts as a copy for five more minutes,
-// because a power failure could bring it back.
-//
-// # How it copies
-//
-// A run has four workers, each with one fetch of 3 MiB and one request to the target, so its memory does not
-// depend on the size of the topics.
-//
-// When a run checks a partition for truncation, the epoch that it has read must not end before its position,
-// and the source must still have the last copied records. Otherwise the partition stops permanently. The state
-// has no epochs, so a new run and status have only the second check. If compaction has removed those records,
-// they compare keys. If retention has, the loss goes unnoticed.
-//
-// A broker that lets a request time out is skipped until it responds to a probe, so that it delays the
-// partitions of others only once.
-//
-// With the same offsets, batches are imported without being decompressed. Configs, ACLs and quotas are compared
-// every ten seconds. Snapshots keep the state topic short. A share group's configs belong to no topic, so a
-// request in flight can outlast the promotion. It adds only those that the target lacked, and no later run adds
-// any once the group's topics are promoted.
-//
-// With translated offsets, a topic has cleanup.policy=delete, no retention and no bounds on timestamps until
-// finish. The state topic grows by about 130 bytes for each batch and 3 bytes for each gap. A batch has up to 1
-// MB, or five seconds' worth of the smallest consumer quota, and its hash is stored before it is sent.
-//
-// A new run compares the end of each target partition with the hashes. If the target loses records, or forgets
-// the producer just before a late batch arrives, the partition stops.
-//
-// Commits go over up to 32 connections, and the workers resume whenever reading or writing them takes over 250
-// ms.
 //
 // # Offsets of Apache's gateway
 //

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
-	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
 // Translation is a position on both sides: the offset of the next record to read.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/util/network"
 )

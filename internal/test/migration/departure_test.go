@@ -14,10 +14,10 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	sides "github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/provision"
 	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
-	sides "github.com/iggykafka/gateway/internal/replication/migrate/pair"
-	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
 )
 
 // This file has requests that were meant for a broker which has left its cluster.

@@ -13,9 +13,9 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
 	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
-	"github.com/iggykafka/gateway/internal/replication/migrate/state"
 	"github.com/iggykafka/gateway/plugin"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
-	"github.com/iggykafka/gateway/internal/replication/migrate/state"
 	"github.com/iggykafka/gateway/plugin"
 )
 

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/act"
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
-	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
-	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/replication/engine/act"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 

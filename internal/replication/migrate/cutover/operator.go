@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
-	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
-	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 

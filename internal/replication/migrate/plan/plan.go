@@ -12,12 +12,12 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/replication/migrate/act"
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
-	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
-	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
+	"github.com/iggykafka/gateway/internal/replication/engine/act"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/provision"
 )
 
 // Plan is what a run would do.

@@ -15,12 +15,12 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/assess"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/replication/migrate/observe"
-	"github.com/iggykafka/gateway/internal/replication/migrate/pair"
-	"github.com/iggykafka/gateway/internal/replication/migrate/provision"
-	"github.com/iggykafka/gateway/internal/replication/migrate/state"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/provision"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
 // Result is what Save has found.

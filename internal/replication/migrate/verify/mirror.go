@@ -6,7 +6,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/iggykafka/gateway/internal/replication/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
 // maxMissingKeys bounds the memory with which a compacted mirror is checked for lost keys.

@@ -1,0 +1,100 @@
+package act
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/tailguard"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// accessCopier adds the ACLs and quotas that the target lacks. Inside a gateway, the settingsSync does that.
+type accessCopier struct {
+	*setup
+	guard *tailguard.Guard
+	// acls and quotas count those that the run has added or changed.
+	acls, quotas int
+	// aclsCopied and quotasCopied say that this has succeeded since the last call of expire.
+	aclsCopied, quotasCopied bool
+}
+
+// expire makes the next copy compare both sides again.
+func (a *accessCopier) expire() { a.aclsCopied, a.quotasCopied = false, false }
+
+// mayAdd reports whether a run that only adds may add some ACLs or quotas now.
+func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject string, missing int) (bool, error) {
+	if missing == 0 {
+		return true, nil
+	}
+	allowed, err := a.guard.Allows(ctx, s)
+	if s.State.Notes[state.LostTail] != "" {
+		a.findings.Add(assess.Error, subject, "the target lacks %d of the source's; %s", missing, assess.AwaitsAccept)
+	} else if !allowed && err == nil {
+		a.findings.Add(assess.Error, subject, "the target lacks %d of the source's, which wait until its logs can be checked for lost records", missing)
+	}
+	return allowed, err
+}
+
+// copy copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
+func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp bool) error {
+	if a.pair.Options.Replica != nil || a.targetIsIndependent(s) {
+		return nil
+	}
+	if !caughtUp && !a.Follow { // with Follow, some consumers may switch long before all topics have caught up
+		return nil
+	}
+	// A replica can be promoted at any time, and a failing topic may keep it from ever catching up.
+	quotasDue := caughtUp || a.replicates()
+	if quotasDue && !a.Finishing && !a.quotasCopied {
+		if err := a.addQuotas(ctx, s); err != nil {
+			return err
+		}
+	}
+	if a.aclsCopied {
+		return nil
+	}
+	acls, err := a.observer.ACLs(ctx, a.scope)
+	if err != nil {
+		return err
+	}
+	if !acls.Known() || !a.replicates() {
+		assess.ReportACLs(acls, s.Same, a.findings)
+	}
+	if allowed, err := a.mayAdd(ctx, s, assess.ACLSubject, len(acls.Value.Missing)); !allowed {
+		return err
+	}
+	added, err := a.target.AddACLs(ctx, acls.Value.Missing, a.findings)
+	a.acls += added
+	a.aclsCopied = !a.findings.Failed(assess.ACLSubject)
+	return err
+}
+
+// addQuotas sets the quotas that the target lacks. While a topic is unfinished, it leaves out those
+// that would throttle the copy.
+func (a *accessCopier) addQuotas(ctx context.Context, s *observe.Snapshot) error {
+	quotas, err := a.observer.Quotas(ctx)
+	if err != nil {
+		return err
+	}
+	if !quotas.Known() || !a.replicates() {
+		assess.ReportQuotas(quotas, a.findings)
+	}
+	missing := quotas.Value.Missing
+	if a.pair.Unfinished(s.Source) {
+		missing = slices.DeleteFunc(missing, func(q kadm.AlterClientQuotaEntry) bool { return a.target.LimitsCopy(q.Entity) })
+	}
+	if left := len(quotas.Value.Missing) - len(missing); left > 0 {
+		a.findings.Add(assess.Warning, assess.QuotaSubject, "%d could throttle the migration, so finish sets them once every topic is finished", left)
+	}
+	if allowed, err := a.mayAdd(ctx, s, assess.QuotaSubject, len(missing)); !allowed {
+		return err
+	}
+	added, err := a.target.AlterQuotas(ctx, a.pair.Target.Admin.AlterClientQuotas, missing, a.findings)
+	a.quotas += added
+	a.quotasCopied = !a.findings.Failed(assess.QuotaSubject)
+	return err
+}

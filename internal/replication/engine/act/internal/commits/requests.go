@@ -1,0 +1,46 @@
+package commits
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+)
+
+// commit commits as an admin tool does, which the target refuses while the group has members.
+// Only the next sync tries again, because a target that was down may have lost the announcement.
+func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g *observe.Group, due []observe.Offset) error {
+	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
+	for _, o := range due {
+		t := s.Topic(o.Partition.Topic)
+		mirrors[t.Name] = cluster.Mirror{ID: t.Target.Value.ID, Source: t.Mirror}
+		// The source's leader epoch means nothing on the target.
+		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})
+	}
+	switch {
+	case g.Share != nil:
+		return copyShareGroup(ctx, target, g, offsets, mirrors)
+	case s.Same:
+		return target.CommitToMirrors(ctx, g.Name, offsets, mirrors)
+	default:
+		committed, err := target.Admin.CommitOffsets(ctx, g.Name, offsets)
+		return cmp.Or(err, committed.Error())
+	}
+}
+
+// copyShareGroup sets a share group's configs and start offsets. The target refuses the offsets while it has members.
+func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
+	if len(g.Share.Missing) > 0 {
+		if err := target.AlterConfigs(ctx, g.Share.Missing.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {
+			return cluster.Needing(err, "ALTER_CONFIGS on the group")
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	return target.SetStartOffsets(ctx, g.Name, offsets, mirrors)
+}

@@ -1,0 +1,77 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// This file has the events of writing to a mirror.
+//
+// An import can arrive twice, or late. Say that a run imports the offsets 10 to 19 and is killed, and that its
+// successor reads the log end offset 10 just before that import arrives. The successor's own import at 10 is then
+// refused, with the log end offset 20. It continues there, but checks the source first, because it does not know in
+// which leader epoch those records were read.
+
+// Packed says that fetched batches are ready for an import. Gap says that they pass one.
+type Packed struct{ Gap bool }
+
+func (e Packed) apply(c *Copy, now time.Time) Actions {
+	return Actions{Store: c.beforePassing(now, e.Gap)}
+}
+
+// TooLarge says that the next batch does not fit into a request.
+type TooLarge struct{ Bytes, Limit int }
+
+func (e TooLarge) apply(c *Copy, _ time.Time) Actions {
+	return c.stop(fmt.Errorf("the batch at offset %d takes %d bytes, but the target's max_frame_size is %d", c.Stored.End, e.Bytes, e.Limit))
+}
+
+// Imported is the outcome of an import.
+type Imported struct{ Err error }
+
+func (e Imported) apply(c *Copy, now time.Time) Actions {
+	c.target.full = errors.Is(e.Err, kerr.KafkaStorageError)
+	switch {
+	case e.Err == nil:
+	case errors.Is(e.Err, kerr.OffsetOutOfRange):
+		c.source.checked = false
+	case cluster.Temporary(e.Err):
+		return c.tolerate(now, ofTarget(e.Err))
+	default:
+		cause := cluster.Needing(e.Err, "ALTER on the cluster or WRITE on the topic")
+		return c.stop(fmt.Errorf("the target refuses the records from offset %d on: %w", c.Stored.End, cause))
+	}
+	c.endOutage()
+	return Actions{Do: Advance}
+}
+
+// TargetFull reports whether the target had no space for the last import.
+func (c *Copy) TargetFull() bool { return c.target.full }
+
+// skipInMirror counts the offsets that the source has deleted below its log start offset, and passes them.
+func (c *Copy) skipInMirror(start int64) Actions {
+	p := c.Stored
+	if start == p.SourceStart { // they are counted, but the import has failed
+		return Actions{Do: ImportSkip}
+	}
+	skipped := max(0, start-max(p.End, p.SourceStart))
+	c.source.skipped += skipped
+	return Actions{Store: []state.Entry{&state.Trimmed{Partition: c.Name(), Start: start, Deleted: p.Deleted + skipped}}, Do: ImportSkip}
+}
+
+// Skipped returns the number of such offsets since the last SkipsJudged.
+func (c *Copy) Skipped() int64 { return c.source.skipped }
+
+// SkipsJudged says that a review has decided whether the skipped offsets are a loss.
+type SkipsJudged struct{}
+
+func (SkipsJudged) apply(c *Copy, _ time.Time) Actions {
+	c.source.skipped = 0
+	return Actions{}
+}

@@ -1,0 +1,138 @@
+package partition
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// How a missed tombstone is found
+//
+// A compacted topic keeps a tombstone only for delete.retention.ms. Say that the copy has the record a=1 at offset
+// 0, and that the run is then down for two days. An application deletes the key with a tombstone at offset 1.
+// Compaction removes offset 0, and a day later the tombstone too. The next run fetches from offset 1 and gets offset
+// 2. The target would keep a=1 for ever, and the only trace of that is the gap at offset 1.
+//
+// Most gaps are harmless: they held a value that a later record has replaced. The copy tells them apart in four steps.
+//
+//  1. It times its backlog, which is the records that it has yet to copy. If all of those are younger than
+//     delete.retention.ms, no tombstone among them can have expired, and it passes the gap (mayHideTombstone).
+//  2. Otherwise it suspects the gap. It stores that the partition's keys are unknown before it passes the gap, so
+//     a run that is killed just afterwards leaves the suspicion to the next one (Copy.beforePassing). Nothing calls
+//     such a partition safe.
+//  3. Once the copy has caught up (Copy.KeysDue), package keys reads the partition on both sides, and compares the
+//     latest value of each key. In the example, only the target has the key a.
+//  4. If a key differs, the copy stores that the partition is stale. If none does, it stores that the keys are known
+//     again (KeysCompared).
+//
+// The age in step 1 counts only while one run fetches without a pause. Stored times would not do, because someone
+// can lower delete.retention.ms, let the tombstones expire and raise it again while no run is looking.
+//
+// The copy goes on during step 3. Say that a comparison covers the offsets below 100, and that the copy suspects
+// another gap at 120 before that ends. Equal keys then say nothing of the second gap. So the keys stay unknown,
+// and another comparison follows.
+
+// maxPause is the time without a fetch after which a copy assumes that it has missed something.
+const maxPause = 10 * time.Second
+
+// Cleanup is how the source removes a topic's records.
+type Cleanup struct {
+	// Compacts and Deletes are from cleanup.policy. Compacts is also set if that is unknown.
+	Compacts, Deletes bool
+	// TombstoneRetention is delete.retention.ms.
+	TombstoneRetention time.Duration
+}
+
+// tombstoneWatch is what one run knows for those steps. Only its methods change it.
+type tombstoneWatch struct {
+	cleanup Cleanup
+	// compactedBelow is the offset from which nothing was ever compacted.
+	compactedBelow int64
+
+	// backlogSince is a time after which the whole backlog was written. It is zero if that is unknown.
+	backlogSince time.Time
+	milestone    milestone
+
+	// suspectBelow is an offset beyond the last suspected gap. A comparison waits until the copy has reached it.
+	suspectBelow int64
+	comparison   comparison
+	// compared says that this run has completed a comparison.
+	compared bool
+}
+
+// milestone says that the records from an offset on became readable after a time.
+type milestone struct {
+	offset int64
+	after  time.Time
+}
+
+// comparison is the state of step 3.
+type comparison int8
+
+const (
+	notComparing comparison = iota
+	comparing
+	overtaken // it is running, and does not cover a gap that was suspected since it began
+)
+
+func (w *tombstoneWatch) configure(cleanup Cleanup) {
+	if cleanup.TombstoneRetention != w.cleanup.TombstoneRetention {
+		w.interrupt()
+	}
+	w.cleanup = cleanup
+}
+
+func (w *tombstoneWatch) noteCompaction(below int64) { w.compactedBelow = below }
+
+// interrupt makes the age of the backlog unknown.
+func (w *tombstoneWatch) interrupt() {
+	w.backlogSince = time.Time{}
+	w.milestone = milestone{}
+}
+
+// fetched times the backlog. The copy of a busy partition never reaches its end, so it goes by milestones. If a
+// fetch at 10:00 shows the last stable offset 500, then once the position is 500, the backlog is from after 10:00.
+func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int64) {
+	if p.Next >= w.milestone.offset {
+		w.backlogSince = w.milestone.after
+		w.milestone = milestone{offset: stable, after: sent}
+	}
+	if p.Next >= stable || p.Records == 0 { // there is no backlog, or no key that an earlier tombstone could delete
+		w.backlogSince = sent
+	}
+}
+
+// mayHideTombstone reports whether a gap after the position can have held a tombstone for a key on the target.
+func (w *tombstoneWatch) mayHideTombstone(now time.Time, p *state.Partition) bool {
+	if p.Records == 0 || p.Next >= w.compactedBelow {
+		return false
+	}
+	return w.backlogSince.IsZero() || now.Sub(w.backlogSince) >= w.cleanup.TombstoneRetention
+}
+
+func (w *tombstoneWatch) suspect(below int64) {
+	w.suspectBelow = below
+	if w.comparison == comparing {
+		w.comparison = overtaken
+	}
+}
+
+// needsComparison reports whether the keys are unknown. Each run also compares a stale partition once, because its
+// keys may have been written again since, or an earlier release may have only suspected it.
+func (w *tombstoneWatch) needsComparison(p *state.Partition) bool {
+	if w.comparison != notComparing {
+		return false
+	}
+	return p.KeysUnknown() || p.Stale && !w.compared
+}
+
+func (w *tombstoneWatch) beginComparison()  { w.comparison = comparing }
+func (w *tombstoneWatch) cancelComparison() { w.comparison = notComparing }
+
+// completeComparison reports whether it has covered every suspected gap.
+func (w *tombstoneWatch) completeComparison() (covered bool) {
+	covered = w.comparison != overtaken
+	w.comparison = notComparing
+	w.compared = true
+	return covered
+}

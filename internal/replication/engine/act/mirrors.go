@@ -1,0 +1,221 @@
+package act
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/partition"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// mirrorKeeper keeps mirrors like their sources in everything but records, commits and configs.
+type mirrorKeeper struct{ *setup }
+
+// maintain does what only mirrors need after each snapshot.
+func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job, settingsDue bool) error {
+	if err := m.followStarts(ctx, s, jobs); err != nil {
+		return err
+	}
+	if err := m.pair.Log.Append(ctx, m.excusePurges(s, jobs)...); err != nil {
+		return err
+	}
+	if settingsDue {
+		if err := m.forgetGroups(ctx, s); err != nil {
+			return err
+		}
+	}
+	err := m.pair.Log.Shorten(ctx)
+	if err != nil && !Ends(ctx, err) {
+		m.findings.Add(assess.Warning, m.pair.Options.StateTopic, "it grows, because it cannot be trimmed: %v", cluster.Needing(err, "DELETE on the topic"))
+		return nil
+	}
+	return err
+}
+
+// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway
+// restarts. The target would not know the epoch of a consumer that switches.
+func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
+	var imports []cluster.Import
+	for _, t := range s.Topics {
+		if !s.Same || !isLiveCopy(t) {
+			continue
+		}
+		for _, p := range t.Partitions { // among several gateways, each has its own epoch
+			if epoch := t.Source.Value.Epochs[p.Name.Index]; p.Target.Present() && epoch >= t.Target.Value.Epochs[p.Name.Index] {
+				imports = append(imports, cluster.Import{Ref: p.TargetRef(), Source: t.Mirror, SourceEpoch: epoch})
+			}
+		}
+	}
+	for i, got := range m.pair.Target.Import(ctx, imports) {
+		if importRefused(got.Err) && ctx.Err() == nil {
+			m.findings.Add(assess.Warning, imports[i].Topic, "its leader epoch cannot be raised, so consumers that store the source's may rewind: %v", got.Err)
+		}
+	}
+}
+
+// importRefused reports whether an import without records has failed in a way that the next review will not repair.
+func importRefused(err error) bool {
+	return err != nil && !cluster.Temporary(err) && !errors.Is(err, kerr.OffsetOutOfRange)
+}
+
+// outdatedCommits returns each partition's lowest copied commit that is behind the source's. A group may have
+// deleted what it has processed, as Kafka Streams does. It needs that again until its commit is copied.
+func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
+	lowest := map[cluster.Partition]int64{}
+	for _, g := range s.Groups {
+		for _, o := range g.Offsets {
+			if g.Active() || o.Target.At < 0 || o.Target.At >= o.Source.At {
+				continue
+			}
+			if other, exists := lowest[o.Partition]; !exists || o.Target.At < other {
+				lowest[o.Partition] = o.Target.At
+			}
+		}
+	}
+	return lowest
+}
+
+// followStarts deletes the records that the source has deleted, unless a group on the target has yet to read them.
+// It keeps those that the source has lost, or may have.
+func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
+	behind := outdatedCommits(s)
+	startOf := func(j *copier.Job) int64 {
+		start := min(s.Partition(j.Name()).Source.Value.Start, j.Stored.End)
+		if commit, exists := behind[j.Name()]; exists && !j.TargetFull() { // on a full disk, the commit would wait for ever
+			return min(start, max(commit, j.Stored.FirstRecord()))
+		}
+		return start
+	}
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool {
+		return !j.Active() || !deletedOnPurpose(s, j) || startOf(j) <= j.Stored.TargetStart
+	})
+	if len(jobs) == 0 {
+		return nil
+	}
+	readers, known, err := m.slowestReaders(ctx, s)
+	if !known {
+		return err
+	}
+	imports := make([]cluster.Import, len(jobs))
+	for i, j := range jobs {
+		imports[i] = cluster.Import{Ref: j.Target, Source: j.Mirror, End: j.Stored.End, LogStart: startOf(j)}
+		if reader, exists := readers[j.Name()]; exists && max(reader.offset, j.Stored.FirstRecord()) < startOf(j) {
+			imports[i].LogStart = max(reader.offset, j.Stored.FirstRecord())
+			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
+		}
+	}
+	for i, got := range m.pair.Target.Import(ctx, imports) {
+		if importRefused(got.Err) {
+			m.findings.Add(assess.Error, jobs[i].Name().String(), "its log start offset cannot be set: %v", got.Err)
+		}
+	}
+	return ctx.Err()
+}
+
+// deletedOnPurpose reports whether the source is known not to have lost the records before its log start offset.
+func deletedOnPurpose(s *observe.Snapshot, j *copier.Job) bool {
+	return s.Partition(j.Name()).LostStart.Presence == observe.Absent
+}
+
+// excusePurges returns the entries for the offsets that were never copied and are no loss, because the source has
+// deleted them on purpose, and every group had read them. Kafka Streams does that in its repartition topics.
+func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (entries []state.Entry) {
+	for _, j := range jobs {
+		name, t := j.Name(), s.Topic(j.Source.Topic)
+		excused := t.State.Purged(name.Index)
+		if excused == j.Stored.Deleted || !s.AllGroupsKnown() || !t.Configs.Known() {
+			continue
+		}
+		// Offsets that the source has again were lost too.
+		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < j.Stored.SourceStart {
+			continue
+		}
+		switch c := t.Configs.Value.Configs; {
+		case !m.allHaveRead(s, name, j.Stored.SourceStart), c.Compacts(), c.Retention("retention.bytes") >= 0:
+		case c.Retention("retention.ms") < 0:
+			excused = j.Stored.Deleted
+		case s.Began.UnixMilli()-t.State.Complete < c.Retention("retention.ms"): // they were too young to expire
+			excused += j.Skipped()
+		}
+		j.Handle(partition.SkipsJudged{})
+		if excused > 0 {
+			entries = append(entries, s.State.Renote(t.Name, state.PurgedKey(name.Index), strconv.FormatInt(excused, 10))...)
+		}
+	}
+	return entries
+}
+
+// allHaveRead reports whether every group of a partition has reached an offset on the source. Without any group,
+// that holds only for a replica, because someone who migrates must learn of deleted records.
+func (m mirrorKeeper) allHaveRead(s *observe.Snapshot, name cluster.Partition, offset int64) bool {
+	read := m.pair.Options.Replica != nil
+	for _, g := range s.Groups {
+		i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == name })
+		if i < 0 {
+			continue
+		}
+		if g.Offsets[i].Source.At < offset {
+			return false
+		}
+		read = true
+	}
+	return read
+}
+
+// reader is a group's offset on the target.
+type reader struct {
+	group  string
+	offset int64
+}
+
+// slowestReaders returns the lowest offset in each partition of the groups that are active on the
+// target, selected or not. It is not known if the offsets of any group cannot be read.
+func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (slowest map[cluster.Partition]reader, known bool, err error) {
+	groups, listing, err := m.observer.TargetGroups(ctx, s)
+	if err := listing.Value.Unscanned; err != nil {
+		m.findings.Add(assess.Warning, assess.GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
+	}
+	slowest, known = map[cluster.Partition]reader{}, listing.Known()
+	for _, g := range groups {
+		known = known && g.Known()
+		if !g.Known() && !cluster.Temporary(g.Reason) {
+			m.findings.Update("reader", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: "no mirror deletes records, because " + g.Reason.Error()})
+		}
+		for _, o := range g.Offsets {
+			if other, exists := slowest[o.Partition]; g.Active() && (!exists || o.Target.At < other.offset) {
+				slowest[o.Partition] = reader{g.Name, o.Target.At}
+			}
+		}
+	}
+	return slowest, known, err
+}
+
+// forgetGroups drops the groups that neither side has from the state. While the target has a copied
+// offset, only the state shows that it is a copy, and not that of a group which has switched.
+func (m mirrorKeeper) forgetGroups(ctx context.Context, s *observe.Snapshot) error {
+	gone := s.State.Remembered()
+	for _, g := range s.Groups {
+		delete(gone, g.Name)
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	names, err := m.observer.AbsentOnTarget(ctx, s, slices.Collect(maps.Keys(gone)))
+	if err != nil {
+		return err
+	}
+	var entries []state.Entry
+	for _, name := range names {
+		entries = append(entries, gone[name]...)
+	}
+	return m.pair.Log.Append(ctx, entries...)
+}

@@ -1,0 +1,337 @@
+package act
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/partition"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/monitor"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/provision"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// Run alternates between reviews and copying records.
+type Run struct {
+	Options
+	Observer *observe.Observer
+	Target   provision.Target
+	Profile  *provision.Profile
+	// Findings are about the run's own actions. Each review drops the errors that have gone.
+	Findings assess.Findings
+	// Wait, unless nil, says how long topics must have been quiet before they can be finished.
+	Wait *assess.Wait
+	// Snapshot and Verdict are those of the last review.
+	Snapshot *observe.Snapshot
+	Verdict  *assess.Verdict
+
+	pair  *pair.Pair
+	began time.Time
+	// generation is the one that the caller of New had read.
+	generation int64
+	// setup and parts are zero until the run has started.
+	setup *setup
+	parts
+
+	jobs []*copier.Job // of the last review
+	// caughtUp says that the run has at some time copied all that it can of what the source held when CatchUp began.
+	caughtUp bool
+	// settingsAt is when the oldest of the settings that a review has last compared was read.
+	settingsAt time.Time
+	// overlapped is how long the workers have copied during this review.
+	overlapped time.Duration
+}
+
+// New returns a run that has not started.
+func New(p *pair.Pair, o Options) *Run {
+	if o.Progress == nil {
+		o.Progress = &monitor.Progress{}
+	}
+	if o.Interval <= 0 {
+		o.Interval = 2 * time.Second
+	}
+	o.Removes = o.Removes || p.Options.Replica != nil
+	return &Run{
+		Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, Findings: assess.Findings{Added: o.Found},
+		pair: p, began: time.Now(), generation: p.State().Generation(),
+	}
+}
+
+// Start takes over from any other run. The selection is stored as the default of later commands.
+func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Selection) error {
+	source, target, err := r.pair.Open(ctx)
+	if err != nil {
+		return err
+	}
+	return r.start(ctx, source, target, scope, selection)
+}
+
+// start is Start for a pair that is open. It does not wait for the source.
+func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection) (err error) {
+	r.Profile, err = r.Target.Profile(ctx, target)
+	if err != nil {
+		return err
+	}
+	if r.pair.Options.Offsets == "" && !r.pair.State().Started() { // nobody has chosen the mode
+		r.Findings.Add(assess.Warning, assess.OffsetsSubject, "they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
+			"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
+	}
+	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
+	if err != nil {
+		return err
+	}
+	same := r.pair.Same() // before the state can show another run's mode, so that the claim fails if they differ
+	if err := r.Target.CreateState(ctx); err != nil {
+		return err
+	}
+	producer, err := r.pair.Target.NewProducer(ctx)
+	if err != nil {
+		return err
+	}
+	pool, err := copier.NewPool(r.pair, copier.Config{
+		Follow: r.Follow, Same: same, BatchBytes: batchBytes, RequestLimit: r.Profile.RequestLimit, Rate: r.Rate, Retries: objectRetries, Progress: r.Progress,
+	})
+	if err != nil {
+		return err
+	}
+	r.setup = &setup{Options: r.Options, pair: r.pair, scope: scope, observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings}
+	r.parts, err = newParts(r.setup, pool, producer)
+	if err != nil {
+		return err
+	}
+	if r.setup.replicates() {
+		r.Observer.Await = r.whileCopying
+	}
+	host, _ := os.Hostname()
+	claim := state.Claim{Source: source.ID, Host: host, Selection: selection, Finishing: r.Finishing, Same: same}
+	if r.pair.Options.Replica != nil {
+		return r.pair.Log.ClaimForGateway(ctx, claim, r.generation)
+	}
+	return r.pair.Log.Claim(ctx, claim)
+}
+
+// CatchUp copies until it has reached what the source held at the last review, or else at the first,
+// as far as that is possible. With Follow, it goes on until ctx ends.
+func (r *Run) CatchUp(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer r.keys.Wait()
+	defer r.auditor.Wait()
+	defer cancel()
+	for _, j := range r.jobs {
+		j.Handle(partition.Aimed{End: r.Snapshot.Partition(j.Name()).Source.Value.End})
+	}
+	r.caughtUp = false
+	var lastTook time.Duration
+	for {
+		began := time.Now()
+		if err := r.Review(ctx, nil); err != nil {
+			return err
+		}
+		if r.caughtUp && !r.Follow {
+			return nil
+		}
+		if r.setup.replicates() { // nobody restarts a replica when the cause of an error has gone
+			for _, j := range r.jobs {
+				j.Handle(partition.Resumed{})
+			}
+		}
+		// Spend most of the time on records, however many topics and groups there are. One long review was an outage.
+		took := time.Since(began) - r.overlapped
+		phase := max(r.Interval, min(5*min(took, lastTook), 15*r.Interval))
+		lastTook = took
+		if err := r.pool.Copy(ctx, r.Snapshot, r.jobs, phase); err != nil {
+			return err
+		}
+	}
+}
+
+// Review does everything but copy records, and publishes the verdict. With an earlier snapshot, that
+// shows the clients that have used the source since.
+func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
+	r.overlapped = 0
+	settingsDue := r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
+	r.Observer.ConfigsEvery = settingsEvery * r.Interval
+	if settingsDue || r.Finishing {
+		r.Observer.ConfigsEvery = 0
+	}
+	var s *observe.Snapshot
+	if err := r.Findings.Recheck(func() (err error) {
+		s, r.jobs, err = r.preparer.prepare(ctx)
+		if err != nil {
+			return err
+		}
+		r.guard.Watch(r.jobs)
+		return r.refresh(ctx, s, settingsDue)
+	}); err != nil {
+		return err
+	}
+	v := r.assess(s, earlier)
+	for _, f := range v.News(r.Verdict) {
+		if r.Found != nil {
+			r.Found(f)
+		}
+	}
+	r.Snapshot, r.Verdict = s, v
+	r.Progress.Verdict.Store(v)
+	allCompared := r.settingsAt.Equal(s.Began) && r.settings.usersKnown
+	if err := r.recorder.store(ctx, s, v, allCompared); err != nil {
+		return err
+	}
+	return r.pair.Log.KeepAlive(ctx)
+}
+
+func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
+	timeout := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
+	if r.Follow {
+		timeout = assess.MaxLag
+	}
+	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
+		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.commits.Mark(), Wait: r.Wait,
+		Differences: r.settings.differences, Compared: r.settingsAt,
+	}})
+}
+
+// refresh copies what is not records, and finds each error that still exists.
+func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool) error {
+	if err := r.reviewRecords(ctx, s); err != nil {
+		return err
+	}
+	r.mirrors.raiseEpochs(ctx, s) // before the commits that tell a group to switch
+	if err := r.commits.Sync(ctx, s, r.jobs); err != nil {
+		return err
+	}
+	if s.Same {
+		if err := r.mirrors.maintain(ctx, s, r.jobs, settingsDue); err != nil {
+			return err
+		}
+	}
+	if r.Finishing {
+		if err := r.Observer.Usage(ctx, s); err != nil {
+			return err
+		}
+	}
+	waiting, err := r.waiting(s)
+	if err != nil {
+		return err
+	}
+	copying := slices.ContainsFunc(r.jobs, func(j *copier.Job) bool { return !j.Done() })
+	justCaughtUp := !r.caughtUp && !copying && !waiting
+	if justCaughtUp {
+		r.caughtUp = true
+	}
+	err = r.reviewSettings(ctx, s, settingsDue || justCaughtUp)
+	r.Findings.Put(r.settings.failures...)
+	if err != nil {
+		return err
+	}
+	if waiting && !copying && !r.Follow { // the workers will return at once
+		return backoff.Sleep(ctx, copier.IdlePause)
+	}
+	return nil
+}
+
+// reviewRecords advances the comparisons of keys and records, and adds the jobs' health to the snapshot.
+func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
+	if err := noteCompaction(ctx, r.pool.Comparer(), r.pair.Log, s, r.jobs); err != nil {
+		return err
+	}
+	if err := r.keys.Review(ctx, r.jobs); err != nil {
+		return err
+	}
+	if r.setup.replicates() {
+		entries := r.auditor.Review(ctx, s, r.jobs)
+		if err := r.pair.Log.Append(ctx, entries...); err != nil {
+			return err
+		}
+	}
+	reportJobs(r.Options, s, r.jobs)
+	return nil
+}
+
+// reviewSettings copies access, and the settings of mirrors. Unless they are due, it only repeats what was missed.
+func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool) error {
+	if due {
+		r.access.expire()
+	}
+	if err := r.access.copy(ctx, s, r.caughtUp); err != nil {
+		return err
+	}
+	if s.Same && (due || r.settings.missed(s)) {
+		r.settingsAt = s.ConfigsAsOf()
+		return r.compareSettings(ctx, s)
+	}
+	return nil
+}
+
+// compareSettings makes the changes that the run may make, and stores what remains different.
+func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) error {
+	settings, err := r.settings.sync(ctx, s)
+	if err != nil {
+		return err
+	}
+	return r.recorder.storeSource(ctx, s, settings.ACLs, settings.Quotas)
+}
+
+// SetLastQuotas sets the quotas that finish leaves to the end, and stores the outcome.
+func (r *Run) SetLastQuotas(ctx context.Context) error {
+	if err := r.access.addQuotas(ctx, r.Snapshot); err != nil {
+		return err
+	}
+	if r.pair.Same() { // so that promote does not set them again
+		if err := r.compareSettings(ctx, r.Snapshot); err != nil {
+			return err
+		}
+	}
+	return r.recorder.storeQuotaProblem(ctx)
+}
+
+// waiting reports whether the run has yet to catch up for another reason than records that it can copy now.
+func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
+	waiting, err := r.preparer.waiting(s)
+	if waiting || r.caughtUp {
+		return waiting, err
+	}
+	unfinished := func(j *copier.Job) bool {
+		if j.Behind() && !j.HeldUp(s.Began) {
+			return true
+		}
+		return !r.Follow && j.KeysDue(false)
+	}
+	return r.assess(s, nil).Waiting() || slices.ContainsFunc(r.jobs, unfinished), nil
+}
+
+// shortPhase is how long a review waits for the groups before the workers resume, and how long they then work at a time.
+const shortPhase = 250 * time.Millisecond
+
+// whileCopying calls work, and copies records while that takes long. work must not use what the workers change in the state.
+func (r *Run) whileCopying(ctx context.Context, s *observe.Snapshot, work func(context.Context) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	working, done := context.WithCancel(ctx)
+	group.Go(func() error {
+		defer done()
+		return work(ctx)
+	})
+	group.Go(func() (err error) {
+		_ = backoff.Sleep(working, shortPhase) // its error says that the work is done
+		for err == nil && working.Err() == nil {
+			began := time.Now()
+			err = r.pool.Copy(ctx, s, r.jobs, shortPhase)
+			r.overlapped += time.Since(began)
+		}
+		return err
+	})
+	err := group.Wait()
+	reportJobs(r.Options, s, r.jobs)
+	return err
+}

@@ -1,0 +1,92 @@
+package act
+
+import (
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+)
+
+// Summary is what a run has done.
+type Summary struct {
+	Topics     int     `json:"topics"`
+	Partitions int     `json:"partitions"`
+	Records    int64   `json:"records"`
+	Bytes      int64   `json:"bytes"`
+	Seconds    float64 `json:"seconds"`
+	// Groups counts the groups whose offsets on the target are the source's.
+	Groups int `json:"groups"`
+	// ACLs and Quotas count those that the run has added or changed.
+	ACLs   int `json:"acls"`
+	Quotas int `json:"quotas"`
+	// Deleted counts the offsets that the source deleted before any run copied them.
+	Deleted  int64    `json:"deleted_before_copy"`
+	Finished []string `json:"finished"`
+	// Unfinished counts the topics that are mirrors, or have no retention or compaction yet.
+	Unfinished int              `json:"unfinished"`
+	Findings   []assess.Finding `json:"findings"`
+	// LeftOut lists what is not copied on purpose.
+	LeftOut []string `json:"left_out,omitempty"`
+	// Offsets is the migration's mode.
+	Offsets pair.Offsets `json:"offsets"`
+}
+
+// ErrIncomplete says that a run has done what it could, and that its findings include errors.
+var ErrIncomplete = errors.New("not everything was copied")
+
+// Result returns the summary, and err or else ErrIncomplete if the findings include errors.
+func (r *Run) Result(err error) (*Summary, error) {
+	s := r.summary()
+	if err == nil && assess.HasErrors(s.Findings) {
+		err = ErrIncomplete
+	}
+	return s, err
+}
+
+func (r *Run) summary() *Summary {
+	s := &Summary{
+		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.began).Seconds(),
+		Finished: []string{}, Offsets: r.pair.Offsets(),
+	}
+	if r.access != nil {
+		s.ACLs, s.Quotas = r.access.acls, r.access.quotas
+	}
+	var all assess.Findings
+	if r.Verdict != nil {
+		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
+		r.count(s)
+		s.LeftOut = r.Verdict.LeftOut
+	}
+	all.Put(r.Findings.Sorted()...)
+	s.Findings = all.Sorted()
+	return s
+}
+
+// count adds the topics and groups of the last verdict to a summary, and reports the commits that are left behind.
+func (r *Run) count(s *Summary) {
+	for i, t := range r.Snapshot.Topics {
+		if t.State != nil && assess.Obstacle(t) == "" {
+			s.Topics++
+			s.Partitions += len(t.State.Partitions)
+			s.Deleted += r.Verdict.Topics[i].Deleted
+			if !t.State.Applied {
+				s.Unfinished++
+			}
+		}
+	}
+	severity := assess.Warning
+	if r.Finishing { // no run will follow
+		severity = assess.Error
+	}
+	for _, g := range r.Snapshot.Groups {
+		switch why := g.Unreached(); {
+		case g.Active():
+		case len(g.Offsets) == 0 && g.Share == nil: // the source hides its offsets
+		case g.Copied():
+			s.Groups++
+		case why != "":
+			r.Findings.Add(severity, g.Subject(), "%s", why)
+		}
+	}
+}

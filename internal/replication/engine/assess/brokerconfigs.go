@@ -1,0 +1,178 @@
+package assess
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// This file lists the defaults and limits of a cluster that applications depend on. brokers.go compares them.
+
+// brokerConfig is one of them, under Kafka's name.
+type brokerConfig struct {
+	name string
+	// key is the gateway's configuration key, and unit the suffix of its value. A topic default has none, because it is dynamic.
+	key, unit string
+	// deletes, unless nil, reports whether one value can delete records that another keeps.
+	deletes func(value, other string) bool
+	// recent says that a broker without it lacks the feature.
+	recent bool
+	// shared says that its key sets other limits too. They cannot all be equal, so only the highest counts, if the target's is lower.
+	shared bool
+}
+
+const (
+	retentionMillis  = "log.retention.ms"
+	retentionMinutes = "log.retention.minutes"
+	retentionHours   = "log.retention.hours"
+	retentionBytes   = "log.retention.bytes"
+	cleanupPolicy    = "log.cleanup.policy"
+	timestampBefore  = "log.message.timestamp.before.max.ms"
+	timestampAfter   = "log.message.timestamp.after.max.ms"
+	timestampEither  = "log.message.timestamp.difference.max.ms"
+	offsetsRetention = "offsets.retention.minutes"
+	requestBytes     = "socket.request.max.bytes"
+)
+
+var brokerConfigs = []brokerConfig{
+	{name: retentionMillis, deletes: isLower},
+	{name: retentionBytes, deletes: isLower},
+	{name: cleanupPolicy, deletes: addsPolicy},
+	{name: "log.cleaner.delete.retention.ms", deletes: isLower},
+	{name: "log.cleaner.min.compaction.lag.ms", deletes: isLower},
+	{name: "log.cleaner.max.compaction.lag.ms", recent: true},
+	// Retention then counts from the producer's timestamp, which can be old when the record arrives.
+	{name: "log.message.timestamp.type", deletes: func(value, _ string) bool { return value == "CreateTime" }},
+	{name: timestampBefore},
+	{name: timestampAfter},
+	{name: "compression.type"},
+	{name: "message.max.bytes"},
+
+	{name: requestBytes, key: "max_frame_size"},
+	{name: "fetch.max.bytes", key: "fetch.max_bytes", recent: true},
+	{name: "num.partitions", key: "topics.default_partitions"},
+	{name: "auto.create.topics.enable", key: "topics.auto_create"},
+	{name: "delete.topic.enable", key: "topics.delete_enable", deletes: func(value, _ string) bool { return value == "true" }},
+
+	{name: "group.min.session.timeout.ms", key: "groups.min_session_timeout", unit: "ms"},
+	{name: "group.max.session.timeout.ms", key: "groups.max_session_timeout", unit: "ms"},
+	{name: "group.max.size", key: "groups.max_members", recent: true, shared: true},
+	{name: "group.consumer.max.size", key: "groups.max_members", recent: true, shared: true},
+	{name: "group.consumer.session.timeout.ms", key: "groups.consumer_session_timeout", unit: "ms", recent: true},
+	{name: "group.consumer.heartbeat.interval.ms", key: "groups.consumer_heartbeat_interval", unit: "ms", recent: true},
+	{name: offsetsRetention, key: "groups.offsets_retention", unit: "m"},
+	{name: "offset.metadata.max.bytes", key: "offsets.metadata_max"},
+
+	{name: "transaction.max.timeout.ms", key: "transactions.max_timeout", unit: "ms"},
+	{name: "transactional.id.expiration.ms", key: "transactions.id_expiration", unit: "ms"},
+	{name: "producer.id.expiration.ms", key: "producer.id_expiration", unit: "ms", recent: true},
+}
+
+// BrokerConfigNames returns the configs that [CompareBrokers] needs.
+func BrokerConfigNames() []string {
+	names := append([]string{retentionMinutes, retentionHours, timestampEither}, cluster.GatewayTraits...)
+	for _, c := range brokerConfigs {
+		names = append(names, c.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// isLower compares two limits, of which a negative one is none.
+func isLower(value, other string) bool {
+	a, _ := strconv.ParseInt(value, 10, 64)
+	b, _ := strconv.ParseInt(other, 10, 64)
+	return a >= 0 && (b < 0 || a < b)
+}
+
+func policiesOf(value string) []string {
+	return slices.Compact(slices.Sorted(strings.FieldsSeq(strings.ReplaceAll(value, ",", " "))))
+}
+
+func addsPolicy(value, other string) bool {
+	return slices.ContainsFunc(policiesOf(value), func(policy string) bool { return !slices.Contains(policiesOf(other), policy) })
+}
+
+// effective returns the value that a broker behaves by, in one spelling, if it has reported that.
+func effective(c cluster.Configs, name string) (value string, known bool) {
+	value, known = c[name]
+	switch name {
+	case retentionMillis:
+		return retentionOf(c)
+	case retentionBytes:
+		return strconv.FormatInt(max(-1, c.Int(name)), 10), known
+	case cleanupPolicy:
+		return strings.Join(policiesOf(value), ","), known
+	case timestampBefore, timestampAfter: // before Kafka 4.0, one config limits both directions unless these are set
+		either, exists := c[timestampEither]
+		if exists && (!known || c.Int(name) == math.MaxInt64) {
+			return either, true
+		}
+	}
+	return value, known
+}
+
+// retentionOf returns the milliseconds of the finest of Kafka's three configs that is set.
+func retentionOf(c cluster.Configs) (value string, known bool) {
+	for _, config := range []struct {
+		name string
+		unit time.Duration
+	}{{retentionMillis, time.Millisecond}, {retentionMinutes, time.Minute}, {retentionHours, time.Hour}} {
+		if c[config.name] != "" {
+			return strconv.FormatInt(max(-1, c.Int(config.name)*config.unit.Milliseconds()), 10), true
+		}
+	}
+	return "", false
+}
+
+// centuryMinutes stands for offsets that never expire. Kafka's highest value does not fit into a time.Duration.
+const centuryMinutes = "52560000"
+
+// defaultRequestBytes is the default of Kafka and of the gateway, whose default memory_budget has room for it.
+const defaultRequestBytes = "104857600"
+
+// settable returns the nearest value that the target takes.
+func (c brokerConfig) settable(value string) string {
+	if c.name == offsetsRetention && isLower(centuryMinutes, value) {
+		return centuryMinutes
+	}
+	return value
+}
+
+func (c brokerConfig) differs(source, target string) bool {
+	if c.shared {
+		return isLower(target, source)
+	}
+	return c.settable(source) != c.settable(target)
+}
+
+func (c brokerConfig) canDelete(value, other string) bool {
+	return c.deletes != nil && c.deletes(value, other)
+}
+
+// remedy says how to give a broker of the target a value.
+func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string {
+	_, overridden := target.Overrides[c.name]
+	switch {
+	case c.key == "" && overridden:
+		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --broker %d --set %s=%s", target.ID, c.name, value)
+	case c.key == "":
+		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --set %s=%s", c.name, value)
+	case !target.Configs.OfGateway():
+		return fmt.Sprintf("set this in the target's server.properties: %s=%s", c.name, value)
+	}
+	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.key, c.settable(value), c.unit)
+	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 { // the memory coordinator expires none
+		remedy += " and groups.coordinator: durable"
+	}
+	// The gateway refuses to start with less. It reports neither of those keys, so they may well suffice.
+	if c.name == requestBytes && isLower(defaultRequestBytes, value) {
+		remedy += " and a memory_budget of at least that plus request_memory"
+	}
+	return remedy
+}

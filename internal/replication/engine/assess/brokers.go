@@ -1,0 +1,157 @@
+package assess
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+)
+
+// This file compares the defaults and limits of the two clusters.
+//
+// A copied topic behaves like its source even if the defaults differ, because it gets the source's default as a config
+// of its own. But that lasts only as long as the config. Say that Kafka keeps records for ever through log.retention.ms,
+// so that a topic's declaration in Terraform has no retention. The next apply removes the config that nobody has declared,
+// and the target's default of seven days deletes the topic's history.
+
+// BrokerDifference is a default or limit that differs, or that cannot be compared.
+type BrokerDifference struct {
+	// Name is the broker config. It is empty if the message is about those that are unknown.
+	Name    string
+	Message string
+	// Deletes says that the target can delete records that the source keeps, or that this is unknown.
+	Deletes bool
+}
+
+// Finding returns the difference as a warning.
+func (d BrokerDifference) Finding() Finding { return Finding{Warning, BrokerSubject, d.Message} }
+
+// CompareBrokers returns the differences, each with its remedy.
+func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
+	differences = slices.Concat(unknownConfigs("source", b.Source), unknownConfigs("target", b.Target))
+	for _, c := range brokerConfigs {
+		for _, source := range valuesOf(c.name, "source", b.Source) {
+			for _, target := range valuesOf(c.name, "target", b.Target) {
+				if c.shared && target.broker.Configs.OfGateway() && !decidesKey(c, source.value, b.Source) {
+					continue
+				}
+				if c.differs(source.value, target.value) {
+					differences = append(differences, differenceOf(c, source, target))
+				}
+			}
+		}
+	}
+	return differences
+}
+
+// decidesKey reports whether a value of a config is the highest of those that share its key, and the first of equal ones.
+// Its remedy removes the other differences too, and a configuration file must not set a key twice.
+func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bool {
+	var name, highest string
+	for _, other := range brokerConfigs {
+		if other.key != c.key {
+			continue
+		}
+		for _, v := range valuesOf(other.name, "source", source) {
+			if name == "" || isLower(highest, v.value) {
+				name, highest = other.name, v.value
+			}
+		}
+	}
+	return name == c.name && highest == value
+}
+
+// unknownConfigs reports what the brokers of a side do not reveal.
+func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []BrokerDifference) {
+	if i := slices.IndexFunc(brokers, func(b cluster.BrokerConfigs) bool { return b.Err != nil }); i >= 0 {
+		message := fmt.Sprintf("it is unknown whether the defaults and limits differ, including %s: %v", retentionMillis, brokers[i].Err)
+		unknown = append(unknown, BrokerDifference{Message: message, Deletes: true})
+	}
+	// A Kafka broker that has all the older configs lacks the others because of its age. A hosted one may hide any.
+	var names []string
+	hides, deletes := false, false
+	for _, c := range brokerConfigs {
+		omits := func(b cluster.BrokerConfigs) bool {
+			_, known := effective(b.Configs, c.name)
+			return b.Err == nil && !known
+		}
+		if slices.ContainsFunc(brokers, omits) {
+			names = append(names, c.name)
+			hides = hides || !c.recent
+			deletes = deletes || c.deletes != nil
+		}
+	}
+	if hides {
+		message := fmt.Sprintf("it is unknown whether these differ, because the %s does not report them: %s", side, strings.Join(names, ", "))
+		unknown = append(unknown, BrokerDifference{Message: message, Deletes: deletes})
+	}
+	return unknown
+}
+
+// brokerValue is a value of a config, and the first broker that has it.
+type brokerValue struct {
+	value  string
+	broker cluster.BrokerConfigs
+	// where names the side, and also the broker if those of the side disagree.
+	where string
+}
+
+// valuesOf returns the distinct values that the brokers of a side have reported.
+func valuesOf(name, side string, brokers []cluster.BrokerConfigs) (values []brokerValue) {
+	for _, b := range brokers {
+		value, known := effective(b.Configs, name)
+		if known && !slices.ContainsFunc(values, func(v brokerValue) bool { return v.value == value }) {
+			values = append(values, brokerValue{value, b, fmt.Sprintf("the %s's broker %d", side, b.ID)})
+		}
+	}
+	if len(values) == 1 {
+		values[0].where = "the " + side
+	}
+	return values
+}
+
+func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
+	deletes := c.canDelete(target.value, source.value)
+	message := fmt.Sprintf("%s is %s on %s and %s on %s", c.name, cmp.Or(source.value, "empty"), source.where, cmp.Or(target.value, "empty"), target.where)
+	if deletes && c.key == "" {
+		message += ", which can delete records of new topics, and of copied ones once a tool such as Terraform removes their undeclared configs"
+	} else if deletes {
+		message += ", which lets clients delete records"
+	}
+	message += "; "
+	if c.key == "" && c.canDelete(source.value, target.value) {
+		message += "the source's value can delete records of the target's other topics, so check those and then "
+	}
+	return BrokerDifference{Name: c.name, Message: message + c.remedy(target.broker, source.value), Deletes: deletes}
+}
+
+// brokers reports a replica's differences, except for the dynamic defaults that it reports anyway. Only those that
+// are known to delete records raise its alert, because a replica may well have other limits on purpose.
+func (r *reconciler) brokers(s observe.Settings) {
+	for _, d := range CompareBrokers(s.Brokers) {
+		if slices.ContainsFunc(s.Defaults.Value.Settings, func(c configSetting) bool { return !c.Equal && c.Item().Name == d.Name }) {
+			continue
+		}
+		kind := Notice
+		if d.Deletes && d.Name != "" {
+			kind = Differs
+		}
+		r.Differences = append(r.Differences, problem(kind, Warning, BrokerSubject, "%s", d.Message))
+	}
+}
+
+// withoutRemedies leaves out the dynamic defaults with which an operator has matched static ones of the source.
+// Only the target has those, but they are no difference.
+func (r *reconciler) withoutRemedies(s observe.Settings) []configSetting {
+	return slices.DeleteFunc(slices.Clone(s.Defaults.Value.Settings), func(c configSetting) bool {
+		if c.Source != nil || r.State.Owned[c.Target.Key()] {
+			return false
+		}
+		name := c.Target.Name
+		own, _ := effective(cluster.Configs{name: c.Target.Value}, name)
+		return slices.ContainsFunc(valuesOf(name, "source", s.Brokers.Source), func(v brokerValue) bool { return v.value == own })
+	})
+}

@@ -1,0 +1,95 @@
+package assess
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// withoutSource says what the target and the state tell of the copies. Nothing can be waited for or
+// repaired in a disaster, so every finding is a warning.
+func (a *assessor) withoutSource() {
+	mirrorsLeft := false
+	for _, t := range a.Topics {
+		v := a.topics[t.Name]
+		if mirrorsLeft = mirrorsLeft || !t.Finished(); t.State != nil {
+			a.lastKnown(t, v)
+		}
+		if !t.Finished() && (v.Complete.IsZero() || v.Commits.IsZero()) {
+			v.add(Unknown, Warning, v, "it is unknown how recent its records or commits are")
+		}
+		v.protectOnlyCopy()
+		for i := range v.Problems {
+			v.Problems[i].Severity = Warning
+		}
+	}
+	if err := a.Listing.Value.Unscanned; err != nil {
+		a.notice(Warning, GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
+	}
+	if !a.Listing.Known() {
+		a.notice(Warning, GroupsSubject, "they cannot all be listed, so some may be beyond the end of a topic: %v", a.Listing.Reason)
+	}
+	for _, g := range a.Groups {
+		if !g.Known() {
+			a.notice(Warning, g.Subject(), "it may be beyond the end of a topic: %v", g.Reason)
+		}
+	}
+	if name := a.State.Notes[state.LostTail]; name != "" && mirrorsLeft {
+		a.notice(Warning, name, "since the source lost records here, the replica has kept its ACLs, quotas and users, and has moved no commit back")
+	}
+	a.extraACLs(a.State.Source.DeletedACLs)
+	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
+		if p := a.State.Problems[subject]; !p.Temporary || mirrorsLeft && subject != QuotaSubject && subject != state.EndSubject {
+			a.notice(Warning, subject, "%s", reported(p))
+		}
+	}
+}
+
+// lastKnown gives a copy the times that the last run has stored, unless the target has lost records or commits since.
+func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
+	if t.State.Complete > 0 {
+		v.Complete = time.UnixMilli(t.State.Complete).UTC()
+	}
+	if t.State.Groups.Time > 0 {
+		v.Commits = time.UnixMilli(t.State.Groups.Time).UTC()
+	}
+	for _, p := range t.Partitions {
+		copied := p.Copy()
+		if copied == nil {
+			continue
+		}
+		switch a.contents(p.Name, copied, v); {
+		case t.Finished():
+			continue
+		case !p.Target.Known():
+			v.Complete, v.Problems = time.Time{}, append(v.Problems, a.unknown(p.Name.String(), "its offsets cannot be listed", p.Target.Certainty))
+		case p.Target.Value.End < copied.Reached:
+			v.Complete = time.Time{}
+			v.add(Lost, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.Target.Value.End, copied.Reached-1)
+		}
+		if copied.Stopped != "" {
+			v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.Cautious(copied.Stopped))
+		}
+		for _, g := range a.Groups {
+			given, _ := copied.Given(g.Name)
+			if given < 0 || slices.Contains(t.State.Groups.LeftAlone, g.Name) {
+				continue
+			}
+			i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == p.Name })
+			if !g.Known() {
+				v.Commits = time.Time{}
+			} else if i < 0 || g.Offsets[i].Regressed {
+				v.Commits = time.Time{}
+				v.add(Lost, Warning, p.Name, "the target no longer has the offset %d that was copied for the group %s", given, g.Name)
+			}
+		}
+	}
+	if v.mismatch {
+		v.Complete = time.Time{}
+	}
+	a.retention(t, v)
+	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == Retention }) // promote sets the Limits
+}

@@ -1,0 +1,175 @@
+package assess
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+)
+
+// The subjects of findings about a kind of object.
+const (
+	TopicsSubject = "topics"
+	GroupsSubject = "groups"
+	ACLSubject    = "ACLs"
+	QuotaSubject  = "quotas"
+	UserSubject   = "SCRAM users"
+	ConfigSubject = "dynamic configs"
+	BrokerSubject = "broker configs"
+)
+
+// selection adds the topics that have vanished, and the patterns that match none.
+func (a *assessor) selection() {
+	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics))
+	switch {
+	case a.Hidden != nil:
+		a.problems = append(a.problems, a.unknown(TopicsSubject, "the source shows none", observe.Certainty{Reason: a.Hidden}))
+	case a.Approving && len(a.Topics) == 0:
+		a.notice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
+	case len(names)+len(a.Scope.Topics) == 0:
+		a.notice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
+	}
+	for _, pattern := range pair.Unmatched(a.Scope.Topics, names) {
+		a.notice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
+	}
+	for _, pattern := range pair.Unmatched(a.Scope.ExcludeTopics, slices.AppendSeq(names, maps.Keys(a.Source.Topics))) {
+		a.notice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
+	}
+	fate := "unless it was finished, its copy has no retention or compaction"
+	if a.Options.Replica != nil {
+		fate = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"
+	} else if a.Same {
+		fate = "its copy stays a mirror until you run migrate discard or promote"
+	}
+	for _, name := range a.Vanished {
+		a.problems = append(a.problems, problem(Vanished, Warning, name, "the source no longer has this topic; %s; %s", observe.SaveCopy, fate))
+	}
+}
+
+// Abandoned returns the findings about the mirrors of deleted topics that remain after a replica has ended.
+func Abandoned(topics []string) (findings []Finding) {
+	for _, name := range topics {
+		findings = append(findings, Finding{Warning, name, "it stays a mirror without retention, because the source has deleted it; run migrate discard or promote"})
+	}
+	return findings
+}
+
+// access adds the ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
+func (a *assessor) access() {
+	if a.Same {
+		a.extraACLs(a.ACLs.Value.ExtraNames())
+	}
+	switch p, failed := a.stored(ACLSubject); {
+	case failed && (len(a.ACLs.Value.Missing) > 0 || a.ACLs.Reason != nil):
+		a.notice(Error, ACLSubject, "%s", reported(p))
+	case len(a.ACLs.Value.Missing) > 0:
+		a.notice(Warning, ACLSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(a.ACLs.Value.Missing))
+	case a.ACLs.Reason != nil: // the runs may leave them out for that reason
+		a.notice(Warning, ACLSubject, "they cannot be compared: %v", a.ACLs.Reason)
+	}
+	unfinished := slices.ContainsFunc(slices.Collect(maps.Keys(a.State.Topics)), func(name string) bool { return a.Source.MayHave(name) && !a.State.Topics[name].Applied })
+	if p, failed := a.stored(QuotaSubject); failed && !(p.Temporary && unfinished) && (len(a.Quotas.Value.Missing) > 0 || a.Quotas.Reason != nil) {
+		p.Temporary = false
+		a.notice(Error, QuotaSubject, "%s", reported(p))
+	}
+}
+
+const (
+	extraItem  = "the target keeps one that the source does not have: "
+	unenforced = "%d are not copied, because the target has no authorizer: every client may do everything there"
+)
+
+func (a *assessor) extraACLs(names []string) {
+	for _, name := range names {
+		a.notice(Warning, ACLSubject, extraItem+"%s", name)
+	}
+}
+
+// ReportACLs adds what a run cannot copy of the ACLs, and what it leaves on the target. It never deletes any.
+func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings) {
+	switch d := acls.Value; {
+	case !acls.Known():
+		f.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Reason)
+	case d.Unenforced > 0:
+		f.Add(Warning, ACLSubject, unenforced, d.Unenforced)
+	case same:
+		for _, name := range d.ExtraNames() {
+			f.Add(Warning, ACLSubject, extraItem+"%s", name)
+		}
+	case len(d.Extra) > 0:
+		f.Add(Warning, ACLSubject, "the target keeps %d that the source does not have", len(d.Extra))
+	}
+}
+
+// ReportQuotas is ReportACLs for quotas.
+func ReportQuotas(quotas observe.Fact[observe.QuotaDifference], f *Findings) {
+	if !quotas.Known() {
+		f.Add(Error, QuotaSubject, "they cannot be copied: %v; --skip-quotas leaves them out", quotas.Reason)
+	} else if n := quotas.Value.Extra; n > 0 {
+		f.Add(Warning, QuotaSubject, "the target keeps %d that the source does not have", n)
+	}
+}
+
+// ReportUnreadable is ReportACLs and ReportQuotas for a run that reports its differences through [Reconcile].
+func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference], f *Findings) {
+	if !acls.Known() {
+		ReportACLs(acls, true, f)
+	}
+	if !quotas.Known() {
+		ReportQuotas(quotas, f)
+	}
+}
+
+// ReplicaDifferences returns the differences that only a replica inside the target can find. status may be nil.
+func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
+	for _, p := range cmp.Or(status, new(replicastatus.Status)).Problems {
+		onlyReplica := p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject == BrokerSubject
+		commandsFind := p.Subject == ACLSubject || p.Subject == GroupsSubject
+		if p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept) {
+			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
+		} else if onlyReplica || p.Difference && !commandsFind {
+			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))
+		}
+	}
+	return differences
+}
+
+const streamsAdvice = "stop all instances, run finish, and delete the local state of every instance (its directory in state.dir) before you " +
+	"start it on the target; local state holds offsets of the source, and silently gives wrong results"
+
+// ReportStreams says how to move each Kafka Streams application. It reports the topics of one whose group is not selected.
+func ReportStreams(s *observe.Snapshot, f *Findings) {
+	if s.Same { // its local state stays valid
+		return
+	}
+	for _, g := range s.Groups {
+		if g.Streams {
+			f.Add(Warning, g.Subject(), "it is a Kafka Streams application: "+streamsAdvice)
+		}
+	}
+	for _, t := range s.Topics {
+		if observe.IsStreamsTopic(t.Name) && !slices.ContainsFunc(s.Groups, func(g *observe.Group) bool { return strings.HasPrefix(t.Name, g.Name+"-") }) {
+			f.Add(Warning, t.Name, "it seems to belong to a Kafka Streams application: "+streamsAdvice)
+		}
+	}
+}
+
+const (
+	connectAdvice = "Kafka Connect and schema registries refuse their topics until these are compacted; start them on the target after finish"
+	// connectMirrorAdvice takes its place for mirrors, which are compacted from the start.
+	connectMirrorAdvice = "Kafka Connect and schema registries write to their topics when they start; start them on the target after finish"
+	// sinkPrefix begins the group name of a sink connector.
+	sinkPrefix = "connect-"
+)
+
+// ConnectAdvice says how to move a topic of Kafka Connect or of a schema registry.
+func ConnectAdvice(s *observe.Snapshot) string {
+	if s.Same {
+		return connectMirrorAdvice
+	}
+	return connectAdvice
+}

@@ -1,0 +1,42 @@
+package assess
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+)
+
+// This file is about records that the source has lost, and that the target still has.
+
+// start adds why a mirror keeps the records before the source's log start offset. That keeps nothing from being
+// copied, so it does not make the topic unsafe.
+func (a *assessor) start(p *observe.Partition, v *Topic) {
+	switch {
+	case p.LostStart.Present():
+		v.add(Kept, Error, p.Name, "the source has lost its first records, so the target keeps those before offset %d; %s; "+
+			"then restore the source's files, or run topics accept-loss against the source, after which the target deletes them", p.Source.Value.Start, observe.SaveCopy)
+	case p.LostStart.Reason != nil:
+		unknown := a.unknown(p.Name.String(), "the target keeps its first records, because the source does not say whether it has deleted or lost them", p.LostStart)
+		unknown.Kind = Kept
+		if unknown.Temporary && a.Run == nil { // a command cannot tell whether it lasts
+			unknown.Severity = Warning
+		}
+		v.Problems = append(v.Problems, unknown)
+	}
+}
+
+// MayBeOnlyCopy reports whether the target may have records of the topic that the source has lost.
+func (t *Topic) MayBeOnlyCopy() bool {
+	return slices.ContainsFunc(t.Problems, func(p Problem) bool { return p.Kind == Kept || strings.Contains(p.Message, observe.SaveCopy) })
+}
+
+// protectOnlyCopy keeps the remedy for one partition from deleting the only copy of another's records.
+func (t *Topic) protectOnlyCopy() {
+	if !t.MayBeOnlyCopy() {
+		return
+	}
+	for i, p := range t.Problems {
+		t.Problems[i].Message = observe.Cautious(p.Message)
+	}
+}

@@ -1,0 +1,370 @@
+package assess
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// Topic says whether a topic's producers can switch.
+type Topic struct {
+	Name string `json:"name"`
+	// State is "not started", "unknown", "blocked", "stopped", "stale", "copying", "live", "copied",
+	// "finishing", "finished" or "diverged".
+	State   string `json:"state"`
+	Safe    bool   `json:"safe"`
+	Records int64  `json:"records"`
+	// Lag is the number of source offsets that are left to copy.
+	Lag      int64     `json:"lag"`
+	Deleted  int64     `json:"deleted_before_copy"`
+	Detail   string    `json:"detail"`
+	Problems []Problem `json:"problems,omitempty"`
+
+	// Finished says that the copy is open to producers.
+	Finished bool `json:"-"`
+	// Complete is when the source had only records that the target has. It is zero if that is unknown.
+	// Ends are the log end offsets that the source had then.
+	Complete time.Time `json:"-"`
+	Ends     []int64   `json:"-"`
+	// Commits is set only without the source. It is like that of a Verdict.
+	Commits time.Time `json:"-"`
+	// Limits are the retention configs with which the target would delete nothing that the source keeps.
+	Limits cluster.Configs `json:"-"`
+
+	// hidden says that the source does not describe it, and so hides the groups' offsets for it too.
+	hidden bool
+	// mismatch says that some of its records differ, so that it has never been complete.
+	mismatch bool
+	copy     *state.Topic // that the next two are about
+	next     *mark
+	pace     pace
+}
+
+func (t *Topic) add(kind Kind, severity Severity, subject fmt.Stringer, format string, args ...any) {
+	t.Problems = append(t.Problems, problem(kind, severity, subject.String(), format, args...))
+}
+
+// String returns the topic's name.
+func (t *Topic) String() string { return t.Name }
+
+// Has reports whether the topic has a problem of one of some kinds that is not accepted.
+func (t *Topic) Has(kinds ...Kind) bool {
+	_, found := t.first(kinds)
+	return found
+}
+
+// having says by name which topics have a problem of some kinds. A topic has a problem for each group that
+// is behind, so a call of Has for each group would take quadratic time, during which no record is copied.
+func having(topics []Topic, kinds ...Kind) map[string]bool {
+	has := make(map[string]bool, len(topics))
+	for i := range topics {
+		has[topics[i].Name] = topics[i].Has(kinds...)
+	}
+	return has
+}
+
+// first returns a problem of the first of some kinds that the topic has. It prefers errors.
+func (t *Topic) first(kinds []Kind) (first Problem, found bool) {
+	for _, kind := range kinds {
+		for _, p := range t.Problems {
+			if p.Kind == kind && !p.Accepted && (!found || p.Severity == Error && first.Severity != Error) {
+				first, found = p, true
+			}
+		}
+		if found {
+			break
+		}
+	}
+	return first, found
+}
+
+// Refusal returns the main reason not to finish the topic, if there is one.
+func (t *Topic) Refusal() (p Problem, refused bool) { return t.first(byPriority) }
+
+// faulty are the kinds with which a copy cannot be trusted to have the offsets below its position.
+var faulty = []Kind{Recreated, Blocked, Stopped, Stale, Unknown}
+
+const (
+	stoppedPrefix = "stopped: "
+	staleKeys     = "the source has removed tombstones before they were copied, or has lost copied records, so the target may keep keys or values that the source no longer has"
+	keysUnknown   = "the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides"
+)
+
+// Obstacle says why a topic cannot be copied until an operator acts, or is empty.
+func Obstacle(t *observe.Topic) string {
+	switch {
+	case t.Recreated() && t.Promoted():
+		return "the source topic was deleted and recreated after the promotion"
+	case t.Recreated():
+		return "the source topic was deleted and recreated; " + observe.SaveAndStartOver
+	case !t.Identified(), t.State != nil, !t.Target.Present():
+	case t.Mirror == "" && t.Occupied > 0:
+		return fmt.Sprintf("the target topic already holds data (%d offsets); delete it there, or exclude it", t.Occupied)
+	case t.Mirror != "" && !t.MirrorOf.Present():
+		return "the target topic exists, and is not a mirror; delete it there, or exclude it"
+	case t.Mirror != t.MirrorOf.Value: // or else a run was killed after it had created the topic
+		return fmt.Sprintf("the target topic is a mirror of %s, not of %s; delete it there, or exclude it", t.MirrorOf.Value, t.Mirror)
+	}
+	return ""
+}
+
+// Copyable reports whether a run may work on a topic.
+func Copyable(t *observe.Topic) bool { return t.Identified() && Obstacle(t) == "" }
+
+func (a *assessor) topic(t *observe.Topic, v *Topic) {
+	a.identity(t, v)
+	for _, p := range t.Partitions {
+		if copied := p.Copy(); copied != nil {
+			v.Records += copied.Records
+			a.contents(p.Name, copied, v)
+		}
+		if Copyable(t) {
+			a.fault(p, v)
+			a.position(p, v)
+			a.start(p, v)
+		}
+	}
+	v.protectOnlyCopy()
+	if a.Same && !t.Finished() {
+		a.readers(v)
+	}
+	a.retention(t, v)
+	a.pace(t, v)
+	for i, p := range v.Problems {
+		if slices.Contains(Acceptable, string(p.Kind)) && slices.Contains(a.Options.Accept, string(p.Kind)) {
+			v.Problems[i].Accepted, v.Problems[i].Severity = true, Warning
+		}
+	}
+	v.Lag = t.Lag()
+	a.recency(t, v)
+	a.topicState(t, v)
+}
+
+// identity adds the problems of the topic as a whole.
+func (a *assessor) identity(t *observe.Topic, v *Topic) {
+	switch obstacle := Obstacle(t); {
+	case !t.Source.Known():
+		v.Problems = append(v.Problems, a.unknown(t.Name, "the source does not say whether it has this topic", t.Source.Certainty))
+		a.hidden, v.hidden = append(a.hidden, t.Name), true
+	case t.Recreated() && t.Promoted():
+		v.add(Diverged, Error, v, "%s", obstacle)
+	case t.Recreated():
+		v.add(Recreated, Error, v, "%s", obstacle)
+		a.recreated = append(a.recreated, t)
+	case !t.Target.Known():
+		v.Problems = append(v.Problems, a.unknown(t.Name, "its copy cannot be described", t.Target.Certainty))
+	case !t.MirrorOf.Known():
+		v.Problems = append(v.Problems, a.unknown(t.Name, "its configs on the target cannot be read", t.MirrorOf.Certainty))
+	case obstacle != "":
+		v.add(Blocked, Error, v, "%s", obstacle)
+	case !t.Configs.Known() && !t.Finished():
+		v.Problems = append(v.Problems, a.unknown(t.Name, "its configs cannot be read", t.Configs.Certainty))
+	}
+	// A stored problem counts only while its effect lasts, because it may have been repaired since.
+	if stored, failed := a.stored(t.Name); failed && !t.Complete() && !v.Has(faulty...) {
+		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored))
+	}
+	for _, f := range a.run.Findings {
+		if f.Severity == Error && f.Subject == t.Name {
+			v.add(Blocked, "", v, "%s", f.Message)
+		}
+	}
+}
+
+// contents adds what the state tells of the records in a partition's copy.
+func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic) {
+	if lost := p.Deleted - v.copy.Purged(name.Index); lost > 0 {
+		v.Deleted += lost
+		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", lost)
+	}
+	switch mismatch := v.copy.Notes[state.MismatchKey(name.Index)]; {
+	case mismatch != "" && v.Finished:
+		v.add(Notice, Warning, name, "%s", mismatch)
+	case mismatch != "":
+		remedy := observe.SaveAndStartOver
+		if observe.OnlyTargetLacks(mismatch) {
+			remedy = observe.StartOver
+		}
+		v.add(Stale, Error, name, "%s; %s", mismatch, remedy)
+		v.mismatch = true
+	case p.Stale && v.Finished: // no run can repair it, and it may have records that exist nowhere else
+		v.add(Stale, Warning, name, "%s; correct those keys on the target, and use --accept stale", staleKeys)
+	case p.Stale:
+		v.add(Stale, Error, name, "%s; %s", staleKeys, observe.SaveAndStartOver)
+	case p.KeysUnknown() && (v.Finished || a.TargetOnly):
+		v.add(Stale, Warning, name, "the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
+	case p.KeysUnknown():
+		v.add(Unknown, Warning, name, keysUnknown)
+	}
+	switch reason := v.copy.Notes[state.UncomparedKey(name.Index)]; {
+	case reason == "":
+	case v.Finished || a.TargetOnly || slices.Contains(a.Options.Accept, string(Stale)):
+		v.add(Notice, Warning, name, "its records could not be compared with the source's: %s", reason)
+	default:
+		v.add(Unknown, Error, name, "its records cannot be compared: %s; a following run keeps trying; if the source is damaged, %s, or finish with --accept stale; only if the target is, %s",
+			reason, observe.SaveCopy, observe.StartOver)
+	}
+}
+
+// fault adds what keeps a partition from being copied.
+func (a *assessor) fault(p *observe.Partition, v *Topic) {
+	t, copied, subject := p.Topic, p.Copy(), p.Name.String()
+	switch {
+	case copied != nil && copied.Stopped != "":
+		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped)) // an earlier release may have stored it
+	case !p.Source.Known():
+		v.Problems = append(v.Problems, a.unknown(subject, "its offsets cannot be listed", p.Source.Certainty))
+	case !p.Target.Known():
+		v.Problems = append(v.Problems, a.unknown(subject, "its offsets cannot be listed", p.Target.Certainty))
+	case copied == nil:
+	case p.Fault.Reason != nil:
+		v.Problems = append(v.Problems, a.unknown(subject, "", p.Fault.Certainty))
+	case !p.Fault.Known():
+		v.add(Unknown, "", p.Name, "it has yet to be checked for truncation")
+	case !p.Fault.Present():
+	case errors.Is(p.Fault.Value, observe.ErrForeign) && t.Complete() && t.Finished(): // its producers are meant to write there
+	case errors.Is(p.Fault.Value, observe.ErrForeign) && t.Complete() && a.run.Finishing:
+		v.add(Notice, Warning, p.Name, "%v, after the last copied record", p.Fault.Value)
+	default:
+		v.add(Stopped, Error, p.Name, stoppedPrefix+"%v", p.Fault.Value)
+	}
+	if stored, failed := a.stored(subject); failed && copied != nil && copied.Stopped == "" && !p.Fault.Present() && copied.Next < p.Source.Value.Stable {
+		v.add(kindOf(stored, Stopped), "", p.Name, "%s", reported(stored))
+	}
+}
+
+// position adds what the source has, or still receives, that the copy lacks.
+func (a *assessor) position(p *observe.Partition, v *Topic) {
+	if !p.Source.Present() {
+		return
+	}
+	from, copiedTo := p.Source.Value, int64(0)
+	if p.Copy() != nil {
+		copiedTo = p.Copy().Next
+	}
+	if p.Topic.Promoted() {
+		if from.End > copiedTo {
+			v.add(Diverged, Error, p.Name, "the source has received records that the promoted topic lacks: offsets %d to %d of partition %d", copiedTo, from.End-1, p.Name.Index)
+		}
+		return
+	}
+	if start := p.Target.Value.Start; a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
+		v.add(Notice, Warning, p.Name, "the target has deleted the offsets %d to %d, which the source has; trim them there, or %s", from.Start, start-1, observe.StartOver)
+	}
+	if a.Earlier != nil {
+		var before observe.Fact[cluster.Bounds] // a new partition was empty
+		if earlier := a.Earlier.Partition(p.Name); earlier != nil {
+			before = earlier.Source
+		}
+		if before.Value.End != from.End {
+			v.add(Live, "", p.Name, "the source is still receiving records; stop its producers")
+		}
+	}
+	switch {
+	case p.HeldUp:
+		severity := Error
+		if a.run.Following || a.run.Wait != nil { // it copies the rest later
+			severity = Warning
+		}
+		v.add(Transaction, severity, p.Name, "%s", OpenTransaction(from))
+	case p.InTransaction():
+		v.add(Transaction, "", p.Name, "%s", OpenTransaction(from))
+	case !p.Complete():
+		v.add(Behind, "", p.Name, "the source is still receiving records, or a run has yet to copy them")
+	}
+}
+
+// OpenTransaction describes a partition in which a transaction is open.
+func OpenTransaction(b cluster.Bounds) string {
+	return fmt.Sprintf("a transaction is open on the source, so the %d offsets from %d on cannot be read until it ends", b.End-b.Stable, b.Stable)
+}
+
+// readers adds the commits that the promotion of a mirror would leave behind.
+func (a *assessor) readers(v *Topic) {
+	if a.Listing.Reason != nil {
+		v.add(Commits, "", v, "the groups cannot be listed")
+	}
+	if c, exists := a.leftovers[v.Name]; exists {
+		v.add(Commits, "", v, "the source has deleted %v, which the target still has", c)
+	}
+	for _, g := range a.readersOf[v.Name] {
+		switch {
+		case a.onSource[g.Name]:
+			v.add(Consumers, "", v, "the group %s is active on the source; stop its consumers, or use --exclude-groups", g.Name)
+		case !g.Active() && !g.Copied():
+			v.add(Commits, "", v, "the target lacks the last commits of the group %s", g.Name)
+		}
+	}
+	for _, g := range a.readersOf[anyTopic] {
+		v.add(Commits, "", v, "the group %s cannot be copied", g.Name)
+	}
+}
+
+// stateOfKind has the state of a topic for the kinds that decide one, and its detail unless the problems give that.
+var stateOfKind = []struct {
+	kind          Kind
+	state, detail string
+}{
+	{Diverged, "diverged", ""}, {Recreated, "blocked", ""}, {Blocked, "blocked", ""}, {Stopped, "stopped", ""}, {Stale, "stale", ""},
+	{Unknown, "unknown", ""}, {Retrying, "copying", ""},
+	{Live, "live", "producers still write to the source"}, {Transaction, "live", "a transaction is open on the source"},
+}
+
+func (a *assessor) topicState(t *observe.Topic, v *Topic) {
+	for _, s := range stateOfKind {
+		if !v.Has(s.kind) || t.State == nil && s.state == "live" {
+			continue
+		}
+		if v.State, v.Detail = s.state, s.detail; s.detail == "" {
+			v.Detail = v.describe(s.kind)
+		}
+		return
+	}
+	connect, workers := slices.Contains(a.ConnectTopics, t.Name), a.Listing.Value.ConnectWorkers
+	switch {
+	case t.State == nil:
+		v.State = "not started"
+	case v.Has(Behind):
+		v.State = "copying"
+	case t.State.Finished && !t.State.Applied:
+		v.State, v.Detail = "finishing", "it does not have the source's configs yet; run finish again"
+	case connect && workers != "":
+		v.State, v.Detail = "live", "the Connect workers of the group "+workers+" still run on the source"
+	case t.State.Finished:
+		v.State, v.Safe = "finished", true
+	case connect:
+		v.State, v.Detail = "copied", ConnectAdvice(a.Snapshot)
+	default:
+		v.State, v.Safe = "copied", true
+	}
+}
+
+// describe joins the topic's problems of a kind. Partitions with the same message share it.
+func (t *Topic) describe(kind Kind) string {
+	var messages []string
+	partitions := map[string][]string{}
+	for _, p := range t.Problems {
+		if message := strings.TrimPrefix(p.Message, stoppedPrefix); p.Kind == kind {
+			if !slices.Contains(messages, message) {
+				messages = append(messages, message)
+			}
+			if _, index, is := strings.Cut(p.Subject, "/"); is && kind != Diverged {
+				partitions[message] = append(partitions[message], index)
+			}
+		}
+	}
+	for i, message := range messages {
+		if indexes := partitions[message]; len(indexes) == 1 {
+			messages[i] = "partition " + indexes[0] + ": " + message
+		} else if len(indexes) > 1 {
+			messages[i] = "partitions " + strings.Join(indexes, ", ") + ": " + message
+		}
+	}
+	return strings.Join(messages, "; ")
+}

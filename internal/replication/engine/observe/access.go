@@ -1,0 +1,222 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+)
+
+// ACL is one access control entry with its resource.
+type ACL struct {
+	Resource        kmsg.ACLResourceType
+	Name            string
+	Pattern         kmsg.ACLResourcePatternType
+	Principal, Host string
+	Operation       kmsg.ACLOperation
+	Permission      kmsg.ACLPermissionType
+}
+
+func (a ACL) String() string {
+	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.Permission, a.Principal, a.Host, a.Operation, a.Pattern, a.Resource, a.Name)
+}
+
+// Key implements Item.
+func (a ACL) Key() string {
+	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeys, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
+}
+
+// Content implements Item.
+func (ACL) Content() string { return "" }
+
+// Denies reports whether it is a DENY ACL.
+func (a ACL) Denies() bool { return a.Permission == kmsg.ACLPermissionTypeDeny }
+
+// ACLDifference is how the selected ACLs of the two sides differ.
+type ACLDifference struct {
+	Comparison[ACL]
+	// Missing are those that the target lacks. Extra are those that only the target has.
+	Missing, Extra []ACL
+	// Unenforced counts the source's if the target has no authorizer.
+	Unenforced int
+}
+
+// ExtraNames describes the extra ACLs, in order.
+func (d ACLDifference) ExtraNames() (names []string) {
+	for _, a := range d.Extra {
+		names = append(names, a.String())
+	}
+	slices.Sort(names)
+	return names
+}
+
+// factOf returns the fact of one reading. Its error is fatal.
+func factOf[T any](ctx context.Context, value T, err error) (Fact[T], error) {
+	switch {
+	case cluster.Fatal(ctx, err):
+		return Fact[T]{}, err
+	case err != nil:
+		return Fact[T]{Certainty: Certainty{Since: time.Now(), Reason: err}}, nil
+	}
+	return Found(value, time.Now()), nil
+}
+
+// ACLs compares the ACLs, unless the options leave them out.
+func (o *Observer) ACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifference], error) {
+	if o.pair.Options.SkipACLs {
+		return Fact[ACLDifference]{Certainty: absent(time.Now())}, nil
+	}
+	d, err := o.compareACLs(ctx, scope)
+	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE on the cluster"))
+}
+
+func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
+	excluded := func(a ACL) bool { // it names exactly one topic or group, which is not selected
+		return a.Pattern == kmsg.ACLResourcePatternTypeLiteral && a.Name != "*" &&
+			(a.Resource == kmsg.ACLResourceTypeTopic && !scope.Names(a.Name) || a.Resource == kmsg.ACLResourceTypeGroup && !scope.Group(a.Name))
+	}
+	wanted, err := describeACLs(ctx, o.proving(o.pair.Source))
+	listed := !errors.Is(err, kerr.SecurityDisabled)
+	if !listed && o.pair.Options.Replica == nil {
+		return d, nil
+	}
+	if wanted = slices.DeleteFunc(wanted, excluded); listed && err != nil || len(wanted) == 0 && !o.pair.Same() {
+		return d, err
+	}
+	present, err := describeACLs(ctx, o.pair.Target)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return ACLDifference{Unenforced: len(wanted)}, nil
+	}
+	d.Comparison = Compare(wanted, slices.DeleteFunc(present, excluded), listed, Identical)
+	for _, s := range d.Settings {
+		if s.Target == nil {
+			d.Missing = append(d.Missing, *s.Source)
+		} else if s.Source == nil && listed {
+			d.Extra = append(d.Extra, *s.Target)
+		}
+	}
+	return d, err
+}
+
+func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	err = c.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, c.AnyBroker())
+		if cluster.Unsupported(err) {
+			return kerr.SecurityDisabled
+		}
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			for _, a := range r.ACLs {
+				all = append(all, ACL{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
+			}
+		}
+		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+	})
+	return all, err
+}
+
+// Quota is one value of a quota entity, whose parts are in order.
+type Quota struct {
+	Entity kadm.ClientQuotaEntity
+	Name   string
+	Value  float64
+}
+
+// Key implements Item.
+func (q Quota) Key() string {
+	key := QuotaKeys + q.Name
+	for _, part := range q.Entity {
+		if key += " " + part.Type; part.Name != nil {
+			key += "=" + strconv.Quote(*part.Name)
+		}
+	}
+	return key
+}
+
+// Content implements Item.
+func (q Quota) Content() string { return fmt.Sprint(q.Value) }
+
+func (q Quota) String() string {
+	return fmt.Sprintf("%s=%s of %v", q.Name, strconv.FormatFloat(q.Value, 'f', -1, 64), q.Entity)
+}
+
+// Change returns the change that sets or removes the quota.
+func (q Quota) Change(remove bool) kadm.AlterClientQuotaEntry {
+	return kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: q.Name, Value: q.Value, Remove: remove}}}
+}
+
+// QuotaDifference is how the quotas of the two sides differ.
+type QuotaDifference struct {
+	Comparison[Quota]
+	// Missing sets those that the target lacks, or has with another value. Each entry has one value, so that a refusal concerns one.
+	Missing []kadm.AlterClientQuotaEntry
+	// Extra counts those that only the target has.
+	Extra int
+}
+
+// Quotas compares the quotas, unless the options leave them out.
+func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
+	if o.pair.Options.SkipQuotas {
+		return Fact[QuotaDifference]{Certainty: absent(time.Now())}, nil
+	}
+	d, err := o.compareQuotas(ctx)
+	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster"))
+}
+
+func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
+	wanted, err := DescribeQuotas(ctx, o.proving(o.pair.Source))
+	listed := !cluster.Unsupported(err)
+	if listed && err != nil {
+		return d, err
+	}
+	present, err := DescribeQuotas(ctx, o.pair.Target)
+	if err != nil && (len(wanted) > 0 || cluster.Fatal(ctx, err)) {
+		return d, err
+	}
+	d.Comparison = Compare(wanted, present, listed && err == nil, func(a, b Quota) bool { return a.Value == b.Value })
+	for _, s := range d.Settings {
+		if s.Source != nil && !s.Equal {
+			d.Missing = append(d.Missing, s.Source.Change(false))
+		} else if s.Source == nil && listed {
+			d.Extra++
+		}
+	}
+	return d, nil
+}
+
+// DescribeQuotas returns all quotas of a cluster. It retries.
+func DescribeQuotas(ctx context.Context, c *cluster.Cluster) (all []Quota, err error) {
+	err = c.Retry(ctx, func() error {
+		resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, c.AnyBroker())
+		if err != nil {
+			return err
+		}
+		for _, e := range resp.Entries {
+			var entity kadm.ClientQuotaEntity
+			for _, part := range e.Entity {
+				entity = append(entity, kadm.ClientQuotaEntityComponent{Type: part.Type, Name: part.Name})
+			}
+			slices.SortFunc(entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
+			for _, v := range e.Values {
+				all = append(all, Quota{entity, v.Key, v.Value})
+			}
+		}
+		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+	})
+	return all, err
+}

@@ -1,0 +1,104 @@
+package observe
+
+import (
+	"context"
+	"encoding/base64"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// This file recognizes applications that need more than their records and offsets.
+
+// IsStreamsTopic reports whether a name is that of an internal topic of Kafka Streams.
+func IsStreamsTopic(name string) bool {
+	return strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition")
+}
+
+// isStreams recognizes Kafka Streams by its group type, its internal topics, or its commit metadata:
+// a version, the stream time, and in version 2 a list.
+func isStreams(s *Snapshot, listed kadm.ListedGroup, g *Group) bool {
+	for name := range s.Source.Topics {
+		if strings.HasPrefix(name, g.Name+"-") && IsStreamsTopic(name) {
+			return true
+		}
+	}
+	return strings.EqualFold(listed.GroupType, "streams") || slices.ContainsFunc(g.Offsets, func(o Offset) bool {
+		metadata, err := base64.StdEncoding.DecodeString(o.Source.Metadata)
+		return err == nil && len(metadata) >= 9 && (metadata[0] == 1 && len(metadata) == 9 || metadata[0] == 2)
+	})
+}
+
+// changelogsOf returns the changelog topics whose longest prefix among the groups is the given one.
+func changelogsOf(s *Snapshot, listed kadm.ListedGroups, group string) (topics []string) {
+	for name := range s.Source.Topics {
+		if strings.HasSuffix(name, "-changelog") && strings.HasPrefix(name, group+"-") &&
+			!slices.ContainsFunc(listed.Groups(), func(other string) bool { return len(other) > len(group) && strings.HasPrefix(name, other+"-") }) {
+			topics = append(topics, name)
+		}
+	}
+	slices.Sort(topics)
+	return topics
+}
+
+// The usual names of Connect's config, offset and status topics, and the keys in them.
+var (
+	connectTopic = regexp.MustCompile(`(?i)(connect|mm2).*(config|offset|status)|^_schemas$`)
+	connectKey   = regexp.MustCompile(`^(session-key$|connector-|status-(connector|task|topic)-|\["[^"]+", ?\{)`)
+)
+
+// positionKey matches the keys in Connect's offset topic: a connector's name and a source partition.
+var positionKey = regexp.MustCompile(`^(\{"schema":null,"payload":)?\["[^"]+", ?(\{|null\])`)
+
+// IsConnectPosition reports whether a record of a compacted topic holds the position of a source connector.
+func IsConnectPosition(r *cluster.Record) bool { return positionKey.Match(r.Key) }
+
+// Applications adds the internal topics of Kafka Connect and of schema registries to a snapshot,
+// among those that are selected or that a run has copied.
+func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Source.Topics)), func(name string) bool {
+		return IsStreamsTopic(name) || s.Topic(name) == nil && s.State.Topics[name] == nil
+	})
+	described, err := o.source.Describe(ctx, kmsg.ConfigResourceTypeTopic, names, "cleanup.policy")
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		known := described[name].Err == nil
+		if known && !described[name].Configs.Compacts() {
+			continue
+		}
+		is := connectTopic.MatchString(name)
+		if known && !is {
+			if is, err = o.hasConnectKeys(ctx, s.Source.Topics[name]); cluster.Fatal(ctx, err) {
+				return err
+			}
+		}
+		if is {
+			s.ConnectTopics = append(s.ConnectTopics, name)
+		}
+	}
+	return nil
+}
+
+// hasConnectKeys looks at the first records of a topic.
+func (o *Observer) hasConnectKeys(ctx context.Context, t cluster.Topic) (found bool, err error) {
+	bounds, err := o.source.Bounds(ctx, t.Partitions())
+	left := 20
+	for _, name := range t.Partitions() {
+		if err != nil || found || left == 0 {
+			break
+		}
+		err = o.source.Sample(ctx, cluster.Read{Ref: cluster.Ref{Partition: name}, Offset: bounds[name].Start}, bounds[name].Stable, func(r *cluster.Record) bool {
+			found, left = connectKey.Match(r.Key), left-1
+			return !found && left > 0
+		})
+	}
+	return found, err
+}

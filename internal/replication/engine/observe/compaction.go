@@ -1,0 +1,42 @@
+package observe
+
+import (
+	"context"
+	"math"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// CompactedBelow returns the source offset below which either side may have compacted the partition, under
+// its present cleanup.policy or an earlier one. The topic must have a copy.
+func (p *Partition) CompactedBelow() int64 {
+	if p.Topic.MayCompact() {
+		return math.MaxInt64
+	}
+	return p.Topic.State.CompactedBelow(p.Name.Index)
+}
+
+// Compaction returns the value that the note state.Compacted of a copy should have. In doubt, that stays as it is.
+func (c Comparer) Compaction(ctx context.Context, t *Topic) string {
+	noted := t.State.Notes[state.Compacted]
+	if t.Configs.Value.Configs.Compacts() {
+		return state.StillCompacted
+	}
+	if noted != state.StillCompacted || !t.Configs.Known() {
+		return noted
+	}
+	// A mirror compacts until it has the new policy too.
+	if target, err := c.Target.DescribeTopic(ctx, t.Name); err != nil || target.Configs.Compacts() {
+		return noted
+	}
+	partitions := t.Source.Value.Partitions()
+	bounds, err := c.Source.Bounds(ctx, partitions)
+	if err != nil {
+		return noted
+	}
+	ends := make([]int64, len(partitions))
+	for i, name := range partitions {
+		ends[i] = bounds[name].End
+	}
+	return state.CompactedUntil(ends)
+}

@@ -1,0 +1,177 @@
+package observe
+
+import (
+	"context"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// KeyRange is the part of a compacted partition that was copied: the source's offsets below Next,
+// and the target's below End.
+type KeyRange struct {
+	Source, Target cluster.Ref
+	Next, End      int64
+}
+
+// KeyDifference says how the latest values of a compacted partition's keys differ.
+type KeyDifference struct {
+	// Deleted counts the keys that only the target has. LastDeleted is the highest target offset among them.
+	Deleted, LastDeleted int64
+	// Changed counts the keys that the target lacks, or has with another value.
+	Changed int64
+	// Between mirrors, Behind counts those of both kinds whose last record only the source has. The last
+	// record of any other is only on the target.
+	Behind int64
+	// SourceStart is the source's log start offset after the comparison.
+	SourceStart int64
+}
+
+// Kept returns the number of keys that the target keeps although the source has deleted them. With
+// retention, it does not count keys below the source's log start offset, which the target deletes too.
+func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Partition, retention bool) (int64, error) {
+	if !retention {
+		return d.Deleted, nil
+	}
+	start, reached, err := log.Translate(ctx, name, d.SourceStart)
+	if !reached {
+		return 0, err
+	}
+	return d.keptFrom(start), nil
+}
+
+// keptFrom is Kept for a target that deletes its records below an offset.
+func (d KeyDifference) keptFrom(start int64) int64 {
+	if d.LastDeleted < start {
+		return 0
+	}
+	return d.Deleted
+}
+
+// Keys reads a partition on both sides, and compares what an application would load from it. Keys
+// that have records beyond the range do not count, because the copy gets those later.
+func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err error) {
+	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
+	for range 2 {
+		d = KeyDifference{}
+		if err := c.someKeys(ctx, r, keyShard{limit: maxKeys}, &d); err != nil || d.Deleted+d.Changed == 0 {
+			return d, err
+		}
+	}
+	return d, nil
+}
+
+// keyShard is the keys whose hash ends in some bits.
+type keyShard struct {
+	mask, bits uint64
+	// limit is the number of keys above which it is split.
+	limit int
+}
+
+// maxKeys bounds the memory of a comparison to about 100 MB. More keys take several passes.
+const maxKeys = 1 << 21
+
+// latest is the hash of a key's last value on each side, or 0 if it has none.
+type latest struct {
+	source, target uint64
+	targetOffset   int64
+	// sourceIsLater says that the source's last record has a higher offset than the target's, or that the target has none.
+	sourceIsLater bool
+}
+
+// keyTable holds the keys of one shard.
+type keyTable struct {
+	keyShard
+	keys map[uint64]latest
+}
+
+// put changes the entry of a record's key, and reports whether the table has room for more.
+func (t keyTable) put(r *cluster.Record, change func(entry *latest, value uint64)) bool {
+	key := xxh3.Hash(r.Key)
+	if r.Key == nil || key&t.mask != t.bits {
+		return true
+	}
+	var value uint64
+	if r.Value != nil {
+		value = xxh3.Hash(r.Value) | 1
+	}
+	entry := t.keys[key]
+	if change(&entry, value); entry.source == 0 && entry.target == 0 {
+		delete(t.keys, key)
+	} else {
+		t.keys[key] = entry
+	}
+	return len(t.keys) <= t.limit
+}
+
+func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *KeyDifference) error {
+	t := keyTable{shard, map[uint64]latest{}}
+	err := c.scanTarget(ctx, cluster.Read{Ref: r.Target}, r.End, func(r *cluster.Record) bool {
+		return t.put(r, func(entry *latest, value uint64) { entry.target, entry.targetOffset = value, r.Offset })
+	})
+	if err == nil && len(t.keys) <= t.limit {
+		err = c.Source.Scan(ctx, cluster.Read{Ref: r.Source}, r.Next, cluster.Committed, func(r *cluster.Record) bool {
+			return t.put(r, func(entry *latest, value uint64) {
+				entry.source = value
+				entry.sourceIsLater = entry.target == 0 || r.Offset > entry.targetOffset
+			})
+		})
+	}
+	if err != nil {
+		return err
+	}
+	if len(t.keys) > t.limit {
+		t.keys = nil
+		mask := shard.mask<<1 | 1
+		if err := c.someKeys(ctx, r, keyShard{mask, shard.bits, shard.limit}, d); err != nil {
+			return err
+		}
+		return c.someKeys(ctx, r, keyShard{mask, shard.bits | (shard.mask + 1), shard.limit}, d)
+	}
+	for key, entry := range t.keys {
+		if entry.source == entry.target {
+			delete(t.keys, key)
+		}
+	}
+	start, err := t.dropRewritten(ctx, c.Source, cluster.Read{Ref: r.Source, Offset: r.Next})
+	if d.SourceStart = max(d.SourceStart, start); err != nil {
+		return err
+	}
+	if _, err := t.dropRewritten(ctx, c.Target, cluster.Read{Ref: r.Target, Offset: r.End}); err != nil {
+		return err
+	}
+	for _, entry := range t.keys {
+		if entry.sourceIsLater {
+			d.Behind++
+		}
+		if entry.source != 0 {
+			d.Changed++
+		} else {
+			d.Deleted, d.LastDeleted = d.Deleted+1, max(d.LastDeleted, entry.targetOffset)
+		}
+	}
+	return nil
+}
+
+// dropRewritten drops the keys that have records from an offset on, and returns the log start offset.
+// It follows a growing log a few times, because compaction can replace a record with one beyond the end.
+func (t keyTable) dropRewritten(ctx context.Context, c Side, from cluster.Read) (start int64, _ error) {
+	const rounds = 5
+	for round := 0; round < rounds && len(t.keys) > 0; round++ {
+		bounds, err := c.Bounds(ctx, []cluster.Partition{from.Partition})
+		b := bounds[from.Partition]
+		if start = b.Start; err != nil || b.Stable <= from.Offset {
+			return start, err
+		}
+		if err := c.Scan(ctx, from, b.Stable, cluster.Committed, func(r *cluster.Record) bool {
+			delete(t.keys, xxh3.Hash(r.Key))
+			return len(t.keys) > 0
+		}); err != nil {
+			return 0, err
+		}
+		from.Offset = b.Stable
+	}
+	return start, nil
+}

@@ -1,0 +1,201 @@
+package observe
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// Snapshot is the selected topics and groups on both sides at about one moment. [Observer.Snapshot]
+// fills in the topics, and other methods add the facts that not every operation needs.
+type Snapshot struct {
+	Scope pair.Scope
+	State *state.State
+	// Same says that the migration keeps offsets.
+	Same bool
+	// TargetOnly says that the source was not asked, so that nothing is known of it.
+	TargetOnly bool
+	// The topics were read between Began and Ended.
+	Began, Ended   time.Time
+	Source, Target cluster.Metadata
+	// Topics are those that the source has or may have, by name.
+	Topics []*Topic
+	// Vanished are the copies whose topic the source is proven to have deleted.
+	Vanished []string
+	// Hidden is why the source may hide topics. It is asked only if it shows none.
+	Hidden error
+
+	// Groups are those with offsets for the selected topics, and those that are unknown, by name.
+	Groups []*Group
+	// Listing is unknown if there may be more groups.
+	Listing Fact[Listing]
+	// Commits pairs the offsets for mirrors of the known groups of both sides, even of those that only the target has.
+	Commits Fact[Comparison[Commit]]
+
+	ACLs   Fact[ACLDifference]
+	Quotas Fact[QuotaDifference]
+
+	// ConnectTopics are the internal topics of Kafka Connect and of schema registries.
+	ConnectTopics []string
+}
+
+// ConfigsAsOf returns when the oldest of the source's topic configs were read. An earlier snapshot may have done that.
+func (s *Snapshot) ConfigsAsOf() time.Time {
+	oldest := s.Began
+	for _, t := range s.Topics {
+		if t.Configs.Present() && t.Configs.Since.Before(oldest) {
+			oldest = t.Configs.Since
+		}
+	}
+	return oldest
+}
+
+// Topic returns a selected topic, or nil.
+func (s *Snapshot) Topic(name string) *Topic {
+	if i, found := slices.BinarySearchFunc(s.Topics, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) }); found {
+		return s.Topics[i]
+	}
+	return nil
+}
+
+// Partition returns a partition of a selected topic, or nil.
+func (s *Snapshot) Partition(name cluster.Partition) *Partition {
+	if t := s.Topic(name.Topic); t != nil && int(name.Index) < len(t.Partitions) {
+		return t.Partitions[name.Index]
+	}
+	return nil
+}
+
+// AllGroupsKnown reports whether the snapshot has every offset of the selected groups. The source hides
+// those for a topic that it does not describe.
+func (s *Snapshot) AllGroupsKnown() bool {
+	return s.Listing.Known() && !slices.ContainsFunc(s.Groups, func(g *Group) bool { return !g.Known() }) &&
+		!slices.ContainsFunc(s.Topics, func(t *Topic) bool { return !t.Source.Known() })
+}
+
+// Topic is a source topic and its counterpart.
+type Topic struct {
+	Name           string
+	Source, Target Fact[cluster.Topic]
+	// State is nil if the target topic is not a copy.
+	State *state.Topic
+	// Partitions are the source's, in order.
+	Partitions []*Partition
+	// Configs are the source's.
+	Configs Fact[cluster.Description]
+	// Mirror is the mirror.source that a copy must have, or empty if offsets are translated.
+	Mirror string
+	// MirrorOf is the mirror.source that the target topic has.
+	MirrorOf Fact[string]
+	// Occupied is the number of offsets in a target topic that is not a copy.
+	Occupied int64
+	// Usage is absent if no retention limit could delete anything.
+	Usage Fact[Usage]
+}
+
+// Identified reports whether it is known what the topic is on both sides.
+func (t *Topic) Identified() bool { return t.Source.Known() && t.Target.Known() && t.MirrorOf.Known() }
+
+// Finished reports whether the copy is open to producers.
+func (t *Topic) Finished() bool { return t.State != nil && t.State.Finished }
+
+// Promoted reports whether the copy was a mirror, and no longer is.
+func (t *Topic) Promoted() bool { return t.Mirror != "" && t.Finished() }
+
+// Recreated reports whether the source topic is proven to be another than the one that was copied.
+func (t *Topic) Recreated() bool {
+	return t.State != nil && t.Source.Present() && t.State.Source != t.Source.Value.ID
+}
+
+// HasCommitsOf reports whether a run has copied any of a group's commits to the topic's copy.
+func (t *Topic) HasCommitsOf(group string) bool {
+	if t.State == nil {
+		return false
+	}
+	for _, p := range t.State.Partitions {
+		if last, _ := p.Given(group); last >= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// MayCompact reports whether the source topic is compacted, or its configs are unknown.
+func (t *Topic) MayCompact() bool { return !t.Configs.Known() || t.Configs.Value.Configs.Compacts() }
+
+// Lag returns the number of source offsets that are known to be left to copy.
+func (t *Topic) Lag() (lag int64) {
+	for _, p := range t.Partitions {
+		lag += max(0, p.Source.Value.End-p.Next())
+	}
+	return lag
+}
+
+// Complete reports whether the copy of every partition is known to have reached the source's log end offset.
+func (t *Topic) Complete() bool {
+	return t.Source.Present() && !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return !p.Complete() })
+}
+
+// AddPartition adds the next partition, of which nothing is known yet.
+func (t *Topic) AddPartition() *Partition {
+	p := &Partition{Name: cluster.Partition{Topic: t.Name, Index: int32(len(t.Partitions))}, Topic: t} // #nosec G115 -- Kafka numbers partitions in 32 bits
+	t.Partitions = append(t.Partitions, p)
+	return p
+}
+
+// Partition is a source partition and its counterpart.
+type Partition struct {
+	Name           cluster.Partition
+	Topic          *Topic
+	Source, Target Fact[cluster.Bounds]
+	// Fault is why nothing more can be copied. It is absent only if the copy was compared with the
+	// source in the source's present leader epoch. [Observer.Inspect] or the run sets it.
+	Fault Fact[error]
+	// LostStart is present if the source reports that it has lost the records before its log start offset. A mirror
+	// may delete its copies only if it is absent.
+	LostStart Certainty
+	// HeldUp says that the run has reached a transaction that stays open.
+	HeldUp bool
+	// Positions says that the run holds its records back as it does commits.
+	Positions bool
+	// Expired is the target's log start offset if it has deleted records that the source still has, or 0.
+	Expired int64
+}
+
+// Copy returns the state of the partition's copy, or nil if there is none.
+func (p *Partition) Copy() *state.Partition {
+	if p == nil || p.Topic.State == nil || p.Topic.Recreated() {
+		return nil
+	}
+	return p.Topic.State.Partitions[p.Name.Index]
+}
+
+// SourceRef names the partition in the source topic that was observed.
+func (p *Partition) SourceRef() cluster.Ref {
+	return cluster.Ref{Partition: p.Name, ID: p.Topic.Source.Value.ID}
+}
+
+// TargetRef is SourceRef for the target.
+func (p *Partition) TargetRef() cluster.Ref {
+	return cluster.Ref{Partition: p.Name, ID: p.Topic.Target.Value.ID}
+}
+
+// Next returns the first source offset that is still to be copied.
+func (p *Partition) Next() int64 {
+	if copied := p.Copy(); copied != nil {
+		return max(p.Source.Value.Start, copied.Next)
+	}
+	return p.Source.Value.Start
+}
+
+// Complete reports whether the copy is known to have reached the source's log end offset.
+func (p *Partition) Complete() bool {
+	return p.Source.Present() && p.Copy() != nil && p.Copy().Next >= p.Source.Value.End
+}
+
+// InTransaction reports whether a transaction is open on the source.
+func (p *Partition) InTransaction() bool { return p.Source.Value.Stable < p.Source.Value.End }

@@ -1,0 +1,96 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// This file finds out whether a source has deleted the records before its log start offset, or has lost them.
+//
+// A gateway lists a lost start among its problems, but the list says nothing of offsets, so it must be tied to the
+// start that was read. Say that a snapshot reads the start 1000 from a gateway without its first file, and that the
+// gateway is then restarted with that file, or hands the partition to another. The next list has no problem, and
+// the mirror would delete 1000 records. So the start is read again after the list. It counts as deleted only if the
+// same leader epoch still has it.
+
+// startSide is the methods of [cluster.Cluster] that tell why a start has moved.
+type startSide interface {
+	ReportStarts(context.Context, []cluster.Ref) []cluster.StartReport
+	EachBounds(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, map[cluster.Partition]error, error)
+}
+
+var errStartChanged = fmt.Errorf("the partition has just changed its leader or its start: %w", cluster.ErrAgain)
+
+// readLostStarts sets the LostStart of every partition. It sends no request unless a mirror has records to delete.
+func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
+	var asked []*Partition
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			p.LostStart = absent(s.Began)
+			if p.keepsMore() {
+				asked = append(asked, p)
+			}
+		}
+	}
+	reports, err := judgeStarts(ctx, o.source, asked)
+	for i, report := range reports {
+		switch p := asked[i]; {
+		case report.Lost:
+			p.LostStart.Presence = Present
+		case report.Err != nil:
+			p.LostStart = o.ages.unknown("start "+p.Name.String(), report.Err)
+		}
+	}
+	return err
+}
+
+// keepsMore reports whether the partition is a mirror that may have, or may have missed, records before the
+// source's log start offset.
+func (p *Partition) keepsMore() bool {
+	if !p.Topic.MirrorOf.Present() || p.Topic.Recreated() || !p.Source.Present() || !p.Target.Present() {
+		return false
+	}
+	first := p.Target.Value.Start
+	if copied := p.Copy(); copied != nil {
+		first = max(first, copied.FirstRecord())
+	} else if first == p.Target.Value.End { // its copy is about to begin
+		return false
+	}
+	return first < p.Source.Value.Start
+}
+
+// judgeStarts returns a report for the source's start that each partition shows. Its error is fatal.
+func judgeStarts(ctx context.Context, source startSide, partitions []*Partition) ([]cluster.StartReport, error) {
+	refs := make([]cluster.Ref, len(partitions))
+	for i, p := range partitions {
+		refs[i] = p.SourceRef()
+	}
+	reports := source.ReportStarts(ctx, refs)
+	cleared := func(r cluster.StartReport) bool { return r.Listed && !r.Lost && r.Err == nil }
+	if !slices.ContainsFunc(reports, cleared) {
+		return reports, ctx.Err()
+	}
+	var names []cluster.Partition
+	for i, p := range partitions {
+		if cleared(reports[i]) {
+			names = append(names, p.Name)
+		}
+	}
+	bounds, failed, err := source.EachBounds(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	for i, p := range partitions {
+		switch before, now := p.Source.Value, bounds[p.Name]; {
+		case !cleared(reports[i]):
+		case failed[p.Name] != nil:
+			reports[i].Err = failed[p.Name]
+		case now.Epoch != before.Epoch, now.Start < before.Start:
+			reports[i].Err = errStartChanged
+		}
+	}
+	return reports, nil
+}

@@ -1,0 +1,57 @@
+package observe
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+)
+
+// Copies is Snapshot without the source. Its topics are the copies on the target, and [Observer.Positions] completes it.
+func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pair.Scope) (*Snapshot, error) {
+	s := &Snapshot{Scope: scope, State: o.pair.State(), Same: true, TargetOnly: true, Began: time.Now(), Target: target}
+	o.ages.beginRound(s.Began)
+	names, err := o.copies(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(names, maps.Keys(target.Topics)))))
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !scope.Topic(cluster.Topic{Name: name, Internal: target.Topics[name].Internal})
+	})
+	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
+	for _, name := range names {
+		t := &Topic{Name: name, Target: o.topicOn(target, "target", name), MirrorOf: o.mirrorOf(name, described[name])}
+		// A run may have been killed between the creation of a mirror and its entry in the state.
+		if t.Target.Known() && o.pair.CopyOf(t.Target.Value) == nil && !strings.HasPrefix(t.MirrorOf.Value, s.State.Claim.Source+"/") {
+			continue
+		}
+		if t.Mirror = t.MirrorOf.Value; t.MirrorOf.Present() { // a mirror has its source's configs
+			t.Configs = Found(described[name], s.Began)
+		}
+		for range t.Target.Value.Leaders {
+			t.AddPartition()
+		}
+		s.Topics = append(s.Topics, t)
+	}
+	return s, err
+}
+
+// Positions adds the state, the bounds of the mirrors and the groups of the target to a snapshot of [Observer.Copies].
+func (o *Observer) Positions(ctx context.Context, s *Snapshot) error {
+	if err := o.readTargetBounds(ctx, s); err != nil {
+		return err
+	}
+	for _, t := range s.Topics {
+		t.State = o.pair.CopyOf(t.Target.Value)
+	}
+	var err error
+	s.Groups, s.Listing, err = o.TargetGroups(ctx, s)
+	return err
+}

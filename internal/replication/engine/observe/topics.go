@@ -1,0 +1,128 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// TopicShape is a topic as an Item.
+type TopicShape struct {
+	Name       string
+	Partitions int
+	// Configured says that its configs were compared.
+	Configured bool
+}
+
+// Key implements Item.
+func (t TopicShape) Key() string { return t.Name }
+
+// Content implements Item.
+func (t TopicShape) Content() string { return strconv.Itoa(t.Partitions) }
+
+func (t TopicShape) String() string { return "the topic " + t.Name }
+
+// Mirrored reports whether the topic is known to be a mirror of what the source has now.
+func (t *Topic) Mirrored() bool {
+	return t != nil && t.Source.Present() && t.MirrorOf.Present() && t.State != nil && !t.Recreated() && !t.Promoted()
+}
+
+// CompareTopics adds the topics and the mirrors' configs to some settings. The source's are those of the snapshot.
+func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings) (err error) {
+	var (
+		source, target []TopicShape
+		mirrors        []string
+	)
+	for _, name := range slices.Sorted(maps.Keys(s.Target.Topics)) {
+		own, t := s.Target.Topics[name], s.Topic(name)
+		// The verdict on a topic of the source, and on the copy of a deleted one, covers the other cases.
+		if t.Mirrored() || t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil {
+			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)})
+		}
+		if t.Mirrored() {
+			if source = append(source, TopicShape{name, len(t.Partitions), t.Configs.Known()}); t.Configs.Known() {
+				mirrors = append(mirrors, name)
+			}
+		}
+	}
+	to.Topics = Found(Compare(source, target, true, func(a, b TopicShape) bool { return a.Partitions == b.Partitions }), s.Began)
+	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, mirrors)
+	var wanted, present []Config
+	for _, name := range mirrors {
+		from, own := configsOf(s.Topic(name), described[name])
+		wanted, present, err = append(wanted, from...), append(present, own...), cmp.Or(err, described[name].Err)
+	}
+	to.TopicConfigs, err = factOf(ctx, Compare(wanted, present, true, sameValue), err)
+	return err
+}
+
+// configsOf returns the overrides that a mirror needs to behave as its source does, and those that it has. It needs the
+// source's overrides, and the source's defaults where its own differ. Such a default shows once no other override hides it.
+func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) {
+	source := t.Configs.Value.Configs.WithImplied()
+	item := func(name, value string) Config {
+		return Config{Topic: t.Name, Mirror: t.Mirror, Name: name, Value: value, Longer: KeepsLonger(name, target.Configs[name], source[name])}
+	}
+	for _, name := range slices.Sorted(maps.Keys(source)) {
+		_, set := t.Configs.Value.Overrides[name]
+		_, overridden := target.Overrides[name]
+		if value, known := target.Configs[name]; !cluster.LocalConfig(name) && (set || known && overridden == (value == source[name])) {
+			wanted = append(wanted, item(name, source[name]))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(target.Overrides)) {
+		if !cluster.LocalConfig(name) {
+			present = append(present, item(name, target.Overrides[name]))
+		}
+	}
+	return wanted, present
+}
+
+// IsRetention reports whether a topic config or a topic default limits how much a topic keeps.
+func IsRetention(name string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(name, "log."), "retention.")
+}
+
+// KeepsLonger reports whether a config limits retention, and one value of it keeps more than another.
+func KeepsLonger(name, value, other string) bool {
+	a, failed := strconv.ParseInt(value, 10, 64)
+	b, err := strconv.ParseInt(other, 10, 64)
+	return IsRetention(name) && cmp.Or(failed, err) == nil && b >= 0 && (a < 0 || a > b)
+}
+
+// Commit is a group's offset in a mirror's partition, as an Item.
+type Commit struct {
+	GroupPartition
+	At int64
+	// Copy says that the target's offset comes from a run, and that the group is not in use there.
+	Copy, Share bool
+}
+
+// Key implements Item.
+func (c Commit) Key() string { return c.Partition.String() + " " + c.Group }
+
+// Content implements Item.
+func (c Commit) Content() string { return strconv.FormatInt(c.At, 10) }
+
+// String is the same for all partitions, so that they share one finding.
+func (c Commit) String() string {
+	return fmt.Sprintf("the commit of the group %s for %s", c.Group, c.Partition.Topic)
+}
+
+// commitsOf returns a group's commits for the mirrors.
+func commitsOf(s *Snapshot, g *Group, offsets cluster.GroupOffsets) (all []Commit) {
+	for _, o := range offsets.Sorted() {
+		if o.At >= 0 && s.Topic(o.Topic).Mirrored() {
+			all = append(all, Commit{GroupPartition{g.Name, cluster.Partition{Topic: o.Topic, Index: o.Partition}}, o.At, !g.Active(), g.Share != nil})
+		}
+	}
+	return all
+}

@@ -1,0 +1,164 @@
+package observe
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// Copy is a partition that is being copied.
+type Copy struct {
+	Source, Target cluster.Ref
+	State          *state.Partition
+	Mirror         bool
+	// CompactedBelow is that of the Partition.
+	CompactedBelow int64
+}
+
+// Side is the methods of [cluster.Cluster] that read logs.
+type Side interface {
+	Bounds(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, error)
+	EachBounds(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, map[cluster.Partition]error, error)
+	CheckID(context.Context, cluster.Ref) error
+	DescribeTopic(ctx context.Context, name string) (cluster.Description, error)
+	EpochEnd(ctx context.Context, ref cluster.Ref, epoch int32) (int64, error)
+	Scan(ctx context.Context, from cluster.Read, end int64, isolation cluster.Isolation, visit func(*cluster.Record) bool) error
+	ScanCommitted(ctx context.Context, from cluster.Read, end int64, log cluster.Bounds, visit func(*cluster.Record) bool) error
+}
+
+// Comparer compares copies with their sources. One goroutine at a time may use its clients.
+type Comparer struct{ Source, Target Side }
+
+// Truncated returns a fault if a log of the source ends before its copy does.
+func Truncated(end int64, p *state.Partition) error {
+	if end >= p.Next {
+		return nil
+	}
+	return fmt.Errorf("the source has lost records: its log ends at offset %d, but %d were copied; %s", end, p.Next, SaveAndStartOver)
+}
+
+func replaced(offset int64) error {
+	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, SaveAndStartOver)
+}
+
+// Epochs finds a truncation as a Kafka follower does. The offsets below read were read in an earlier
+// leader epoch, so that epoch must not end before them.
+func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, read int64, now cluster.Bounds) (fault, err error) {
+	if epoch < 0 || epoch == now.Epoch || read <= now.Start {
+		return nil, nil
+	}
+	// A leader responds with its log start offset if it has no record of the epoch left, which proves nothing.
+	end, err := c.Source.EpochEnd(ctx, source, epoch)
+	if err != nil || end <= now.Start || end >= read {
+		return nil, err
+	}
+	return replaced(end), nil
+}
+
+// Match is the outcome of [Comparer.Ends].
+type Match struct {
+	Fault error
+	// Unsure says that compaction has removed the records that would tell.
+	Unsure bool
+}
+
+// fingerprint identifies a record of the source.
+type fingerprint struct {
+	offset int64
+	hash   state.Hash
+	key    []byte // nil unless the record is from a mirror
+}
+
+// lastRecords is the number of a mirror's records that Ends compares. It is more than one, because a
+// source that loses only a commit marker can abort records that are not the last.
+const lastRecords = 16
+
+// Ends finds a source that was truncated, even if it has grown again, without knowing in which leader
+// epoch it was read. From the last copied records up to the copy's position, the source must have
+// these records and no others.
+func (c Comparer) Ends(ctx context.Context, p Copy, source cluster.Bounds) (Match, error) {
+	m, err := c.stableEnds(ctx, p, source)
+	if m.Fault == nil && err == nil && source.Stable < p.State.Next {
+		err = fmt.Errorf("the source has a transaction open at offset %d, which was copied: %w", source.Stable, cluster.ErrAgain)
+	}
+	return m, err
+}
+
+// stableEnds is Ends up to the source's last stable offset.
+func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds) (_ Match, err error) {
+	fault := Truncated(source.End, p.State)
+	if fault != nil || p.State.Records == 0 {
+		return Match{Fault: fault}, nil
+	}
+	copied := []fingerprint{{offset: p.State.LastOffset, hash: p.State.Last}}
+	if p.Mirror {
+		copied, err = c.lastOfMirror(ctx, p, source.Start)
+		if err != nil {
+			return Match{}, err
+		}
+	}
+	from, last := max(source.Start, p.State.End-p.State.Records), int64(-1)
+	if len(copied) > 0 {
+		from, last = copied[0].offset, copied[len(copied)-1].offset
+	}
+	end := min(p.State.Next, source.Stable)
+	copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
+	verdict := tailVerdict{missing: copied, matched: -1}
+	rules := tailRules{last: last, mirror: p.Mirror, compactedBelow: p.CompactedBelow}
+	err = c.Source.Scan(ctx, cluster.Read{Ref: p.Source, Offset: from}, end, cluster.Committed, func(r *cluster.Record) bool {
+		verdict = rules.judge(verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
+		return !verdict.decided()
+	})
+	if err != nil || verdict.decided() || len(verdict.missing) == 0 {
+		return verdict.Match, err
+	}
+	return c.explainMissing(ctx, p, verdict.missing, verdict.matched)
+}
+
+// explainMissing judges the last copied records that the source lacks. It has the one at the offset matched.
+func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerprint, matched int64) (Match, error) {
+	last := missing[len(missing)-1].offset
+	bounds, err := c.Source.Bounds(ctx, []cluster.Partition{p.Source.Partition})
+	if now, exists := bounds[p.Source.Partition]; !exists || last < now.Start {
+		return Match{}, err
+	}
+	if last < p.CompactedBelow {
+		return Match{Unsure: true}, nil
+	}
+	// The policy may have changed since it was read.
+	if now, err := c.Source.DescribeTopic(ctx, p.Source.Topic); err != nil || now.Configs.Compacts() {
+		return Match{Unsure: true}, err
+	}
+	if last < matched { // the tail is there, so the policy may have changed and changed back
+		records := map[int64]copiedRecord{}
+		for _, f := range missing {
+			records[f.offset] = copiedRecord{keyed: f.key != nil}
+		}
+		if surplus, err := c.lastSurplus(ctx, p.Source, records); err != nil || surplus < 0 {
+			return Match{Unsure: true}, err
+		}
+	}
+	return Match{Fault: replaced(last)}, nil
+}
+
+// lastOfMirror returns the last records of a mirror from an offset on. They are on the target, and not in the state.
+func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last []fingerprint, err error) {
+	first = max(first, p.State.End-p.State.Records)
+	for end, window := p.State.End, int64(lastRecords); err == nil && len(last) == 0 && end > first; window *= lastRecords {
+		start := max(end-window, first)
+		err = c.scanTarget(ctx, cluster.Read{Ref: p.Target, Offset: start}, end, func(r *cluster.Record) bool {
+			last = append(last[max(0, len(last)+1-lastRecords):], fingerprint{r.Offset, state.Fingerprint(r), bytes.Clone(r.Key)})
+			return true
+		})
+		end = start
+	}
+	if errors.Is(err, errDamaged) {
+		err = fmt.Errorf("%w; %s", err, StartOver)
+	}
+	return last, err
+}

@@ -1,0 +1,116 @@
+package observe
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+func mirrorOf(target *fakeSide, compactedBelow int64) Copy {
+	p := Copy{State: &state.Partition{}, Mirror: true, CompactedBelow: compactedBelow}
+	p.State.Reach(target.bounds().Start, target.bounds().End)
+	return p
+}
+
+func describeMatch(m Match, err error) string {
+	switch {
+	case err != nil:
+		return "error: " + err.Error()
+	case m.Fault != nil:
+		return m.Fault.Error()
+	case m.Unsure:
+		return "unsure"
+	}
+	return "whole"
+}
+
+func TestEnds(t *testing.T) {
+	gap, many := strings.Repeat(" _", 20), strings.Repeat(" =1", lastRecords-1)
+	for name, c := range map[string]struct {
+		source, target string
+		compactedBelow int64
+		want           string
+	}{
+		"equal":                        {"a=1 a=2 a=3", "a=1 a=2", 0, "whole"},
+		"short":                        {"a=1", "a=1 a=2", 0, "ends at offset 1"},
+		"short after a gap":            {"a=1", "a=1 _", 0, "ends at offset 1"},
+		"short and replaced":           {"a=9", "a=1 a=2", 0, "ends at offset 1"},
+		"replaced":                     {"a=8 a=9", "a=1 a=2", allCompacted, "offset 0 has changed"},
+		"replaced before a gap":        {"a=9" + gap, "a=1" + gap, 0, "offset 0 has changed"},
+		"equal before a gap":           {"a=1" + gap, "a=1" + gap, 0, "whole"},
+		"oldest that is read":          {"=9" + many + gap, "=1" + many + gap, 0, "offset 0 has changed"},
+		"too old to be read":           {"=9 =1" + many + gap, "=1 =1" + many + gap, 0, "whole"},
+		"long and equal":               {"=1" + many + many, "=1" + many + many, 0, "whole"},
+		"record in a gap":              {"a=1 a=2", "a=1 _", 1, "offset 1 has changed"},
+		"only gaps":                    {"a=1 _", "_ _", 0, "offset 0 has changed"},
+		"tail missing":                 {"a=1 _", "a=1 a=2", 1, "offset 1 has changed"},
+		"all missing":                  {"_", "a=1", 0, "offset 0 has changed"},
+		"aborted":                      {"~a=1 a=2", "a=1 a=2", 0, "offset 0 has changed"},
+		"keyless missing":              {"_ a=2", "=1 a=2", 0, "offset 0 has changed"},
+		"trimmed":                      {"# #", "a=1 a=2", 0, "whole"},
+		"trimmed on the target":        {"a=1 _", "# _", 0, "whole"},
+		"source compacted earlier":     {"_ a=2", "a=1 a=2", 1, "whole"},
+		"source compacted unseen":      {"_ a=2", "a=1 a=2", 0, "unsure"},
+		"target compacted earlier":     {"b=1 a=1 a=2", "b=1 _ a=2", 2, "whole"},
+		"target compacted its tail":    {"b=1 a", "b=1 _", allCompacted, "unsure"},
+		"unsure despite a trim":        {"# b=1 a", "c=1 b=1 _", allCompacted, "unsure"},
+		"unsure ends the scan":         {"b=1 a !", "b=1 _ _", allCompacted, "unsure"},
+		"compacted without successor":  {"_ b=1", "a=1 b=1", allCompacted, "unsure"},
+		"earlier record is no excuse":  {"a=1 _", "a=1 a=2", allCompacted, "unsure"},
+		"keyless records do not match": {"_ =2", "=1 =2", allCompacted, "unsure"},
+		"damaged":                      {"a=1 a=2", "a=1 !", 0, "^error: the copy is damaged.*copy it again"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			comparer, source, target := sidesOf(c.source, c.target)
+			var got string
+			requireNoDroppedError(t, source, target, func() error {
+				m, err := comparer.Ends(t.Context(), mirrorOf(target, c.compactedBelow), cluster.Bounds{Stable: source.bounds().End, End: source.bounds().End})
+				got = describeMatch(m, err)
+				require.True(t, name == "damaged" || !strings.Contains(fmt.Sprint(err), StartOver))
+				return err
+			})
+			require.Regexp(t, c.want, got)
+		})
+	}
+}
+
+func TestEndsOfAChangingSource(t *testing.T) {
+	c, source, target := sidesOf("a=1 _", "a=1 a=2")
+	ends := func(stable int64) string {
+		return describeMatch(c.Ends(t.Context(), mirrorOf(target, 0), cluster.Bounds{Stable: stable, End: 2}))
+	}
+	require.Contains(t, ends(1), "a transaction open at offset 1")
+	source.policy = "compact"
+	require.Equal(t, "unsure", ends(2))
+	source.deleted = true
+	require.Equal(t, "whole", ends(2), "the next snapshot finds that")
+}
+
+func TestEndsWithTranslatedOffsets(t *testing.T) {
+	p := Copy{State: &state.Partition{Next: 3, End: 1, Records: 1, LastOffset: 1, Last: state.Fingerprint(recordOf(1, "a=1"))}, CompactedBelow: allCompacted}
+	for log, want := range map[string]string{"b=1 a=1 _": "whole", "_ a=2 _": "offset 1", "_ a=1 b=1": "offset 2", "_ _ _": "unsure"} {
+		c, source, _ := sidesOf(log, "")
+		require.Contains(t, describeMatch(c.Ends(t.Context(), p, source.bounds())), want, log)
+	}
+	c, source, _ := sidesOf("_", "")
+	require.Equal(t, "whole", describeMatch(c.Ends(t.Context(), Copy{State: &state.Partition{Next: 1}}, source.bounds())), "no record was copied")
+}
+
+func TestEpochs(t *testing.T) {
+	c, source, _ := sidesOf("", "")
+	lost := func(epoch int32, end int64) bool {
+		source.epochEnd = end
+		fault, err := c.Epochs(t.Context(), cluster.Ref{}, epoch, 9, cluster.Bounds{Start: 5, Epoch: 2})
+		require.Equal(t, source.call(), err)
+		return fault != nil
+	}
+	require.Equal(t, []bool{false, true, true, false}, []bool{lost(0, 5), lost(0, 6), lost(1, 8), lost(1, 9)})
+	require.False(t, lost(-1, 7) || lost(2, 7))
+	source.before = func() error { return errRead }
+	require.False(t, lost(1, 7))
+}

@@ -1,0 +1,318 @@
+// Package pair is the source, the target and the state of a migration, and the scope of an operation.
+//
+// These invariants hold:
+//
+//  1. [Pair.Open] refuses sides that do not belong together: one cluster twice, the state of another
+//     source, or another mode. Every snapshot begins with it.
+//  2. The first run chooses the mode, which never changes.
+//  3. A Pair runs one operation, in one goroutine. Other goroutines get clients from [Pair.Clone].
+package pair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// DefaultStateTopic is the topic on the target that holds the progress and the offset map.
+const DefaultStateTopic = mirror.DefaultStateTopic
+
+// Options apply to all operations.
+type Options struct {
+	// StateTopic defaults to DefaultStateTopic.
+	StateTopic string
+	// Offsets is the mode. If it is empty, a new migration is Translated, and any other keeps its mode.
+	Offsets Offsets
+	// Selection chooses the topics and groups. If it is empty, Plan and Run take all, and the
+	// other operations take those of earlier runs.
+	Selection Selection
+	// PositionTopics are patterns of the topics that hold an application's positions, beside those of
+	// Kafka Connect. A run that follows with the same offsets holds them back as it does commits.
+	PositionTopics []string
+	// SkipACLs and SkipQuotas leave those out.
+	SkipACLs, SkipQuotas bool
+	// Accept names the problems that do not keep a topic from being finished.
+	Accept []string
+	// TargetUser is the migration's user on the target: empty without authentication, and * if only the target knows it.
+	TargetUser string
+	// ReplicationFactor is that of new topics. Zero is the target's default.
+	ReplicationFactor int16
+	// Timeout is how long temporary errors are retried. Zero is no limit.
+	Timeout time.Duration
+	// Waiting, unless nil, gets temporary errors that last. It may be called concurrently.
+	Waiting func(error)
+	// Replica, unless nil, says that the run is inside its target. It then follows removals too, and
+	// copies users, topic defaults and group configs. Any other run only adds.
+	Replica *Replica
+}
+
+// Replica is what a run knows of the gateway that it runs in.
+type Replica struct {
+	// Users is the gateway's store, or nil. No Kafka API takes a credential without its salted password.
+	Users security.ScramCredentials
+	// SuperUsers and AllowIfNoACL are those of the section "authorization".
+	SuperUsers   []string
+	AllowIfNoACL bool
+	// Audit, unless nil, records a change of Users.
+	Audit func(security.Change)
+}
+
+// Pair is a source and a target.
+type Pair struct {
+	Options Options
+	// Source is nil for an operation that needs only the target.
+	Source, Target *cluster.Cluster
+	// Log is nil until the state topic exists.
+	Log *state.Log
+
+	clones []*cluster.Cluster
+}
+
+// New returns a Pair that connects as the clients do.
+func New(source, target *kgo.Client, o Options) (p *Pair, err error) {
+	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
+	p = &Pair{Options: o}
+	if p.Target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.Waiting}, cluster.ImportOptions()...); err != nil {
+		return nil, err
+	}
+	if source != nil {
+		if p.Source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.Waiting}); err != nil {
+			p.Target.Close()
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// Close closes the connections.
+func (p *Pair) Close() {
+	for _, c := range append(p.clones, p.Source, p.Target) {
+		if c != nil {
+			c.Close()
+		}
+	}
+}
+
+// Clone returns a client for another goroutine, which Close closes.
+func (p *Pair) Clone(c *cluster.Cluster) (*cluster.Cluster, error) {
+	clone, err := c.Clone()
+	if err == nil {
+		p.clones = append(p.clones, clone)
+	}
+	return clone, err
+}
+
+// CloneBoth is Clone for both sides.
+func (p *Pair) CloneBoth() (source, target *cluster.Cluster, err error) {
+	source, err = p.Clone(p.Source)
+	if err != nil {
+		return nil, nil, err
+	}
+	target, err = p.Clone(p.Target)
+	return source, target, err
+}
+
+// ReadState brings the state up to date, if the target has the state topic.
+func (p *Pair) ReadState(ctx context.Context, target cluster.Metadata) error {
+	if p.Log != nil {
+		return p.Log.Refresh(ctx)
+	}
+	topic, exists := target.Topics[p.Options.StateTopic]
+	if !exists {
+		return nil
+	}
+	client, err := p.Clone(p.Target)
+	if err == nil {
+		p.Log, err = state.Open(ctx, client, topic)
+	}
+	return err
+}
+
+// State returns the state, which is empty before the first run.
+func (p *Pair) State() *state.State {
+	if p.Log == nil {
+		return &state.State{}
+	}
+	return &p.Log.State
+}
+
+// Open reads the metadata of both sides, and calls Join.
+func (p *Pair) Open(ctx context.Context) (source, target cluster.Metadata, err error) {
+	if target, err = p.Target.Metadata(ctx); err != nil {
+		return source, target, err
+	}
+	if source, err = p.ReadSource(ctx); err != nil {
+		return source, target, err
+	}
+	return source, target, p.Join(ctx, source, target)
+}
+
+// ReadSource reads the source's metadata. It retries.
+func (p *Pair) ReadSource(ctx context.Context) (source cluster.Metadata, err error) {
+	err = p.Source.Retry(ctx, func() (err error) {
+		if source, err = p.Source.Metadata(ctx); err == nil && source.ID == "" && p.State().Claim.Source != "" {
+			return fmt.Errorf("the metadata lacks the cluster ID: %w", cluster.ErrAgain)
+		}
+		return err
+	})
+	return source, err
+}
+
+// Join reads the state, and checks that the two sides belong together. It needs only the target to respond.
+func (p *Pair) Join(ctx context.Context, source, target cluster.Metadata) error {
+	if sameCluster(source, target) {
+		return fmt.Errorf("the source and the target are the same cluster, %s", source.ID)
+	}
+	if err := p.ReadState(ctx, target); err != nil {
+		return err
+	}
+	if s := p.State(); s.Started() && s.Claim.Source != source.ID {
+		return fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
+			"choose another --state-topic for another source", p.Options.StateTopic, s.Claim.Source, source.ID)
+	}
+	if given := p.Options.Offsets; given != "" && given != p.Offsets() {
+		return fmt.Errorf("the migration in the state topic %s was started with --offsets %s, which cannot be changed; "+
+			"to start over, delete that topic and the copies on the target", p.Options.StateTopic, p.Offsets())
+	}
+	return nil
+}
+
+// ReadTarget reads the target's metadata and the state.
+func (p *Pair) ReadTarget(ctx context.Context) (target cluster.Metadata, err error) {
+	if target, err = p.Target.Metadata(ctx); err != nil {
+		return target, err
+	}
+	return target, p.ReadState(ctx, target)
+}
+
+// OpenTarget is ReadTarget for a migration that has been started.
+func (p *Pair) OpenTarget(ctx context.Context) (target cluster.Metadata, err error) {
+	if target, err = p.ReadTarget(ctx); err != nil {
+		return target, err
+	}
+	return target, p.RequireStarted()
+}
+
+// CopyOf returns the state of a target topic, or nil if it is not a copy.
+func (p *Pair) CopyOf(target cluster.Topic) *state.Topic {
+	if known := p.State().Topics[target.Name]; known != nil && known.Target == target.ID {
+		return known
+	}
+	return nil
+}
+
+// sameCluster also compares topic IDs, because a new cluster may have been given the old one's ID.
+func sameCluster(a, b cluster.Metadata) bool {
+	if a.ID != b.ID {
+		return false
+	}
+	for name, t := range a.Topics {
+		if other, exists := b.Topics[name]; exists && !t.Internal {
+			return t.ID == other.ID
+		}
+	}
+	return len(a.Topics) == 0 && len(b.Topics) == 0
+}
+
+// ErrNotStarted is returned by operations that need an earlier run.
+var ErrNotStarted = errors.New("no migration has been started")
+
+// RequireStarted returns ErrNotStarted before the first run.
+func (p *Pair) RequireStarted() error {
+	if p.State().Started() {
+		return nil
+	}
+	return fmt.Errorf("%w: the target has no state in the topic %s", ErrNotStarted, p.Options.StateTopic)
+}
+
+// Offsets says which offsets the records get on the target.
+type Offsets string
+
+const (
+	// Same keeps the source's offsets. Each topic is a mirror until it is promoted.
+	Same Offsets = "same"
+	// Translated lets the target assign offsets, and keeps a map of them.
+	Translated Offsets = "translated"
+)
+
+// Offsets returns the migration's mode. The first run chooses it.
+func (p *Pair) Offsets() Offsets {
+	if s := p.State(); s.Claim.Same || !s.Started() && p.Options.Offsets == Same {
+		return Same
+	}
+	return Translated
+}
+
+// Same reports whether the records keep their offsets.
+func (p *Pair) Same() bool { return p.Offsets() == Same }
+
+// MirrorSource is the mirror.source of a topic's copy. With the topic ID, no import can mix two topics of one name.
+func MirrorSource(clusterID string, t cluster.Topic) string {
+	return fmt.Sprintf("%s/%s/%x", clusterID, t.Name, t.ID)
+}
+
+// NotePromotion adds to the state where the copy of a promoted topic ends. Producers may have written beyond that.
+func (p *Pair) NotePromotion(ctx context.Context, topic string, ends map[cluster.Partition]int64) error {
+	var entries []state.Entry
+	for name, end := range ends {
+		if p.State().Partition(name) != nil {
+			entries = append(entries, &state.Reached{Partition: name, End: end})
+		}
+	}
+	return p.Log.Note(ctx, append(entries, &state.Finish{Topic: topic, Finished: true, Applied: true})...)
+}
+
+// Unfinished reports whether a topic that a cluster may have is still being copied.
+func (p *Pair) Unfinished(on cluster.Metadata) bool { return len(p.UnfinishedTopics(on)) > 0 }
+
+// UnfinishedTopics returns the names of such topics, in order.
+func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
+	for name, t := range p.State().Topics {
+		if on.MayHave(name) && !t.Applied {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Mirrors returns the target's unfinished topics, divided by whether a run has seen them deleted on the source.
+func (p *Pair) Mirrors(target cluster.Metadata) (live, deleted []string) {
+	for _, name := range p.UnfinishedTopics(target) {
+		if slices.Contains(p.State().Source.DeletedTopics, name) {
+			deleted = append(deleted, name)
+		} else {
+			live = append(live, name)
+		}
+	}
+	return live, deleted
+}
+
+// NothingToFollow reports whether no live mirror is left, other than because of a drill.
+func (p *Pair) NothingToFollow(target cluster.Metadata) bool {
+	live, _ := p.Mirrors(target)
+	return len(live) == 0 && p.State().Notes[state.Drill] == ""
+}
+
+// AllPromoted reports whether finish or promote came last, and has left nothing to follow.
+//
+// Such a command may have been interrupted before it stored the end of the replica, and earlier releases store none.
+// That no mirror is left then proves nothing, because an operator deletes a mirror to have it copied again. So the
+// state must show that the topics were promoted.
+func (p *Pair) AllPromoted(target cluster.Metadata) bool {
+	s := p.State()
+	if !s.Claim.Same || !s.Claim.Finishing || !p.NothingToFollow(target) {
+		return false
+	}
+	return s.Ended() || s.PromotedAll()
+}

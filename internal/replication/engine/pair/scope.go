@@ -1,0 +1,160 @@
+package pair
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// Selection holds patterns, in which * stands for any characters. No include pattern includes all.
+type Selection = state.Selection
+
+// Scope decides which topics and groups an operation covers.
+type Scope struct {
+	Selection
+	stateTopic string
+	same       bool
+	// earlier are topics of earlier runs, which are covered whatever the patterns say.
+	earlier map[string]*state.Topic
+}
+
+// GivenScope is what the options select. It depends on the mode, so the state must have been read.
+func (p *Pair) GivenScope() Scope {
+	return Scope{Selection: p.Options.Selection, stateTopic: p.Options.StateTopic, same: p.Same()}
+}
+
+// RunsScope is what the options select, or else what the runs have selected. Exclusions alone narrow that.
+func (p *Pair) RunsScope() Scope {
+	s, last := p.GivenScope(), p.State().Claim.Selection
+	if len(s.Topics) == 0 {
+		s.earlier = maps.Clone(p.State().Topics)
+		maps.DeleteFunc(s.earlier, func(name string, _ *state.Topic) bool { return !Selected(nil, s.ExcludeTopics, name) })
+		s.Topics, s.ExcludeTopics = last.Topics, slices.Concat(s.ExcludeTopics, last.ExcludeTopics)
+	}
+	if len(s.Groups) == 0 {
+		s.Groups, s.ExcludeGroups = last.Groups, slices.Concat(s.ExcludeGroups, last.ExcludeGroups)
+	}
+	return s
+}
+
+// SystemPrefix begins the names of topics that brokers and hosted services keep for themselves.
+const SystemPrefix = "__"
+
+// brokerTopics are patterns of the topics that brokers and hosted services are known to keep for themselves.
+var brokerTopics = []string{
+	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata",
+	"__amazon_msk_canary*", "__redpanda.*", DefaultStateTopic,
+}
+
+// system reports whether a topic is covered only if a pattern with SystemPrefix names it. A copy with the same
+// offsets may be a replica, which must have every topic of an application, whatever its name.
+func (s Scope) system(name string) bool {
+	return strings.HasPrefix(name, SystemPrefix) && (!s.same || Selected(brokerTopics, nil, name))
+}
+
+// LeftOut lists, in order, what a copy of a source lacks on purpose, other than the internal topics that every cluster has.
+func (s Scope) LeftOut(source cluster.Metadata, o Options) (items []string) {
+	for name, t := range source.Topics {
+		if !s.Topic(t) && !t.Internal && name != s.stateTopic && name != DefaultStateTopic {
+			items = append(items, "the topic "+name)
+		}
+	}
+	slices.Sort(items)
+	if len(s.Groups) > 0 {
+		items = append(items, "the groups other than "+strings.Join(s.Groups, " and "))
+	}
+	for _, pattern := range s.ExcludeGroups {
+		items = append(items, "the groups that match "+pattern)
+	}
+	if o.SkipACLs {
+		items = append(items, "the ACLs")
+	}
+	if o.SkipQuotas {
+		items = append(items, "the quotas")
+	}
+	return items
+}
+
+// Topic reports whether a topic is covered.
+func (s Scope) Topic(t cluster.Topic) bool {
+	if t.Internal || t.Name == s.stateTopic {
+		return false
+	}
+	if s.earlier[t.Name] != nil {
+		return true
+	}
+	if s.system(t.Name) && !slices.ContainsFunc(s.Topics, func(pattern string) bool {
+		return strings.HasPrefix(pattern, SystemPrefix) && Match(pattern, t.Name)
+	}) {
+		return false
+	}
+	return Selected(s.Topics, s.ExcludeTopics, t.Name)
+}
+
+// Group reports whether a group is covered.
+func (s Scope) Group(name string) bool { return Selected(s.Groups, s.ExcludeGroups, name) }
+
+// Names reports whether the patterns or an earlier run select a name, even that of a system topic.
+func (s Scope) Names(topic string) bool {
+	return Selected(s.Topics, s.ExcludeTopics, topic) || s.earlier[topic] != nil
+}
+
+// Omits reports whether a topic would be covered without a selection, and is not.
+func (s Scope) Omits(t cluster.Topic) bool {
+	return !s.Topic(t) && Scope{stateTopic: s.stateTopic, same: s.same}.Topic(t)
+}
+
+// Literals returns the patterns that name exactly one topic or group.
+func Literals(patterns []string) []string {
+	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return strings.Contains(pattern, "*") })
+}
+
+// Selected reports whether a name matches an include pattern, if there are any, and no exclude pattern.
+func Selected(include, exclude []string, name string) bool {
+	matches := func(pattern string) bool { return Match(pattern, name) }
+	return (len(include) == 0 || slices.ContainsFunc(include, matches)) && !slices.ContainsFunc(exclude, matches)
+}
+
+// Match reports whether a name matches a pattern.
+func Match(pattern, name string) bool {
+	parts := strings.Split(pattern, "*")
+	rest, ok := strings.CutPrefix(name, parts[0])
+	if !ok || len(parts) == 1 {
+		return ok && rest == ""
+	}
+	for _, part := range parts[1 : len(parts)-1] {
+		if _, rest, ok = strings.Cut(rest, part); !ok {
+			return false
+		}
+	}
+	return strings.HasSuffix(rest, parts[len(parts)-1])
+}
+
+// RequireTopics returns an error if a topic pattern of the options selects nothing, so that a typo is no success.
+func (p *Pair) RequireTopics(source cluster.Metadata) error {
+	var names []string
+	for name, t := range source.Topics {
+		if p.GivenScope().Topic(t) {
+			names = append(names, name)
+		}
+	}
+	if patterns := Unmatched(p.Options.Selection.Topics, names); len(patterns) > 0 {
+		return fmt.Errorf("%q matches no topic of the source that can be copied", patterns[0])
+	}
+	return nil
+}
+
+// ErrNoTopics keeps status and verify from approving of nothing.
+var ErrNoTopics = errors.New("no topic of the source is selected; a topic without the permission DESCRIBE is invisible")
+
+// Unmatched returns the patterns that match none of the names.
+func Unmatched(patterns, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return Match(pattern, name) })
+	})
+}

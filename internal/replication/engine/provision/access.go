@@ -1,0 +1,117 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+)
+
+// AddACLs gives the target the ACLs that it lacks, and counts them.
+func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Findings) (added int, _ error) {
+	// Denials first, so that neither an interruption nor a refusal leaves more allowed than on the source.
+	denials := slices.DeleteFunc(slices.Clone(missing), func(a observe.ACL) bool { return !a.Denies() })
+	for _, acls := range [][]observe.ACL{denials, slices.DeleteFunc(missing, observe.ACL.Denies)} {
+		for chunk := range slices.Chunk(acls, aclsPerRequest) {
+			created, err := t.createACLs(ctx, chunk, f)
+			if added += created; cluster.Fatal(ctx, err) {
+				return added, err
+			} else if err != nil {
+				f.Add(assess.Error, assess.ACLSubject, "they cannot be copied: %v", cluster.Needing(err, "ALTER on the cluster"))
+				return added, nil
+			}
+		}
+		if added < len(denials) {
+			f.Add(assess.Error, assess.ACLSubject, "no ALLOW ACL is copied, because a DENY ACL is refused")
+			break
+		}
+	}
+	return added, nil
+}
+
+const aclsPerRequest = 1000
+
+func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Findings) (created int, err error) {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, a := range acls {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: a.Resource, ResourceName: a.Name, ResourcePatternType: a.Pattern,
+			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
+		})
+	}
+	err = t.Pair.Target.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, t.Pair.Target.Client)
+		if err != nil {
+			return err
+		}
+		created = 0
+		for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
+			switch err := cluster.Refusal(r.ErrorCode, r.ErrorMessage); {
+			case cluster.Temporary(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
+				return err
+			case err != nil:
+				f.Add(assess.Error, assess.ACLSubject, "%v is refused: %v; --skip-acls leaves ACLs out", acls[i], err)
+			default:
+				created++
+			}
+		}
+		return nil
+	})
+	return created, err
+}
+
+// LimitsCopy reports whether an entity's quotas may apply to the migration on the target. None applies inside it.
+func (t Target) LimitsCopy(entity kadm.ClientQuotaEntity) bool {
+	clientID, _ := t.Pair.Target.Client.OptValue(kgo.ClientID).(string)
+	own := map[string]string{"user": cmp.Or(t.Pair.Options.TargetUser, "ANONYMOUS"), "client-id": clientID, "ip": "*"}
+	return t.Pair.Options.Replica == nil && !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool {
+		return c.Name != nil && !pair.Match(own[c.Type], *c.Name)
+	})
+}
+
+// AlterQuotas sets or validates quotas, and counts those that the target accepts.
+func (t Target) AlterQuotas(ctx context.Context, alter quotaAlterer, quotas []kadm.AlterClientQuotaEntry, f *assess.Findings) (accepted int, err error) {
+	for _, q := range quotas {
+		switch err := t.alterQuota(ctx, alter, q); {
+		case cluster.Fatal(ctx, err):
+			return accepted, err
+		case err != nil:
+			f.Add(assess.Error, assess.QuotaSubject, "%s of %v is not copied: %v; --skip-quotas leaves quotas out", q.Ops[0].Key, q.Entity, cluster.Needing(err, "ALTER_CONFIGS on the cluster"))
+		default:
+			accepted++
+		}
+	}
+	return accepted, nil
+}
+
+// BatchLimit returns a size of batches, up to the largest, that every consumer's quota admits. Kafka never delivers a batch
+// above ten seconds' worth. It also reports the target's quotas that may slow the copy down.
+func (t Target) BatchLimit(ctx context.Context, largest int, f *assess.Findings) (int, error) {
+	const seconds, producersDefault = 5, 16 << 10
+	limit := float64(largest)
+	for _, c := range []*cluster.Cluster{t.Pair.Source, t.Pair.Target} {
+		quotas, err := observe.DescribeQuotas(ctx, c)
+		if cluster.Fatal(ctx, err) {
+			return 0, err
+		}
+		for _, q := range quotas {
+			if q.Name == "consumer_byte_rate" {
+				limit = min(limit, seconds*q.Value)
+			}
+			if q.Name == "producer_byte_rate" && c == t.Pair.Target && t.LimitsCopy(q.Entity) {
+				f.Add(assess.Warning, assess.QuotaSubject, "the target's %s of %v may throttle the copy", q.Name, q.Entity)
+			}
+		}
+	}
+	return int(max(limit, producersDefault)), nil
+}

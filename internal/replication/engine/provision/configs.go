@@ -1,0 +1,103 @@
+package provision
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// MaxMessageBytes is the config that limits the size of a batch.
+const MaxMessageBytes = "max.message.bytes"
+
+const (
+	cleanupPolicy   = "cleanup.policy"
+	timestampBefore = "message.timestamp.before.max.ms"
+	timestampAfter  = "message.timestamp.after.max.ms"
+)
+
+// held are the configs of a topic until it is finished. With them the target takes every record
+// that the source has ever taken, and neither changes nor removes any.
+var held = cluster.Configs{
+	cleanupPolicy:            "delete",
+	"retention.ms":           "-1",
+	"retention.bytes":        "-1",
+	"message.timestamp.type": "CreateTime",
+	timestampBefore:          strconv.FormatInt(math.MaxInt64, 10),
+	timestampAfter:           strconv.FormatInt(math.MaxInt64, 10),
+	MaxMessageBytes:          strconv.Itoa(128 << 20),
+}
+
+// TopicConfigs is how the target gets a source topic's configs.
+type TopicConfigs struct {
+	// Final are the target's overrides after finish, and Copying those before.
+	Final, Copying cluster.Configs
+}
+
+// ConfigsFor chooses the overrides that make a target topic behave as the source's does: the source's
+// own overrides, and its defaults where the target's differ. The source's configs must be known.
+func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Findings) (TopicConfigs, error) {
+	c, source := TopicConfigs{Final: cluster.Configs{}}, t.Configs.Value
+	for name, value := range source.Configs.WithImplied() {
+		byDefault, known := p.Defaults[name]
+		_, overridden := source.Overrides[name]
+		if differs := known && byDefault != value || len(p.Defaults) == 0 && held[name] != ""; cluster.LocalConfig(name) || !overridden && !differs {
+			continue
+		}
+		switch why, err := p.refuses(ctx, name, value); {
+		case err != nil:
+			return c, err
+		case why != nil:
+			f.Add(assess.Warning, t.Name, "%s=%s is not copied: %v", name, value, why)
+		default:
+			c.Final[name] = value
+		}
+	}
+	if c.Copying = maps.Clone(c.Final); t.Mirror != "" {
+		// Retention and limits do not apply to a mirror. The target refuses this config, and so all of them, after the promotion.
+		c.Copying[mirror.SourceConfig] = t.Mirror
+		return c, nil
+	}
+	for name, value := range held {
+		switch why, err := p.refuses(ctx, name, value); {
+		case err != nil:
+			return c, err
+		case why == nil:
+			c.Copying[name] = value
+		case name != MaxMessageBytes && p.Defaults[name] != "":
+			c.Copying[name] = value // essential, so the topic is refused
+		}
+	}
+	return c, nil
+}
+
+// SetConfigs gives a target topic the wanted overrides, and removes all others.
+func (t Target) SetConfigs(ctx context.Context, topic string, wanted cluster.Configs) error {
+	present, err := t.Pair.Target.DescribeTopic(ctx, topic)
+	if err != nil {
+		return err
+	}
+	var changes []kadm.AlterConfig
+	for name := range present.Overrides {
+		if _, set := wanted[name]; !set && !cluster.LocalConfig(name) {
+			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
+		}
+	}
+	return t.AlterTopic(ctx, topic, append(changes, Setting(wanted)...))
+}
+
+// Setting returns the changes that set some configs.
+func Setting(configs cluster.Configs) (changes []kadm.AlterConfig) {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: new(configs[name])})
+	}
+	return changes
+}

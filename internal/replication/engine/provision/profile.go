@@ -1,0 +1,128 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// Profile is what the target is and accepts. What the target does not tell has a default.
+type Profile struct {
+	Brokers int
+	// Gateway says that it is not Kafka, and Iggy that it stores records there.
+	Gateway, Iggy bool
+	// RequestLimit is the size of its largest request.
+	RequestLimit int
+	// FreeBytes are those of the first broker, or 0 if that is unknown.
+	FreeBytes int64
+	// Defaults are the configs of a new topic, or empty if they are unknown.
+	Defaults cluster.Configs
+
+	target      *cluster.Cluster
+	probe       string // a name for topics that are validated and never created
+	replication int16
+	refusals    map[[2]string]error // by name and value; nil if accepted
+}
+
+// Profile returns an error if the target cannot keep offsets that it must keep.
+func (t Target) Profile(ctx context.Context, target cluster.Metadata) (*Profile, error) {
+	o := t.Pair.Options
+	p := &Profile{
+		Brokers: len(target.Brokers), RequestLimit: 100 << 20, Defaults: cluster.Configs{},
+		target: t.Pair.Target, probe: o.StateTopic + "-probe", replication: o.ReplicationFactor, refusals: map[[2]string]error{},
+	}
+	for _, ask := range []func(context.Context, int32) error{p.readBroker, p.readStorage, p.readDefaults} {
+		err := p.target.RetryBrokers(ctx, target.Brokers, func(ids []int32) error { return ask(ctx, ids[0]) })
+		if cluster.Fatal(ctx, err) {
+			return nil, err
+		}
+	}
+	if !t.Pair.Same() {
+		return p, nil
+	}
+	why, err := p.refuses(ctx, mirror.SourceConfig, "probe")
+	if why != nil {
+		return nil, fmt.Errorf("--offsets same needs a gateway whose release and backend support mirror topics, but the target responds: %w", why)
+	}
+	return p, err
+}
+
+func (p *Profile) readBroker(ctx context.Context, broker int32) error {
+	described, err := p.target.Admin.DescribeBrokerConfigs(ctx, broker)
+	if err != nil || len(described) == 0 {
+		return err
+	}
+	values := cluster.Configs{}
+	for _, c := range described[0].Configs {
+		values[c.Key] = c.MaybeValue()
+	}
+	if limit, err := strconv.Atoi(values["socket.request.max.bytes"]); err == nil && limit > 0 {
+		p.RequestLimit = limit
+		p.Gateway = values.OfGateway()
+	}
+	return nil
+}
+
+func (p *Profile) readStorage(ctx context.Context, broker int32) error {
+	dirs, err := p.target.Admin.DescribeBrokerLogDirs(ctx, broker, kadm.TopicsSet{p.probe: {0: {}}})
+	for name, dir := range dirs {
+		p.Iggy, p.FreeBytes = p.Iggy || cluster.OnIggy(name), p.FreeBytes+max(0, dir.UsableBytes)
+	}
+	return err
+}
+
+// ReadDefaults reads the Defaults again. Its error is fatal.
+func (p *Profile) ReadDefaults(ctx context.Context) error {
+	if err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) }); cluster.Fatal(ctx, err) {
+		return err
+	}
+	return nil
+}
+
+func (p *Profile) readDefaults(ctx context.Context, _ int32) error {
+	created, err := p.Validate(ctx, p.probe, 1, nil)
+	for name, c := range created.Configs {
+		p.Defaults[name] = c.MaybeValue()
+	}
+	return err
+}
+
+// Validate asks whether a topic could be created.
+func (p *Profile) Validate(ctx context.Context, name string, partitions int, c cluster.Configs) (kadm.CreateTopicResponse, error) {
+	created, err := p.target.Admin.ValidateCreateTopics(ctx, int32(partitions&math.MaxInt32), p.replication, c.Pointers(), name)
+	if err != nil {
+		return kadm.CreateTopicResponse{}, err
+	}
+	return created[name], cluster.UnlessFull(cluster.Explained(created[name].Err, created[name].ErrMessage))
+}
+
+// refuses returns why the target does not take a config, or nil.
+func (p *Profile) refuses(ctx context.Context, name, value string) (why, err error) {
+	if replicas, _ := strconv.Atoi(value); name == "min.insync.replicas" && !p.Gateway && replicas > p.Brokers {
+		return errors.New("the target has fewer brokers"), nil
+	}
+	key := [2]string{name, value}
+	if why, known := p.refusals[key]; known {
+		return why, nil
+	}
+	err = p.target.Retry(ctx, func() error {
+		_, why = p.Validate(ctx, p.probe, 1, cluster.Configs{name: value})
+		return why
+	})
+	if cluster.Fatal(ctx, err) {
+		return nil, err
+	}
+	if !errors.Is(why, kerr.InvalidConfig) && !errors.Is(why, kerr.PolicyViolation) || len(p.Defaults) == 0 && !errors.Is(why, kerr.InvalidConfig) {
+		why = nil // not about the config
+	}
+	p.refusals[key] = why
+	return why, nil
+}

@@ -1,0 +1,120 @@
+// Package provision gives the target topics, configs, ACLs, quotas and users like the source's.
+//
+// These invariants hold:
+//
+//  1. Every change retries, and succeeds if it was already made.
+//  2. A change of a mirror names its source, so that the target refuses it after a promotion.
+//  3. A topic accepts what its source accepts. It gets the source's overrides, and the source's
+//     defaults where the target's differ, even those that the source has no config for.
+//  4. Only [Target.Apply] removes anything, and the target never allows what both it and the source denied.
+package provision
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
+)
+
+// Target changes the target of a pair.
+type Target struct{ Pair *pair.Pair }
+
+// CreateTopic reports whether it is certain that the topic has the given partitions and configs.
+func (t Target) CreateTopic(ctx context.Context, name string, partitions int, c cluster.Configs) (created bool, err error) {
+	err = t.Pair.Target.Retry(ctx, func() error {
+		responses, err := t.Pair.Target.Admin.CreateTopics(ctx, int32(partitions&math.MaxInt32), t.Pair.Options.ReplicationFactor, c.Pointers(), name)
+		if err != nil || errors.Is(responses[name].Err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		created = responses[name].Err == nil
+		return cluster.UnlessFull(cluster.Explained(responses[name].Err, responses[name].ErrMessage))
+	})
+	return created, err
+}
+
+// GrowTopic adds partitions. Unless source is empty, the topic must still be a mirror of it.
+func (t Target) GrowTopic(ctx context.Context, name, source string, partitions int) error {
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(partitions & math.MaxInt32)}}
+	mirror.Mark(&req.Topics[0].UnknownTags, source)
+	return t.Pair.Target.RetryTopic(ctx, name, func() error {
+		grown, err := req.RequestWith(ctx, t.Pair.Target.Client)
+		if err != nil || len(grown.Topics) == 0 {
+			return cmp.Or(err, error(kerr.UnknownServerError))
+		}
+		if grown.Topics[0].ErrorCode == kerr.InvalidPartitions.Code {
+			if target, err := t.Pair.Target.Metadata(ctx); err != nil || len(target.Topics[name].Leaders) >= partitions {
+				return err
+			}
+		}
+		return cluster.UnlessFull(cluster.Refusal(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage))
+	})
+}
+
+// AlterTopic changes a topic's configs.
+func (t Target) AlterTopic(ctx context.Context, name string, changes []kadm.AlterConfig) error {
+	return t.Pair.Target.RetryTopic(ctx, name, func() error {
+		responses, err := t.Pair.Target.Admin.AlterTopicConfigs(ctx, changes, name)
+		if err != nil {
+			return err
+		}
+		altered, err := responses.On(name, nil)
+		if err != nil {
+			return err
+		}
+		return cluster.Explained(altered.Err, altered.ErrMessage)
+	})
+}
+
+// AwaitTopics returns the target's metadata once it shows topics with at least the given partitions.
+func (t Target) AwaitTopics(ctx context.Context, partitions map[string]int) (target cluster.Metadata, err error) {
+	err = t.Pair.Target.Retry(ctx, func() error {
+		if target, err = t.Pair.Target.Metadata(ctx); err != nil {
+			return err
+		}
+		for name, n := range partitions {
+			if len(target.Topics[name].Leaders) < n {
+				return fmt.Errorf("the new partitions of %s do not appear: %w", name, cluster.ErrAgain)
+			}
+		}
+		return nil
+	})
+	return target, err
+}
+
+// StateConfigs returns the configs of the state topic.
+func (t Target) StateConfigs() cluster.Configs {
+	c := cluster.Configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	if t.Pair.Same() {
+		// A snapshot is one record, and the space before it is freed in whole segments.
+		c[MaxMessageBytes], c["segment.bytes"] = held[MaxMessageBytes], strconv.Itoa(128<<20)
+		c["flush.messages"] = "1" // promote needs the state after a power failure of both sides
+	}
+	return c
+}
+
+// CreateState creates the state topic if it is missing, and reads it.
+func (t Target) CreateState(ctx context.Context) error {
+	if t.Pair.Log != nil {
+		return nil
+	}
+	name := t.Pair.Options.StateTopic
+	if _, err := t.CreateTopic(ctx, name, 1, t.StateConfigs()); err != nil {
+		return fmt.Errorf("creating the state topic %s: %w", name, err)
+	}
+	target, err := t.AwaitTopics(ctx, map[string]int{name: 1})
+	if err != nil {
+		return err
+	}
+	return t.Pair.ReadState(ctx, target)
+}

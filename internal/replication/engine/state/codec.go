@@ -1,0 +1,143 @@
+package state
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/storage/format"
+)
+
+// A record of the state topic has the key recordKey. Its value is the format's version (one byte),
+// the generation of the run that wrote it, and entries: each a kind (one byte) and its fields.
+// Integers and lengths are zigzag varints. A record has the lowest version that has all its entries.
+const recordKey = "kafka-gateway migrate"
+
+var errMalformed = errors.New("malformed entry")
+
+// encode returns a record's value with as many entries as fill about limit bytes, and the other entries.
+func encode(generation int64, entries []Entry, limit int) (value []byte, rest []Entry) {
+	c := codec{data: []byte{1}}
+	c.int(&generation)
+	for len(entries) > 0 && len(c.data) < limit {
+		c.data[0] = max(c.data[0], versionOf(entries[0]))
+		c.data = append(c.data, entries[0].kind())
+		entries[0].fields(&c)
+		entries = entries[1:]
+	}
+	return c.data, entries
+}
+
+func decode(value []byte) (generation int64, entries []Entry, err error) {
+	if err := format.MigrationState.Check(value); err != nil {
+		return 0, nil, err
+	}
+	if len(value) == 0 || value[0] == 0 {
+		return 0, nil, errMalformed
+	}
+	c := codec{data: value[1:], decoding: true}
+	c.int(&generation)
+	for len(c.data) > 0 && !c.malformed {
+		e := newEntry(c.take(1)[0])
+		if e == nil {
+			return 0, nil, errMalformed
+		}
+		e.fields(&c)
+		entries = append(entries, e)
+	}
+	if c.malformed {
+		return 0, nil, errMalformed
+	}
+	return generation, entries, nil
+}
+
+// generationOf returns the generation of a record's value, or 0.
+func generationOf(value []byte) int64 {
+	generation, _ := binary.Varint(value[min(1, len(value)):])
+	return generation
+}
+
+// codec appends fields to data, or takes them from it.
+type codec struct {
+	data      []byte
+	decoding  bool
+	malformed bool
+}
+
+func (c *codec) require(ok bool) { c.malformed = c.malformed || !ok }
+
+func (c *codec) take(n int64) (taken []byte) {
+	if n < 0 || n > int64(len(c.data)) {
+		c.malformed = true
+		return nil
+	}
+	taken, c.data = c.data[:n], c.data[n:]
+	return taken
+}
+
+// int handles an integer that is not negative.
+func (c *codec) int(v *int64) {
+	if !c.decoding {
+		c.data = binary.AppendVarint(c.data, *v)
+		return
+	}
+	var n int
+	*v, n = binary.Varint(c.data)
+	c.require(n > 0 && *v >= 0)
+	c.take(int64(n))
+}
+
+func (c *codec) bytes(v []byte) {
+	if c.decoding {
+		copy(v, c.take(int64(len(v))))
+	} else {
+		c.data = append(c.data, v...)
+	}
+}
+
+func (c *codec) fixed(v *uint64) {
+	b := binary.BigEndian.AppendUint64(nil, *v)
+	if c.bytes(b); c.decoding {
+		*v = binary.BigEndian.Uint64(b)
+	}
+}
+
+func (c *codec) bool(v *bool) {
+	var n int64
+	if *v {
+		n = 1
+	}
+	if c.int(&n); c.decoding {
+		*v = n != 0
+	}
+}
+
+func (c *codec) string(v *string) {
+	n := int64(len(*v))
+	if c.int(&n); c.decoding {
+		*v = string(c.take(n))
+	} else {
+		c.data = append(c.data, *v...)
+	}
+}
+
+func (c *codec) partition(p *cluster.Partition) {
+	c.string(&p.Topic)
+	index := int64(p.Index)
+	c.int(&index)
+	if c.require(index <= math.MaxInt32); c.decoding {
+		p.Index = int32(index & math.MaxInt32)
+	}
+}
+
+func list[T any](c *codec, items *[]T, item func(*T)) {
+	n := int64(len(*items))
+	c.int(&n)
+	for i := int64(0); i < n && !(c.decoding && c.malformed); i++ {
+		if c.decoding {
+			*items = append(*items, *new(T))
+		}
+		item(&(*items)[i])
+	}
+}

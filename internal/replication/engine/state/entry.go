@@ -1,0 +1,321 @@
+package state
+
+import (
+	"math/bits"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// Entry is one change of the state.
+type Entry interface {
+	kind() byte
+	// fields passes each stored field to the codec, in order.
+	fields(*codec)
+	apply(*State, position) error
+}
+
+// newEntry returns an empty entry of a kind, or nil. The numbers are stored.
+func newEntry(kind byte) Entry {
+	for _, e := range []Entry{
+		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{},
+		&Claim{Same: true}, &Trimmed{}, &Reached{}, &Seen{}, &Complete{}, &Source{}, &snapshot{}, &Groups{}, &Forget{},
+	} {
+		if e.kind() == kind {
+			return e
+		}
+	}
+	return nil
+}
+
+// versionOf returns the format version that introduced an entry.
+func versionOf(e Entry) byte {
+	switch problem := new(Problem).kind(); {
+	case e.kind() < problem:
+		return 1
+	case e.kind() == problem:
+		return 2
+	}
+	return 3
+}
+
+// Selection holds the patterns that choose topics and groups.
+type Selection struct{ Topics, ExcludeTopics, Groups, ExcludeGroups []string }
+
+// Claim begins a run. It is alone in its record.
+type Claim struct {
+	// Source is the source's cluster ID.
+	Source string
+	// Host is where the run was started.
+	Host      string
+	Selection Selection
+	// Finishing says that the run is that of finish or promote.
+	Finishing bool
+	// Same says that the migration keeps the source's offsets. Such a claim is of another kind, which
+	// earlier releases refuse.
+	Same bool
+}
+
+func (e *Claim) kind() byte {
+	if e.Same {
+		return 13
+	}
+	return 1
+}
+
+func (e *Claim) fields(c *codec) {
+	c.string(&e.Source)
+	c.string(&e.Host)
+	s := &e.Selection
+	for _, patterns := range []*[]string{&s.Topics, &s.ExcludeTopics, &s.Groups, &s.ExcludeGroups} {
+		list(c, patterns, c.string)
+	}
+	c.bool(&e.Finishing)
+}
+
+// Adopt pairs a source topic with an empty target topic, and forgets any earlier copy of it.
+type Adopt struct {
+	Topic          string
+	Source, Target cluster.TopicID
+}
+
+func (*Adopt) kind() byte { return 2 }
+func (e *Adopt) fields(c *codec) {
+	c.string(&e.Topic)
+	c.bytes(e.Source[:])
+	c.bytes(e.Target[:])
+}
+
+// Begin starts a partition at the source's log start offset and the target's log end offset.
+type Begin struct {
+	Partition cluster.Partition
+	Next, End int64
+	// Producer is the producer ID with which all runs write to the partition.
+	Producer int64
+	// Time is in Unix milliseconds.
+	Time int64
+}
+
+func (*Begin) kind() byte { return 3 }
+func (e *Begin) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.int(&e.Next)
+	c.int(&e.End)
+	c.int(&e.Producer)
+	c.int(&e.Time)
+}
+
+// Intent announces the partition's next batch before it is sent.
+type Intent struct {
+	Partition cluster.Partition
+	Batch     Batch
+}
+
+func (*Intent) kind() byte { return 4 }
+func (e *Intent) fields(c *codec) {
+	c.partition(&e.Partition)
+	e.Batch.fields(c)
+}
+
+// Copied says that the target has stored an announced batch. It repeats the batch, so that
+// offsets can be translated from these entries alone.
+type Copied struct {
+	Partition cluster.Partition
+	Batch     Batch
+	Base      int64 // the first record's offset on the target
+}
+
+func (*Copied) kind() byte { return 5 }
+func (e *Copied) fields(c *codec) {
+	c.partition(&e.Partition)
+	e.Batch.fields(c)
+	c.int(&e.Base)
+}
+
+// Skip says that the source has no committed record between the partition's position and Next.
+type Skip struct {
+	Partition cluster.Partition
+	Next      int64
+	// Deleted says that Next is the log start offset: there may have been records.
+	Deleted bool
+}
+
+func (*Skip) kind() byte { return 6 }
+func (e *Skip) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.int(&e.Next)
+	c.bool(&e.Deleted)
+}
+
+// Finish says whether a topic may have the source's retention, compaction and timestamp configs.
+type Finish struct {
+	Topic    string
+	Finished bool
+	// Applied says that it has them.
+	Applied bool
+}
+
+func (*Finish) kind() byte { return 7 }
+func (e *Finish) fields(c *codec) {
+	c.string(&e.Topic)
+	c.bool(&e.Finished)
+	c.bool(&e.Applied)
+}
+
+// Commit is written before a group's offset is committed on the target, and again with Done after.
+type Commit struct {
+	Partition cluster.Partition
+	Group     string
+	Offset    int64 // on the target
+	Done      bool
+}
+
+func (*Commit) kind() byte { return 8 }
+func (e *Commit) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.string(&e.Group)
+	c.int(&e.Offset)
+	c.bool(&e.Done)
+}
+
+// Stop ends the copy of a partition for good, for a reason that later runs may be unable to see.
+type Stop struct {
+	Partition cluster.Partition
+	Reason    string
+}
+
+func (*Stop) kind() byte { return 9 }
+func (e *Stop) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.string(&e.Reason)
+}
+
+// CaughtUp says that the copy of a compacted partition had missed no tombstone at a time. With the
+// time 0, it says that this is unknown until the keys of both sides are compared. Either replaces a Stale.
+type CaughtUp struct {
+	Partition cluster.Partition
+	Time      int64 // in Unix milliseconds
+}
+
+func (*CaughtUp) kind() byte { return 10 }
+func (e *CaughtUp) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.int(&e.Time)
+}
+
+// Stale says that the keys of a compacted partition differ, because the source removed a tombstone
+// before it was copied. Release 0.5.0 and earlier also stored it on a suspicion.
+type Stale struct{ Partition cluster.Partition }
+
+func (*Stale) kind() byte        { return 11 }
+func (e *Stale) fields(c *codec) { c.partition(&e.Partition) }
+
+// Problem is what keeps a run from copying something. It is for status and promote: no run depends on it.
+type Problem struct {
+	// Subject is a topic, a partition, a group or a kind of object.
+	Subject string
+	// Message is empty once the problem has gone.
+	Message string
+	// Temporary says that the run has not given up.
+	Temporary bool
+}
+
+func (*Problem) kind() byte { return 12 }
+func (e *Problem) fields(c *codec) {
+	c.string(&e.Subject)
+	c.string(&e.Message)
+	c.bool(&e.Temporary)
+}
+
+// Run is consecutive source offsets.
+type Run struct{ Offset, Count int64 }
+
+// Batch identifies the records of one batch for the target.
+type Batch struct {
+	// Runs are the records' source offsets, ascending.
+	Runs []Run
+	// Next is the source offset at which to go on.
+	Next int64
+	Hash Hash
+	// Times covers the timestamps.
+	Times Hash
+	// Last is the Fingerprint of the last record.
+	Last Hash
+}
+
+// Add appends a record.
+func (b *Batch) Add(r *cluster.Record) {
+	if n := len(b.Runs); n > 0 && b.Runs[n-1].Offset+b.Runs[n-1].Count == r.Offset {
+		b.Runs[n-1].Count++
+	} else {
+		b.Runs = append(b.Runs, Run{r.Offset, 1})
+	}
+	content := contentOf(r)
+	b.Next, b.Hash, b.Times, b.Last = r.Offset+1, b.Hash.mix(uint64(content)), b.Times.WithTime(r), content.WithTime(r)
+}
+
+// Count returns the number of records.
+func (b *Batch) Count() (n int64) {
+	for _, r := range b.Runs {
+		n += r.Count
+	}
+	return n
+}
+
+func (b *Batch) fields(c *codec) {
+	var end int64 // offsets are stored as distances, which are short
+	after := func(offset *int64) {
+		gap := *offset - end
+		c.int(&gap)
+		if c.decoding {
+			*offset = end + gap
+		}
+		c.require(*offset >= end)
+	}
+	list(c, &b.Runs, func(r *Run) {
+		after(&r.Offset)
+		c.int(&r.Count)
+		end = r.Offset + r.Count
+		c.require(r.Count > 0 && end > r.Offset)
+	})
+	c.require(len(b.Runs) > 0)
+	after(&b.Next)
+	c.fixed((*uint64)(&b.Hash))
+	c.fixed((*uint64)(&b.Times))
+	c.fixed((*uint64)(&b.Last))
+}
+
+// Hash covers the keys, values and headers of a sequence of records. It leaves out timestamps,
+// because Iggy replaces a missing one.
+type Hash uint64
+
+// With returns the hash of the sequence with one more record.
+func (h Hash) With(r *cluster.Record) Hash { return h.mix(uint64(contentOf(r))) }
+
+// WithTime returns the hash with a record's timestamp added.
+func (h Hash) WithTime(r *cluster.Record) Hash {
+	return h.mix(uint64(r.Timestamp)) // #nosec G115 -- only the bits matter
+}
+
+// Fingerprint covers one record with its timestamp.
+func Fingerprint(r *cluster.Record) Hash { return contentOf(r).WithTime(r) }
+
+func contentOf(r *cluster.Record) (h Hash) {
+	h = h.with(r.Key).with(r.Value)
+	for headers := r.Headers; headers.Next(); {
+		h = h.with(headers.Name).with(headers.Value)
+	}
+	return h.mix(1)
+}
+
+func (h Hash) with(field []byte) Hash {
+	if field == nil {
+		return h.mix(2)
+	}
+	return h.mix(xxh3.Hash(field))
+}
+
+func (h Hash) mix(v uint64) Hash {
+	return Hash((bits.RotateLeft64(uint64(h), 27) ^ v) * 0x9e3779b97f4a7c15)
+}

@@ -1,0 +1,222 @@
+package state
+
+import (
+	"math"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// This file has the entries of a migration with the same offsets. The end of a mirror's log is its
+// progress, so no entry is about a batch.
+
+// Reach sets the progress of a mirror to its bounds on the target. That is not stored.
+func (p *Partition) Reach(start, end int64) {
+	p.Next, p.End, p.TargetStart = end, end, start
+	p.Records = max(0, end-max(start, p.SourceStart))
+}
+
+// FirstRecord returns an offset below which a mirror is known to have no records.
+func (p *Partition) FirstRecord() int64 {
+	if p.Deleted > 0 {
+		return 0
+	}
+	return p.SourceStart
+}
+
+// Knew reports whether a group's offset on the source was known at the promotion.
+func (p *Partition) Knew(group string, offset int64) bool {
+	c := p.commits[group]
+	return c != nil && (c.done == offset || c.seen == offset)
+}
+
+// Trimmed says that the source has no records below an offset, which the copy had not reached.
+type Trimmed struct {
+	Partition cluster.Partition
+	Start     int64
+	// Deleted is the partition's total of offsets that the source deleted before they were copied.
+	Deleted int64
+}
+
+func (*Trimmed) kind() byte { return 14 }
+func (e *Trimmed) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.int(&e.Start)
+	c.int(&e.Deleted)
+}
+
+func (e *Trimmed) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.SourceStart, p.Deleted = e.Start, e.Deleted })
+}
+
+// Reached says that a mirror's copied records have reached an offset. Before a Complete, it is the
+// offset that the time is about, and a mirror that ends below it has lost records. Before a Finish,
+// it is where the copied records end for good.
+type Reached struct {
+	Partition cluster.Partition
+	End       int64
+}
+
+func (*Reached) kind() byte { return 15 }
+func (e *Reached) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.int(&e.End)
+}
+
+func (e *Reached) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Reached = e.End })
+}
+
+// Seen is a group's last offset on the source, which was not copied because the group had switched.
+type Seen struct {
+	Partition cluster.Partition
+	Group     string
+	Offset    int64
+}
+
+func (*Seen) kind() byte { return 16 }
+func (e *Seen) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.string(&e.Group)
+	c.int(&e.Offset)
+}
+
+func (e *Seen) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.commitsOf(e.Group).seen = e.Offset })
+}
+
+// Complete says that a mirror has everything that its source had at a time.
+type Complete struct {
+	Topic string
+	Time  int64 // in Unix milliseconds
+}
+
+func (*Complete) kind() byte { return 17 }
+func (e *Complete) fields(c *codec) {
+	c.string(&e.Topic)
+	c.int(&e.Time)
+}
+
+func (e *Complete) apply(s *State, _ position) error {
+	return s.updateTopic(e.Topic, func(t *Topic) { t.Complete = e.Time })
+}
+
+// Groups says how recent the commits for a mirror are.
+type Groups struct {
+	Topic string
+	// Time is when the source had the commits that were copied, in Unix milliseconds, or 0.
+	Time int64
+	// LeftAlone are the source's groups whose commits are not copied, because they are active on the target.
+	LeftAlone []string
+}
+
+func (*Groups) kind() byte { return 20 }
+func (e *Groups) fields(c *codec) {
+	c.string(&e.Topic)
+	c.int(&e.Time)
+	list(c, &e.LeftAlone, c.string)
+}
+
+func (e *Groups) apply(s *State, _ position) error {
+	return s.updateTopic(e.Topic, func(t *Topic) { t.Groups = *e })
+}
+
+// Forget drops what is known of a group's commits in a partition.
+type Forget struct {
+	Partition cluster.Partition
+	Group     string
+}
+
+func (*Forget) kind() byte { return 21 }
+func (e *Forget) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.string(&e.Group)
+}
+
+func (e *Forget) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { delete(p.commits, e.Group) })
+}
+
+// Withdraw returns the entries that announce the deletion of a group's copied offset. The target is then no longer
+// expected to have one, but if the deletion fails or is lost, what the target has still counts as a copy.
+func (p *Partition) Withdraw(name cluster.Partition, group string, offset int64) []Entry {
+	entries := []Entry{&Forget{name, group}}
+	if c := p.commits[group]; c != nil {
+		for _, earlier := range c.unknown {
+			entries = append(entries, &Commit{name, group, earlier, false})
+		}
+	}
+	return append(entries, &Commit{name, group, offset, false})
+}
+
+// GroupNames returns the groups that the migration has given an offset, or has tried to.
+func (s *State) GroupNames() map[string]bool {
+	names := map[string]bool{}
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			for group := range p.commits {
+				names[group] = true
+			}
+		}
+	}
+	return names
+}
+
+// Remembered returns the groups that have commits in unfinished topics, each with the entries that forget those.
+func (s *State) Remembered() map[string][]Entry {
+	groups := map[string][]Entry{}
+	for name, t := range s.Topics {
+		for index, p := range t.Partitions {
+			for group := range p.commits {
+				if !t.Finished {
+					groups[group] = append(groups[group], &Forget{cluster.Partition{Topic: name, Index: index}, group})
+				}
+			}
+		}
+	}
+	return groups
+}
+
+// Source is what a promotion must know of a source that it cannot reach.
+type Source struct {
+	// Quotas are those that the target lacks.
+	Quotas []Quota
+	// DeletedTopics and DeletedACLs are on the target, and not on the source.
+	DeletedTopics, DeletedACLs []string
+}
+
+// Quota is one value of a quota entity.
+type Quota struct {
+	Entity []QuotaName
+	Key    string
+	Value  float64
+}
+
+// QuotaName is a part of a quota entity.
+type QuotaName struct {
+	Type, Name string
+	Default    bool
+}
+
+func (*Source) kind() byte { return 18 }
+func (e *Source) fields(c *codec) {
+	list(c, &e.Quotas, func(q *Quota) {
+		list(c, &q.Entity, func(n *QuotaName) {
+			c.string(&n.Type)
+			c.string(&n.Name)
+			c.bool(&n.Default)
+		})
+		c.string(&q.Key)
+		bits := math.Float64bits(q.Value)
+		if c.fixed(&bits); c.decoding {
+			q.Value = math.Float64frombits(bits)
+			c.require(!math.IsNaN(q.Value))
+		}
+	})
+	list(c, &e.DeletedTopics, c.string)
+	list(c, &e.DeletedACLs, c.string)
+}
+
+func (e *Source) apply(s *State, _ position) error {
+	s.Source = *e
+	return nil
+}

@@ -1,0 +1,96 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// snapshot begins a record whose other entries add up to the whole state, so that the records
+// before it can be deleted. Only a reader that has missed those applies it. A migration with
+// translated offsets has none, because its offset map is in the earlier records.
+type snapshot struct {
+	claim     Claim
+	claimedAt int64
+}
+
+func (*snapshot) kind() byte { return 19 }
+func (e *snapshot) fields(c *codec) {
+	e.claim.Same = true
+	e.claim.fields(c)
+	c.int(&e.claimedAt)
+}
+
+func (e *snapshot) apply(s *State, at position) error {
+	*s = State{Claim: e.claim, claimed: position{e.claimedAt, at.generation}}
+	return nil
+}
+
+// entries returns the content of a snapshot's record.
+func (s *State) entries() []Entry {
+	all := []Entry{&snapshot{s.Claim, s.claimed.offset}, &s.Source}
+	for name, t := range s.Topics {
+		all = append(all, &Adopt{name, t.Source, t.Target}, &Complete{name, t.Complete})
+		if t.Groups.Topic != "" {
+			all = append(all, &t.Groups)
+		}
+		for index, p := range t.Partitions {
+			all = append(all, p.entries(cluster.Partition{Topic: name, Index: index})...)
+		}
+		all = append(append(all, &Finish{name, t.Finished, t.Applied}), noteEntries(name, t.Notes)...)
+	}
+	for _, p := range s.Problems {
+		all = append(all, &p)
+	}
+	return slices.Concat(all, Own(slices.Collect(maps.Keys(s.Owned)), true), noteEntries("", s.Notes))
+}
+
+func (p *Partition) entries(name cluster.Partition) []Entry {
+	all := []Entry{&Begin{Partition: name, Time: p.CaughtUp}, &Trimmed{name, p.SourceStart, p.Deleted}, &Reached{name, p.Reached}, &Stop{name, p.Stopped}}
+	if p.Stale {
+		all = append(all, &Stale{name})
+	}
+	for group, c := range p.commits {
+		if c.highest > c.done {
+			all = append(all, &Commit{name, group, c.highest, true})
+		}
+		if c.done >= 0 {
+			all = append(all, &Commit{name, group, c.done, true})
+		}
+		for _, offset := range c.unknown {
+			all = append(all, &Commit{name, group, offset, false})
+		}
+		if c.seen >= 0 {
+			all = append(all, &Seen{name, group, c.seen})
+		}
+	}
+	return all
+}
+
+// minGrowth is the least number of bytes between two snapshots.
+const minGrowth = 1 << 20
+
+// Shorten keeps the state topic of a migration with the same offsets at a small multiple of the
+// state's size. It deletes the records before the previous snapshot, not before the new one, so
+// that it does not overtake a reader.
+func (l *Log) Shorten(ctx context.Context) error {
+	previous := l.State.lastSnapshot
+	if !l.State.Claim.Same || l.State.growth < max(minGrowth, 4*previous.size) {
+		return nil
+	}
+	if err := l.append(ctx, l.State.entries(), math.MaxInt); err != nil || previous.offset == 0 {
+		return err
+	}
+	var before kadm.Offsets
+	before.AddOffset(l.ref.Topic, 0, previous.offset, -1)
+	return l.target.Retry(ctx, func() error {
+		deleted, err := l.target.Admin.DeleteRecords(ctx, before)
+		return cmp.Or(err, deleted.Error())
+	})
+}

@@ -1,0 +1,337 @@
+// Package state is the state of a migration, and the topic on the target that stores it.
+//
+// The topic has one partition and is never compacted. The [State] is what its entries add up to,
+// so any machine can rebuild it. These invariants hold:
+//
+//  1. One run writes at a time. A run begins with a [Claim] of the next generation. Records of
+//     an earlier generation that follow the claim are void, and their writer stops when it
+//     finds the claim before its own record.
+//  2. A batch is sent only after its [Intent] is stored and not void. So whatever an earlier run
+//     may still write to a partition is among the partition's pending batches.
+//  3. All runs write to a partition with one producer ID, and a batch's sequence number is the
+//     number of records copied before it. All pending batches thus have the same sequence number,
+//     and the target stores at most one of them, however late it arrives.
+//  4. Every committed source record below a partition's Next is on the target below its End,
+//     once and in order, unless the source deleted it first. If the source replaces records
+//     below Next, as after an unclean leader election, a [Stop] ends the partition's copy.
+//
+// A migration with the same offsets has no pending batches. The target itself refuses an import
+// that does not begin at its log end offset, which gives invariant 4.
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// State is the progress of a migration. Its size depends on the numbers of partitions and
+// groups, not on the number of records.
+type State struct {
+	// Claim is that of the latest run.
+	Claim  Claim
+	Topics map[string]*Topic
+	// Problems are those that no run has withdrawn, by subject.
+	Problems map[string]Problem
+	// Source is the last such entry.
+	Source Source
+	// Owned has the keys of the ACLs, quotas, users and configs that a replica may change and remove.
+	Owned map[string]bool
+	// Notes are those about the whole migration.
+	Notes map[string]string
+
+	claimed      position // where Claim is; generation 0 before the first run
+	lastSnapshot struct{ offset, size int64 }
+	growth       int64 // bytes since the last snapshot
+	hasGap       bool  // records were missed, and no snapshot has replaced them
+}
+
+// position is a place in the state topic, with the generation that is in effect there.
+type position struct{ offset, generation int64 }
+
+// admits reports whether a record at this position counts, and follows a claim in it.
+func (p *position) admits(generation int64, entries []Entry) bool {
+	if len(entries) == 1 && generation == p.generation+1 {
+		if _, ok := entries[0].(*Claim); ok {
+			p.generation = generation
+			return true
+		}
+	}
+	return generation == p.generation && !slices.ContainsFunc(entries, func(e Entry) bool { _, ok := e.(*Claim); return ok })
+}
+
+// Started reports whether there has been a run.
+func (s *State) Started() bool { return s.claimed.generation > 0 }
+
+// Generation counts the claims.
+func (s *State) Generation() int64 { return s.claimed.generation }
+
+// Partition returns a partition that has begun, or nil.
+func (s *State) Partition(p cluster.Partition) *Partition {
+	if t := s.Topics[p.Topic]; t != nil {
+		return t.Partitions[p.Index]
+	}
+	return nil
+}
+
+// Topic is the state of a topic.
+type Topic struct {
+	Source, Target cluster.TopicID
+	// Finished and Applied are those of the last Finish.
+	Finished, Applied bool
+	Partitions        map[int32]*Partition
+	// Complete is the time of the last such entry, or 0.
+	Complete int64
+	// Groups is the last such entry.
+	Groups Groups
+	Notes  map[string]string
+}
+
+// Partition is the state of a partition.
+type Partition struct {
+	// Next is the source offset to copy next. End is the target offset after the last copied record.
+	Next, End int64
+	// Records is the number of copied records. For a mirror, it is the number of offsets that it holds.
+	Records  int64
+	Producer int64
+	// Pending are the batches that were announced since the last one was copied.
+	Pending []Batch
+	// Deleted is the number of offsets that the source deleted before they were copied.
+	Deleted int64
+	// LastOffset and Last are the source offset and the Fingerprint of the last copied record.
+	LastOffset int64
+	Last       Hash
+	// Stopped is the reason of a Stop, or empty.
+	Stopped string
+	// CaughtUp is the time of the last CaughtUp, or else of Begin.
+	CaughtUp int64
+	// Stale says that the target may have keys that the source has deleted.
+	Stale bool
+	// Released says that the topic was finished at some time, so the target may have removed records.
+	Released bool
+	// SourceStart is that of the last Trimmed, and TargetStart a mirror's log start offset.
+	SourceStart, TargetStart int64
+	// Reached is the offset of the last such entry.
+	Reached int64
+
+	lastDeleted Run
+	offsets     offsetMap
+	commits     map[string]*commits
+}
+
+// commits are the offsets that the migration has given a group in a partition.
+type commits struct {
+	done    int64 // the last; -1: none
+	highest int64 // of those that were done
+	unknown []int64
+	seen    int64 // of a Seen; -1: none
+}
+
+func (p *Partition) commitsOf(group string) *commits {
+	if p.commits == nil {
+		p.commits = map[string]*commits{}
+	}
+	if p.commits[group] == nil {
+		p.commits[group] = &commits{done: -1, highest: -1, seen: -1}
+	}
+	return p.commits[group]
+}
+
+// maxUnknownCommits bounds the commits that are remembered beside the last, because the target may have them.
+const maxUnknownCommits = 8
+
+func (c *commits) remember(offset int64) {
+	c.unknown = append(c.unknown[max(0, len(c.unknown)+1-maxUnknownCommits):], offset)
+}
+
+// Wrote reports whether a group's offset on the target comes from the migration.
+func (p *Partition) Wrote(group string, offset int64) bool {
+	c := p.commits[group]
+	return c != nil && (c.done == offset || slices.Contains(c.unknown, offset))
+}
+
+// Given returns the last and the highest offset that the migration is known to have given a group, or -1.
+func (p *Partition) Given(group string) (last, highest int64) {
+	if c := p.commits[group]; c != nil {
+		return c.done, c.highest
+	}
+	return -1, -1
+}
+
+// KeysUnknown reports whether the copy may have missed a tombstone, which only its keys can tell.
+func (p *Partition) KeysUnknown() bool { return p.CaughtUp == 0 && !p.Stale }
+
+// First returns the target offset of the first copied record. There must be one.
+func (p *Partition) First() int64 { return p.offsets.sections[0].target }
+
+// Announced reports whether a batch is pending.
+func (p *Partition) Announced(b Batch) bool {
+	return slices.ContainsFunc(p.Pending, func(other Batch) bool {
+		return b.Hash == other.Hash && b.Next == other.Next && slices.Equal(b.Runs, other.Runs)
+	})
+}
+
+var errMissing = errors.New("is missing")
+
+// fold applies a record of the state topic, unless it is void. missed says that records before it were not folded.
+func (s *State) fold(offset int64, value []byte, missed bool) error {
+	generation, entries, err := decode(value)
+	if err != nil {
+		return err
+	}
+	at, isSnapshot := position{offset, s.claimed.generation}, beginsWith[*snapshot](entries)
+	if isSnapshot && missed {
+		at.generation = max(at.generation, generation)
+	}
+	// If nothing was missed, a record without its claim is void. It comes from a run that wrote once
+	// more after the target had lost its tail, and that stopped when it saw the offset.
+	s.hasGap = s.hasGap || missed
+	unclaimed := generation > at.generation+1 || generation > at.generation && len(entries) > 0 && !beginsWith[*Claim](entries)
+	if unclaimed && (s.hasGap || !s.Started()) {
+		return fmt.Errorf("the beginning of run %d %w", generation, errMissing)
+	}
+	if s.growth += int64(len(value)); !at.admits(generation, entries) {
+		return nil
+	}
+	if missed || !isSnapshot {
+		err = s.apply(at, entries)
+	}
+	if isSnapshot {
+		s.lastSnapshot.offset, s.lastSnapshot.size, s.growth = offset, int64(len(value)), 0
+	}
+	return err
+}
+
+func beginsWith[E Entry](entries []Entry) (ok bool) {
+	if len(entries) > 0 {
+		_, ok = entries[0].(E)
+	}
+	return ok
+}
+
+func (s *State) apply(at position, entries []Entry) error {
+	for _, e := range entries {
+		if err := e.apply(s, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *State) update(name cluster.Partition, change func(*Partition)) error {
+	p := s.Partition(name)
+	if p == nil {
+		return fmt.Errorf("the beginning of %s %w", name, errMissing)
+	}
+	change(p)
+	return nil
+}
+
+func (s *State) updateTopic(name string, change func(*Topic)) error {
+	t := s.Topics[name]
+	if t == nil {
+		return fmt.Errorf("the beginning of %s %w", name, errMissing)
+	}
+	change(t)
+	return nil
+}
+
+func (e *Claim) apply(s *State, at position) error {
+	s.Claim, s.claimed = *e, at
+	return nil
+}
+
+func (e *Adopt) apply(s *State, _ position) error {
+	if s.Topics == nil {
+		s.Topics = map[string]*Topic{}
+	}
+	s.Topics[e.Topic] = &Topic{Source: e.Source, Target: e.Target, Partitions: map[int32]*Partition{}}
+	return nil
+}
+
+func (e *Begin) apply(s *State, _ position) error {
+	return s.updateTopic(e.Partition.Topic, func(t *Topic) {
+		t.Partitions[e.Partition.Index] = &Partition{Next: e.Next, End: e.End, Producer: e.Producer, CaughtUp: e.Time, Released: t.Finished}
+	})
+}
+
+func (e *Finish) apply(s *State, _ position) error {
+	return s.updateTopic(e.Topic, func(t *Topic) {
+		t.Finished, t.Applied = e.Finished, e.Applied
+		for _, p := range t.Partitions {
+			if p.Released = p.Released || e.Finished; e.Finished && s.Claim.Same {
+				p.Reach(0, p.Reached)
+			}
+		}
+	})
+}
+
+func (e *Stop) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Stopped = e.Reason })
+}
+
+func (e *CaughtUp) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.CaughtUp, p.Stale = e.Time, false })
+}
+
+func (e *Stale) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Stale = true })
+}
+
+func (e *Problem) apply(s *State, _ position) error {
+	if s.own(e) || s.note(e) {
+		return nil
+	}
+	if s.Problems == nil {
+		s.Problems = map[string]Problem{}
+	}
+	if s.Problems[e.Subject] = *e; e.Message == "" {
+		delete(s.Problems, e.Subject)
+	}
+	return nil
+}
+
+func (e *Intent) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Pending = append(p.Pending, e.Batch) })
+}
+
+func (e *Copied) apply(s *State, at position) error {
+	return s.update(e.Partition, func(p *Partition) {
+		for _, span := range e.spans() {
+			p.offsets.add(span, at)
+			p.End, p.Records = span.Target+span.Count, p.Records+span.Count
+			p.LastOffset, p.Last = span.Source+span.Count-1, e.Batch.Last
+			// A late batch can bring records that were already reported as deleted.
+			gone := p.lastDeleted
+			p.Deleted -= max(0, min(span.Source+span.Count, gone.Offset+gone.Count)-max(span.Source, gone.Offset))
+		}
+		p.Next, p.Pending = max(p.Next, e.Batch.Next), nil
+	})
+}
+
+func (e *Skip) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) {
+		if e.Deleted && e.Next > p.Next {
+			p.lastDeleted = Run{p.Next, e.Next - p.Next}
+			p.Deleted += p.lastDeleted.Count
+		}
+		p.Next = max(p.Next, e.Next)
+	})
+}
+
+func (e *Commit) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) {
+		c := p.commitsOf(e.Group)
+		c.unknown = slices.DeleteFunc(c.unknown, func(o int64) bool { return o == e.Offset })
+		if !e.Done {
+			c.remember(e.Offset)
+			return
+		}
+		if s.Claim.Same && 0 <= c.done && c.done < e.Offset { // a power failure can bring it back
+			c.remember(c.done)
+		}
+		c.done, c.highest = e.Offset, max(c.highest, e.Offset)
+	})
+}
