@@ -40,7 +40,7 @@ func TestLongGroupIDIsRefused(t *testing.T) {
 	resp, err := open(e).Handle(t.Context(), handler.Call{}, &kmsg.ShareFetchRequest{Version: 1, GroupID: &group, MemberID: new("m")})
 	require.NoError(t, err)
 	require.Equal(t, kerr.InvalidRequest.Code, resp.(*kmsg.ShareFetchResponse).ErrorCode)
-	require.ErrorIs(t, e.Admit(t.Context(), handler.Call{}, kmsg.ACLOperationRead, group, true), kerr.InvalidGroupID)
+	require.ErrorIs(t, e.Admit(t.Context(), handler.Call{}, kmsg.ACLOperationRead, group), kerr.InvalidGroupID)
 }
 
 // A client that alternates ShareFetch and ShareAcknowledge fetches only at even epochs.
