@@ -49,6 +49,10 @@ func TestZerosAreDamageOnlyIfTheirBatchWasSynced(t *testing.T) {
 			put(v.box, p, large)
 			put(v.box, p, small)
 		}, true},
+		"acknowledged with the small one": {func(v *volumeBox, p backend.Partition) {
+			overlap(v, p)(nil)
+			v.wait(time.Millisecond)
+		}, true},
 		"acknowledged before a later one": {func(v *volumeBox, p backend.Partition) {
 			overlap(v, p)(nil)
 			put(v.box, p, smallBatch("later"))
@@ -82,6 +86,29 @@ func TestZerosAreDamageOnlyIfTheirBatchWasSynced(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The mark for the first large batch's sync must not make the second one look unsynced.
+func TestZerosInALaterSyncedBatchAreDamage(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		large, small := largeBatch(0), smallBatch("behind it")
+		var appends sync.WaitGroup
+		release := v.holdSync(p.Topic.String())
+		v.begin(&appends, p, large)
+		v.begin(&appends, p, small)
+		release(nil)
+		appends.Wait()
+		put(v.box, p, largeBatch(1))
+		put(v.box, p, small)
+		v.powerOff()
+		edit(t, v.fs, segmentPath(v.box, p, "0"), func(data []byte) []byte {
+			return append(data[:len(large.Bytes())+len(small.Bytes())], make([]byte, len(large.Bytes()))...)
+		})
+		report, err := embedded.Verify(t.Context(), v.cfg, v.opts)
+		require.NoError(t, err)
+		require.NotEmpty(t, report.Problems)
+	})
 }
 
 func TestZerosInAnIntactBatchCostNoRecord(t *testing.T) {

@@ -98,10 +98,13 @@ func TestLostStartIsReportedUntilItIsAccepted(t *testing.T) {
 			b := newBox(t, nil, embedded.DefaultConfig())
 			p := newSegments(b, 3)
 			c.lose(b, p)
+			logs := watchLog(b)
 			for _, restart := range []func() backend.Backend{b.reopen, b.kill, b.reopen} {
 				restart()
 				requireLostStart(b, p, 0, c.to)
 			}
+			logged := logs.FilterMessageSnippet("lost its first records").All()
+			require.Equal(t, path.Dir(segmentPath(b, p, "0")), logged[len(logged)-1].ContextMap()["directory"], "every start says where the files belong")
 			require.EqualValues(t, 3, appendOne(b.store, p, recordtest.Values("new")).BaseOffset)
 			require.Len(t, readLog(t, b.store, p), int(4-c.to))
 

@@ -111,10 +111,10 @@ func TestSharedLogShowsNothingBeforeEarlierLargeAppend(t *testing.T) {
 		v.begin(&appends, p, smallBatch("small"))
 		assert.Contains(t, v.logged(), "small")
 		assert.Zero(t, v.end(p))
-		syncs := v.countSyncs()
+		releaseNext := v.holdSync("")
 		release(nil)
-		appends.Wait()
-		require.Zero(t, syncs.Load(), "the small append needs no sync of its own")
+		appends.Wait() // the small append needs no sync of its own, and neither waits for the mark's
+		releaseNext(nil)
 		v.powerFailure()
 		requireLog(v.box, p, 2)
 	})

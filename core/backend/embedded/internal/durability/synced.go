@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/disk"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
@@ -78,6 +79,8 @@ type syncTracker struct {
 
 	mu      sync.Mutex
 	running *runningSync // the fsync in flight, or nil
+	// markedEnd is where the bytes end that the marks in the shared log call unsynced, or 0.
+	markedEnd int64
 }
 
 // runningSync is an fsync in flight. done is closed when it ends.
@@ -108,22 +111,50 @@ func (t *syncTracker) share(w Write) *wal.Commit {
 	if shared.syncEarly(t.log, w.File, t.sharedBytes) {
 		t.sharedBytes = 0
 	}
-	t.markUnsynced(w.File)
+	if !t.markUnshared(w.File) {
+		return nil
+	}
 	entry := wal.Entry{Segment: inSharedLog(t.log, w.File), Position: w.position(), Data: w.Batch}
 	return shared.log.Append(entry, func() { t.log.Show(w.File, w.position(), w.Extent) })
 }
 
-// markUnsynced tells the shared log if the next entry follows a batch that still waits for its own sync.
-func (t *syncTracker) markUnsynced(f *segment.File) {
+// markUnshared tells the shared log how much of the segment is durable, if the next entry follows a batch
+// that has not gone there. It reports false if the log does not take the mark.
+func (t *syncTracker) markUnshared(f *segment.File) bool {
 	if t.unsharedEnd == 0 {
-		return
+		return true
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	status, _ := t.log.Status() // the waiter reports a failure
-	if status.Last.VisibleSize >= t.unsharedEnd {
+	if t.mode.shared.log.Mark(inSharedLog(t.log, f), status.Last.VisibleSize) == nil {
+		return false
+	}
+	if status.Last.VisibleSize < t.unsharedEnd {
+		t.markedEnd = t.unsharedEnd
+	} else {
 		t.unsharedEnd = 0
+	}
+	return true
+}
+
+// showSynced makes a synced extent visible, and corrects the marks that call it unsynced. Otherwise a replay
+// would take damage to it for an interrupted write, and silently drop the acknowledged batches behind it.
+//
+// No append waits for that commit, which would cost it another sync.
+func (t *syncTracker) showSynced(f *segment.File, synced schema.Extent) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.log.Show(f, 0, synced)
+	if t.markedEnd == 0 {
 		return
 	}
-	t.mode.shared.log.Mark(inSharedLog(t.log, f), status.Last.VisibleSize)
+	if commit := t.mode.shared.log.Mark(inSharedLog(t.log, f), synced.Size); commit != nil {
+		commit.Start()
+	}
+	if synced.Size >= t.markedEnd {
+		t.markedEnd = 0
+	}
 }
 
 func (t *syncTracker) Pending() Waiter {
@@ -206,7 +237,7 @@ func (t *syncTracker) runSync(f *segment.File, run *runningSync) {
 	if status, _ := t.log.Status(); status.Last.File == f {
 		err := syncer.Dir.Health.Watch(func() error { return syncer.syncFile(t.log, f) })
 		if err == nil {
-			t.log.Show(f, 0, status.Last.Extent)
+			t.showSynced(f, status.Last.Extent)
 		} else if t.log.Err() == nil { // a failed fsync would have taken the partition offline
 			run.openErr = t.mode.guard.WriteError(fmt.Errorf("sync %s: %w", t.log.ID(), err))
 		}

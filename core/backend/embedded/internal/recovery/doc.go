@@ -62,8 +62,8 @@
 //     committed offset (commits.go) that covers those records then shows the loss.
 //   - In a segment that is rescanned after a power failure, or in a live copy, a damaged
 //     batch above the durable offset counts as lost pages if it has a sector of zeros.
-//   - With storage.sync, so does a large batch that was not yet synced when the segment's last small one
-//     was written, if that is still only in the shared log. The replay then drops the small ones behind it.
+//   - With storage.sync, so does a large batch until the shared log has the mark for its sync, which takes one
+//     commit. If the small batches behind it are still only in that log, the replay drops them.
 //
 // # Why not truncate at the first invalid batch?
 //

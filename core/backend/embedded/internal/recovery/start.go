@@ -71,6 +71,6 @@ func (r *recovery) judgeStart() {
 	}
 	if r.lostStart.Any() {
 		r.logger().Error("a partition has lost its first records, although nothing has deleted them; restore their files, or see topics accept-loss",
-			zap.Int64("first", r.lostStart.From), zap.Int64("last", r.lostStart.To-1))
+			zap.Int64("first", r.lostStart.From), zap.Int64("last", r.lostStart.To-1), zap.String("directory", r.p.Topic.Dir))
 	}
 }

@@ -22,6 +22,9 @@ func TestUnsyncedGaps(t *testing.T) {
 		"m0 5 m0 9":      {{0, 5}, {6, 9}},
 		"m0 5 m6 9":      {{6, 9}},
 		"m0 5 6":         nil, // the gap was synced before the last entry
+		"m0 5 m5":        nil, // it was synced after the last entry
+		"m0 5 m0 9 m5":   {{6, 9}},
+		"m0 5 m5 m10 10": nil,
 		"0 m0 5":         {{1, 5}},
 		"0 5 m6":         nil,
 		"m0 5 / 6 m7 20": {{7, 20}},
