@@ -116,25 +116,14 @@ func (a Audit) Outdated(at time.Time) bool {
 
 // Judge returns the offsets that Iggy lacks, although nothing has allowed that.
 func (a Audit) Judge(f Facts) Missing {
+	accounted := f.Start <= a.Position
+	givenUp := f.Start <= f.Pin.Keep || f.Head.Offset <= f.Needed
 	unknownPast := !a.Begun && !a.heldByPin(f)
-	if !a.lacksNeeded(f) || unknownPast || a.limitsExplain(f) {
+	tooLarge := a.Limits.Bytes > 0 && f.Bytes >= a.Limits.Bytes
+	if accounted || givenUp || unknownPast || tooLarge || a.mayHaveExpired(f) {
 		return Missing{}
 	}
 	return Missing{From: f.Needed, To: f.Head.Offset}
-}
-
-// Cleaned reports whether the log begins where it does only because Iggy's own cleaner has applied the limits. Each
-// node of a cluster has its own cleaner, so another may still have those records.
-func (a Audit) Cleaned(f Facts) bool { return a.Begun && a.lacksNeeded(f) && a.limitsExplain(f) }
-
-// lacksNeeded reports whether the start has passed records that are neither accounted for, nor given up by the gateway.
-func (a Audit) lacksNeeded(f Facts) bool {
-	return f.Start > a.Position && f.Start > f.Pin.Keep && f.Head.Offset > f.Needed
-}
-
-func (a Audit) limitsExplain(f Facts) bool {
-	tooLarge := a.Limits.Bytes > 0 && f.Bytes >= a.Limits.Bytes
-	return tooLarge || a.mayHaveExpired(f)
 }
 
 // mayHaveExpired reports whether records expire, and no witness shows that a missing one was too young for that.

@@ -39,7 +39,8 @@
 //  4. A cluster gets no request until every node has shown a pin that is not above Pin.Keep.
 //  5. A cluster gets no request while an earlier one may still arrive, whichever gateway has sent that.
 //  6. The audit passes a missing record only if its deletion may have been allowed, or its loss is stored.
-//  7. In a cluster, it passes what Iggy's cleaner has deleted only once the journal has that start for Kafka clients.
+//  7. That a deletion may have been allowed is no reason to store the new start. The records may be lost, and must
+//     return with their files or their node.
 //
 // Asking for the current pin on every node would be simpler than invariant 4, but no disk space would then be
 // freed while any node is down.

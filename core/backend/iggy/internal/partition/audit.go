@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
@@ -94,9 +95,9 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 
 func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Meta, a.who.ID) }
 
-// advance lets the audit pass the known start, or returns what has to be stored first: the offsets that are missing,
-// or the start that the cleaner of a cluster's node has left. more may add facts. It sends no request.
-func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing, cleaned int64) {
+// advance lets the audit pass the known start, or returns the offsets that keep it from doing so. more may add
+// facts. It sends no request.
+func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing) {
 	a.audits.Change(func(audit *logstart.Audit) {
 		f, ok := a.facts(audit)
 		if !ok {
@@ -105,27 +106,12 @@ func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing,
 		if more != nil {
 			more(&f)
 		}
-		switch missing = audit.Judge(f); {
-		case missing.Any():
-		case a.env.caps.StaleReads && audit.Cleaned(f):
-			cleaned = f.Head.Offset
-		default:
+		missing = audit.Judge(f)
+		if !missing.Any() {
 			audit.Pass(f)
 		}
 	})
-	return missing, cleaned
-}
-
-// judge is advance, but stores a cleaned start. Those records then count as given up, so the audit passes them.
-func (a *auditor) judge(ctx context.Context, more func(*logstart.Facts)) (logstart.Missing, error) {
-	truncations := a.bounds.Snapshot().Truncations
-	missing, cleaned := a.advance(more)
-	if cleaned == 0 {
-		return missing, nil
-	}
-	err := a.keepStart(ctx, cleaned, truncations)
-	a.advance(nil)
-	return missing, err
+	return missing
 }
 
 // settled reports whether all that is missing before the known start is either allowed or stored as a loss.
@@ -137,8 +123,8 @@ func (a *auditor) settled() bool {
 
 // check stores a loss at the known start of the log, or that its records are back. It usually sends no request.
 func (a *auditor) check(ctx context.Context) error {
-	if missing, err := a.judge(ctx, nil); err != nil || !missing.Any() && !a.restored() {
-		return err
+	if !a.advance(nil).Any() && !a.restored() {
+		return nil
 	}
 	if err := a.busy.Lock(ctx); err != nil {
 		return err
@@ -184,22 +170,28 @@ func (a *auditor) examine(ctx context.Context) error {
 	if err := cmp.Or(a.loss.Confirm(ctx), a.loss.CheckBase(ctx), a.loss.PollBounds(ctx)); err != nil {
 		return err
 	}
-	bytes, err := a.sizeBefore(ctx)
+	s := a.bounds.Snapshot()
+	size, err := a.measure(ctx, s.Start)
 	if err != nil {
 		return err
+	}
+	if a.env.caps.StaleReads && size.full && s.KnowsHead() { // the next leader's cleaner may not have run yet
+		if err := a.keepStart(ctx, s.Head.Offset, s.Truncations); err != nil {
+			return err
+		}
 	}
 	offset, pinned, err := a.serverPin(ctx)
 	if err != nil {
 		return err
 	}
-	missing, err := a.judge(ctx, func(f *logstart.Facts) {
-		f.Bytes = bytes
+	missing := a.advance(func(f *logstart.Facts) {
+		f.Bytes = size.before
 		if pinned {
 			f.Pin.Recover(offset, f.Start)
 		}
 	})
 	if !missing.Any() {
-		return err
+		return nil
 	}
 	return a.report(ctx, missing)
 }
@@ -211,28 +203,49 @@ func (a *auditor) serverPin(ctx context.Context) (offset uint64, stored bool, er
 	return a.env.caps.Segments.Pinned(ctx, a.who.At, a.who.Index)
 }
 
-// sizeBefore returns logstart.Facts.Bytes.
-func (a *auditor) sizeBefore(ctx context.Context) (int64, error) {
+// logSize is what the server's statistics say about a log whose start has moved.
+type logSize struct {
+	// before is logstart.Facts.Bytes. It errs on the high side, to avoid a false alarm.
+	before int64
+	// full is true if the log still has as much as Iggy's cleaner leaves under the current size limit. It errs on
+	// the low side, because it hides the missing records for good.
+	full bool
+}
+
+// measure returns the size of a log that begins at start, or the zero value if it has had no size limit.
+func (a *auditor) measure(ctx context.Context, start message.Position) (logSize, error) {
 	t := a.who.Topic()
 	switch {
 	case t == nil, a.audits.Get().Limits.Bytes == 0:
-		return 0, nil
+		return logSize{}, nil
 	case a.env.caps.RetentionFaults && t.Info.Partitions > 1: // the limit is for all partitions, whose past sizes are unknown
-		return math.MaxInt64, nil
+		return logSize{before: math.MaxInt64}, nil
 	}
 	details, err := a.env.Server.Topic(ctx, a.who.At)
 	if err != nil {
-		return 0, err
+		return logSize{}, err
 	}
 	for _, d := range details.Partitions {
 		if d.Id == a.who.Index {
-			end, size := int64(d.CurrentOffset)+1, int64(d.SizeBytes) // #nosec G115 -- no log is that large
-			// The statistics may be from a node that lags.
-			size += max(int64(a.bounds.Snapshot().End)-end, 0) * a.sizes.MeanSize()
-			return size + cmp.Or(t.SegmentSize(), maxSegmentBytes) + maxSendBytes, nil
+			end, size, messages := int64(d.CurrentOffset)+1, int64(d.SizeBytes), int64(d.MessagesCount) // #nosec G115 -- no log is that large
+			segment := cmp.Or(t.SegmentSize(), maxSegmentBytes)
+			// The statistics may be from a node that lags, or from one that still has the missing records.
+			unseen := max(int64(a.bounds.Snapshot().End)-end, 0) * a.sizes.MeanSize()
+			withoutMissing := end-messages >= int64(start)
+			return logSize{before: size + unseen + segment + maxSendBytes, full: withoutMissing && size >= leftByCleaner(t, segment)}, nil
 		}
 	}
-	return 0, backend.ErrUnknownPartition
+	return logSize{}, backend.ErrUnknownPartition
+}
+
+// leftByCleaner returns the size that a partition keeps when the cleaner of a cluster's node applies the size limit.
+// That deletes whole segments, keeps the last sealed one, and raises a limit to one segment and one send.
+func leftByCleaner(t *catalog.Topic, segment int64) int64 {
+	limit := catalog.RetentionBytes(t.Retention, t.Info.Partitions)
+	if limit < 0 || t.Retention.MaxSize == 0 {
+		return math.MaxInt64
+	}
+	return max(limit-segment, segment, maxSendBytes)
 }
 
 // report stores a loss, and then lets the audit pass it.

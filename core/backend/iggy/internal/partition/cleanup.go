@@ -204,6 +204,9 @@ func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
 	return backend.Bounds{Start: int64(span.Start), End: int64(span.End)}, err
 }
 
+// KnownStart returns an offset, because its position may take a request.
+func (l *retentionLog) KnownStart() int64 { return l.p.CachedBounds().Start }
+
 // NotBefore needs known bounds, so that the first round after a start polls them and finds a loss.
 func (l *retentionLog) NotBefore() (ms int64, ok bool) {
 	s, t := l.p.bounds.Snapshot(), l.p.Topic()

@@ -16,7 +16,9 @@ type partition struct {
 	hasOldest bool
 	// emptyAt is the log end offset at which the log was last found empty.
 	emptyAt int64
-	sizes   sizes
+	// start is the last Log.KnownStart.
+	start int64
+	sizes sizes
 	// oversized is set while retention.bytes may have work to do.
 	oversized bool
 }
@@ -35,7 +37,18 @@ func (p *partition) observe(u Usage, limits Limits) {
 	p.usage = u
 }
 
+// follow forgets the log's age if its start has moved back. Another node of a cluster, or a backup, can have older
+// records. Only their append times tell whether Iggy's cleaner had deleted them, or whether they were lost.
+func (p *partition) follow(log Log) {
+	start := log.KnownStart()
+	if start < p.start {
+		p.hasOldest, p.emptyAt = false, 0
+	}
+	p.start = start
+}
+
 func (p *partition) due(log Log, limits Limits, now int64) bool {
+	p.follow(log)
 	if !p.hasOldest && p.mayHaveExpired(limits, now) {
 		p.oldest, p.hasOldest = log.NotBefore()
 		p.oldest = min(p.oldest, now) // the server's clock may have been set back
@@ -56,6 +69,7 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 	if err != nil {
 		return err
 	}
+	p.follow(log)
 	start, settled := bounds.Start, true
 	if p.oversized {
 		if start, settled, err = p.sizes.start(ctx, log, bounds, limits.Bytes, budget); err != nil {

@@ -21,6 +21,8 @@ type Message struct{ Offset, Size int64 }
 type Log interface {
 	// Bounds asks for the bounds that clients see.
 	Bounds(ctx context.Context) (backend.Bounds, error)
+	// KnownStart returns a number that falls when the start that clients see moves back. It sends no request.
+	KnownStart() int64
 	// NotBefore returns a time in ms since the epoch before which no message was appended. It sends no request.
 	NotBefore() (ms int64, ok bool)
 	// Scan visits the stored messages between two offsets in order, until visit

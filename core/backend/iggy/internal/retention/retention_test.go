@@ -118,6 +118,8 @@ func (r *rig) AppendedSince(_ context.Context, ms int64) (int64, error) {
 	return r.end(), r.request()
 }
 
+func (r *rig) KnownStart() int64 { return max(r.start, r.stored) }
+
 func (r *rig) NotBefore() (int64, bool) { return 0, false }
 
 func (r *rig) Evicted(context.Context, int64) {}
@@ -145,6 +147,26 @@ func TestRecordsExpireOneByOne(t *testing.T) {
 	r.send(1, 10) // to an empty log, perhaps by a native client
 	r.rounds(6)
 	require.EqualValues(t, 9, r.start)
+}
+
+func TestRecordsThatReturnAreJudgedByTheirAge(t *testing.T) {
+	for name, missing := range map[string]int64{"some": 7, "all": 8} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, Limits{Ms: 60_000, Bytes: -1})
+			r.send(5, 10)
+			r.now += 61_000
+			r.send(3, 10)
+			r.stored = 7 // a node has deleted five expired records, and lost two
+			r.rounds(1)
+			r.stored = missing
+			r.rounds(1)
+			require.Zero(t, r.start)
+
+			r.stored = 0 // another node leads
+			r.rounds(1)
+			require.EqualValues(t, 5, r.start)
+		})
+	}
 }
 
 func TestIdlePartitionCostsNoRequests(t *testing.T) {
