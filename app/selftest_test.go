@@ -61,6 +61,7 @@ func TestReportOfASelfTest(t *testing.T) {
 		report, err := os.ReadFile(file)
 		require.NoError(t, err)
 		require.Regexp(t, `^kafka-gateway v(?s:.*)\nFAIL +polls (?s:.*) protocol `+string(version)+`, server \d(?s:.*) check polls\n(?s:.*)`+failedRead, string(report))
+		require.Contains(t, string(report), " tls=false token=false ")
 		require.NotContains(t, string(report), iggytest.Password)
 	}
 }

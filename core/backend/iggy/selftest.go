@@ -33,6 +33,8 @@ func SelfTest(ctx context.Context, cfg Config, log *zap.Logger) ([]SelfTestResul
 	var script *transcript.Transcript
 	if w := network.TranscriptOf(ctx); w != nil {
 		script = transcript.New(w)
+		script.Note("settings protocol=%q durability=%q tls=%t token=%t request_timeout=%s",
+			cfg.Protocol, cfg.Durability, cfg.TLS.Enabled, cfg.Token != "" || cfg.TokenFile != "", cfg.RequestTimeout)
 		opts.network = script
 	}
 	server, err := connectOnceWith(ctx, cfg, opts)

@@ -20,8 +20,19 @@ type stream struct {
 	// describe gets the beginning of a message. It returns how long that must be at least, and once it is,
 	// a line and the number of bytes that follow.
 	describe func(head []byte) (need int, line string, skip int64)
-	head     []byte
-	skip     int64
+	// quote returns the bytes of an unexpected message as text, or "" if they may be secret. It may be nil.
+	quote func(head []byte) string
+	head  []byte
+	skip  int64
+}
+
+// incomplete describes the message within whose header the stream has ended.
+func (s *stream) incomplete() string {
+	line := fmt.Sprintf("< only %d bytes of a response", len(s.head))
+	if s.quote != nil {
+		line += s.quote(s.head)
+	}
+	return line
 }
 
 func (s *stream) feed(p []byte, note func(line string)) {
@@ -52,7 +63,7 @@ func streamsFor(first []byte) (requests, responses *stream) {
 	if len(first) >= frame.HeaderSize {
 		if _, _, size, ok := frame.ParseRequest(first); ok && size == int64(len(first)-frame.HeaderSize) {
 			f := new(frames)
-			return &stream{describe: f.request}, &stream{describe: f.response}
+			return &stream{describe: f.request}, &stream{describe: f.response, quote: f.quote}
 		}
 	}
 	return &stream{describe: request08}, &stream{describe: response08}
@@ -90,8 +101,21 @@ func response08(head []byte) (need int, line string, skip int64) {
 // frames describes a connection with the protocol of Iggy 0.9 and later.
 type frames struct {
 	// last is the latest request. A connection has only one in flight, apart from pings.
-	last      frame.Command
-	responded bool
+	last frame.Command
+	// private is true once a request may have had a secret, or a response may have had a body.
+	private bool
+}
+
+// probeSize is the body size of the login that asks for the version. Credentials make a login longer.
+var probeSize = int64(len(codec.ProbeVersion().Frame) - frame.HeaderSize)
+
+// quote shows what a server with another protocol sends. Such a server may repeat a request in its error, so
+// only its responses to the detection of the protocol are safe to show.
+func (f *frames) quote(head []byte) string {
+	if f.private {
+		return ""
+	}
+	return fmt.Sprintf(": %x", head)
 }
 
 func (f *frames) request(head []byte) (need int, line string, skip int64) {
@@ -103,6 +127,8 @@ func (f *frames) request(head []byte) (need int, line string, skip int64) {
 		return len(head), "> not a request", rest
 	}
 	f.last = c
+	probe := c.Operation == frame.Register && size == probeSize
+	f.private = f.private || size > 0 && !probe
 	return len(head), fmt.Sprintf("> operation=%d code=%d number=%d incarnation=%d metadata_op=%d body=%s",
 		c.Operation, c.Code, number, c.Context.Incarnation, c.Context.MetadataOp, shownSize(size, c.Operation == frame.Register)), size
 }
@@ -115,12 +141,10 @@ func (f *frames) response(head []byte) (need int, line string, skip int64) {
 	if e, ok := errors.AsType[*frame.Eviction](err); ok {
 		return len(head), fmt.Sprintf("< eviction reason=%d (%v) protocols=%s..%s", e.Reason, e, e.Min, e.Max), rest
 	}
-	switch {
-	case err != nil && f.responded:
-		return len(head), "< " + err.Error(), rest
-	case err != nil: // The first response follows no body, and answers a ping or a login.
-		return len(head), fmt.Sprintf("< %v: %x", err, head), rest
+	if err != nil {
+		return len(head), "< " + err.Error() + f.quote(head), rest
 	}
+	f.private = true
 	line = fmt.Sprintf("< number=%d status=%d committed=%t incarnation=%d body=%d", reply.Number, reply.Status, reply.Committed, reply.Incarnation, reply.BodySize)
 	need = frame.HeaderSize
 	if codec.HasResult(f.last) {
@@ -132,6 +156,5 @@ func (f *frames) response(head []byte) (need int, line string, skip int64) {
 	if status, _, err := codec.Result(head[frame.HeaderSize:]); err == nil {
 		line += fmt.Sprintf(" result=%d", status)
 	}
-	f.responded = true
 	return need, line, reply.BodySize - int64(len(head)-frame.HeaderSize)
 }

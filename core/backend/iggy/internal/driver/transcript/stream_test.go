@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,9 @@ func exchange(request, responses []byte, piece int) (lines []string) {
 	for part := range slices.Chunk(responses, piece) {
 		in.feed(part, note)
 	}
+	if len(in.head) > 0 {
+		note(in.incomplete())
+	}
 	return lines
 }
 
@@ -55,6 +59,10 @@ func TestOnlyHeadersAndStatusesAreDescribed(t *testing.T) {
 		"a read":           {sealed(codec.GetStream(secret)), reply(garbage), `^> operation=2 code=200 number=7 .*\n< .* body=700$`},
 		"a wrong length":   {login, slices.Concat(reply(nil), garbage, reply(nil)), `body=0\n< malformed frame: kind \d+$`},
 		"another protocol": {transport.Ping(), slices.Repeat([]byte{1}, 300), `\n< malformed frame: kind 1: (01){256}$`},
+		"a short response": {transport.Ping(), []byte("HTTP"), `\n< only 4 bytes of a response: 48545450$`},
+		"a refused probe":  {sealed(codec.ProbeVersion()), []byte("HTTP"), `\n< only 4 bytes of a response: 48545450$`},
+		"a repeated login": {login, garbage, `\n< malformed frame: kind \d+$`},
+		"a part of it":     {login, []byte(secret), `\n< only 7 bytes of a response$`},
 		"Iggy 0.8": {
 			append([]byte{11, 0, 0, 0, 38, 0, 0, 0}, secret...), slices.Concat([]byte{0, 0, 0, 0, 7, 0, 0, 0}, []byte(secret), []byte{42, 0, 0, 0, 0, 0, 0, 0}),
 			`^> code=38 body=hidden\n< status=0 body=7\n< status=42 body=0$`,
@@ -64,6 +72,7 @@ func TestOnlyHeadersAndStatusesAreDescribed(t *testing.T) {
 			text := strings.Join(exchange(test.request, test.responses, piece), "\n")
 			require.Regexp(t, test.want, text, name)
 			require.NotContains(t, text, secret, name)
+			require.NotContains(t, text, hex.EncodeToString([]byte(secret)), name)
 		}
 	}
 }

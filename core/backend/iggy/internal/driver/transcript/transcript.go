@@ -102,7 +102,7 @@ func (c *conn) end(reason string) {
 	}
 	c.ended = true
 	if c.responses != nil && len(c.responses.head) > 0 {
-		c.note(fmt.Sprintf("< only %d bytes of a response", len(c.responses.head)))
+		c.note(c.responses.incomplete())
 	}
 	c.note(reason)
 }
