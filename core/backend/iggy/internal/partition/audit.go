@@ -31,6 +31,7 @@ const (
 // auditBounds is what an auditor needs of a bounds.Tracker.
 type auditBounds interface {
 	Snapshot() bounds.Snapshot
+	VisibleAt(bounds.Snapshot) backend.Bounds
 	EndConfirmedAt(bounds.Snapshot) time.Time
 }
 
@@ -123,6 +124,9 @@ func (a *auditor) settled() bool {
 
 // check stores a loss at the known start of the log, or that its records are back. It usually sends no request.
 func (a *auditor) check(ctx context.Context) error {
+	if err := a.keepExpiredStart(ctx); err != nil {
+		return err
+	}
 	if !a.advance(nil).Any() && !a.restored() {
 		return nil
 	}
@@ -139,6 +143,23 @@ func (a *auditor) check(ctx context.Context) error {
 		return err
 	}
 	return a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
+}
+
+// keepExpiredStart stores the start that a cluster's node shows, once its first record has expired. The missing
+// records are older, so they have expired too, whatever has removed them.
+func (a *auditor) keepExpiredStart(ctx context.Context) error {
+	if !a.env.caps.StaleReads {
+		return nil
+	}
+	s, t, clock := a.bounds.Snapshot(), a.who.Topic(), a.env.cfg.Clock
+	if t == nil || !s.Known() || !s.Numbered() || s.First.Appended == 0 || s.Head.Offset <= a.hidden.Trimmed.Load() {
+		return nil
+	}
+	limit := catalog.RetentionMs(t.Retention)
+	if limit < 0 || !clock.Confirm(ctx) || a.env.Now().UnixMilli()-clock.LocalMs(s.First.Appended) <= limit {
+		return nil
+	}
+	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.Truncations) // a base has records before the head
 }
 
 // save stores the audit without waiting for the next checkpoint.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 )
@@ -83,6 +84,22 @@ func TestStartOnANodeThatHasDeletedLess(t *testing.T) {
 			require.Equal(t, c.want, f.startAt(0), "after a restart")
 			require.False(t, f.part(0).Cleanup().Missing.Any())
 		})
+	}
+}
+
+func TestStartIsStoredOnceItsFirstRecordHasExpired(t *testing.T) {
+	t.Parallel()
+	for age, want := range map[time.Duration]int64{50 * time.Minute: 0, 2 * time.Hour: 6} {
+		f := newReaderFakes(t, 1, withoutFences, capable(func(c *driver.Capabilities) { c.StaleReads = true }), func(f *fakes) {
+			f.configs = []string{"retention.ms", "3600000"}
+			f.cfg.Clock = clock.New(time.Now, func(context.Context) (clock.Write, error) {
+				return clock.Write{Sent: time.Now(), Appended: time.Now()}, nil
+			})
+		})
+		f.records.add(0, uint64(time.Now().Add(-age).UnixMicro()), natives(numbers(10)...)...)
+		require.Zero(t, f.startAt(0))
+		require.EqualValues(t, 6, f.startAt(6))
+		require.Equal(t, want, f.startAt(0), age)
 	}
 }
 
