@@ -17,9 +17,9 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/systemd"
+	"github.com/iggykafka/gateway/internal/replication/cutover"
 	"github.com/iggykafka/gateway/internal/replication/engine/assess"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cutover"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"

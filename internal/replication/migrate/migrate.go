@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/internal/replication/cutover"
 	"github.com/iggykafka/gateway/internal/replication/engine/act"
 	"github.com/iggykafka/gateway/internal/replication/engine/assess"
 	"github.com/iggykafka/gateway/internal/replication/engine/monitor"
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
-	"github.com/iggykafka/gateway/internal/replication/migrate/cutover"
 	"github.com/iggykafka/gateway/internal/replication/migrate/plan"
 	"github.com/iggykafka/gateway/internal/replication/migrate/salvage"
 	"github.com/iggykafka/gateway/internal/replication/migrate/verify"
