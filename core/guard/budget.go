@@ -70,10 +70,11 @@ func (b *Budget) RecordWait(waited time.Duration, refused bool) {
 // for early requests. wait limits how long a reservation waits.
 func NewBudget(total, early int64, wait time.Duration) *Budget {
 	onTime := total - early
+	reserve := uploadReserve(onTime)
 	return &Budget{
 		total: total, wait: wait, onTime: onTime,
-		sem: fair.NewSemaphore(onTime, onTime/reserveFraction, onTime/16), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
-		unread: semaphore.NewWeighted(onTime / 8), partial: semaphore.NewWeighted(onTime / 2),
+		sem: fair.NewSemaphore(onTime, reserve, onTime/16), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
+		unread: semaphore.NewWeighted(onTime / 8), partial: semaphore.NewWeighted(onTime/2 - reserve),
 	}
 }
 
@@ -214,10 +215,11 @@ func (l *Lease) await(ctx context.Context, n int64) error {
 	if b.awaitInOrder(ctx, n) == nil {
 		return nil
 	}
-	// For the grace period it gives up its priority, or all other requests would be refused behind it.
+	// For the grace period it gives up its priority, or all other requests would be refused behind it. It stays
+	// ahead of the uploads and may use their reserve, because they may be waiting for the memory that it holds.
 	ctx, end := grace.WithTimeout(ctx, 0)
 	defer end()
-	return b.sem.AcquireSpare(ctx, b.sem.Place(n), n)
+	return b.sem.AcquireFree(ctx, n)
 }
 
 // awaitInOrder waits with priority, for up to the budget's wait time.

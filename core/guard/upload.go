@@ -9,18 +9,22 @@ import (
 )
 
 // An upload is a large Produce request that is still arriving. It reserves its memory in steps, as its bytes come,
-// so that announcing a size takes nothing from others. Uploads may fill nearly the whole budget, and two rules keep
+// so that announcing a size takes little from others. Uploads may fill most of the budget, and two rules keep
 // that from doing harm.
 //
-// They get only the memory that no other request waits for, and leave a small reserve. A request that has arrived
-// thus gets what it needs to be decoded and to end, and no slow upload is disconnected to make room for another.
+// They get only the memory that no other request waits for, and leave a reserve. A request that has arrived
+// thus gets what it needs to be decompressed and to end, consumers go on fetching, and no slow upload is
+// disconnected to make room for another.
 //
 // And they cannot deadlock. A thousand uploads could each get half of their memory, and wait for the other half
-// until all are refused. So those that have only a part of their memory may together hold half of the budget.
-// Beyond that, an upload reserves all the rest in its next step.
+// until all are refused. So those that have only a part of their memory may together hold half of the budget,
+// less the reserve. Beyond that, an upload reserves all the rest in its next step.
 
-// reserveFraction is the fraction of the main budget that uploads leave free.
-const reserveFraction = 64
+// maxUploadReserve is enough for several decoders and Fetch responses. One LZ4 decoder can take 8 MiB.
+const maxUploadReserve = 64 << 20
+
+// uploadReserve returns how many bytes of a main budget uploads leave free.
+func uploadReserve(budget int64) int64 { return min(budget/4, maxUploadReserve) }
 
 // upload is the state of a lease between BeginUpload and EndUpload.
 type upload struct {
@@ -37,7 +41,7 @@ type upload struct {
 // may wait for up to wait, in a fair order and behind all other requests. waited is called after such a wait.
 func (l *Lease) BeginUpload(size int64, wait time.Duration, waited func(time.Duration)) {
 	b := l.budget
-	if b == nil || size > b.onTime-b.onTime/reserveFraction { // it needs the reserve, so it waits like any request
+	if b == nil || size > b.onTime-uploadReserve(b.onTime) { // it needs the reserve, so it waits like any request
 		return
 	}
 	l.upload = &upload{wait: wait, waited: waited, place: b.sem.Place(size), unreserved: size - l.left}

@@ -22,8 +22,8 @@ import (
 //     of memory_budget, the next wait unread, in their sockets. Those of up to freeMemory skip this limit. The wait
 //     lasts up to read_timeout plus budget_wait, and then closes the connection.
 //  2. The memory budget, for other requests to free memory. While a request arrives, it reserves memory in steps,
-//     and leaves precedence to all other requests (guard.Lease.BeginUpload). Each step waits as long as in 1. Once
-//     it has arrived, it reserves memory for decoding like any request, for up to budget_wait.
+//     and leaves precedence and a reserve to all other requests (guard.Lease.BeginUpload). Each step waits as long
+//     as in 1. Once it has arrived, it reserves memory for decoding like any request, for up to budget_wait.
 //  3. The backend. With storage.sync, the embedded store admits only a short window of bytes, so that the queue
 //     forms where its order can be fair (package wal). The request's timeout_ms, at most 30 s, covers that wait,
 //     any copy of its batches that is still in progress, and the write. The response is then REQUEST_TIMED_OUT.
@@ -33,7 +33,8 @@ import (
 //
 // The queues for the share, for those steps and for the embedded store have the order of package fair: small requests
 // pass large ones, but only a bounded number of bytes passes any request. One that gives up in a queue has left it,
-// and nothing that was waiting there is stored.
+// and nothing that was waiting there is stored. The price of that bound is
+// that a request which does not fit into the budget eventually holds back smaller ones that would.
 //
 // A request with acks=0 has one grace period of noAcksWait (package grace), which extends whichever of these waits
 // runs out. A shutdown closes the connections whose requests have not arrived, and ends the grace periods of the
@@ -41,8 +42,8 @@ import (
 //
 // A request that is still arriving does not count towards the share, because its link may be slow: then it needs
 // memory, but nothing from the backend. The price is that requests which begin together on an idle gateway can
-// exceed the share, up to the budget. Only a request that has waited in 1 counts at once, for producerLapse.
-// Otherwise the first free byte would let the whole queue in.
+// exceed the share, up to the budget less that reserve. Only a request that has waited in 1 counts at once, for
+// producerLapse. Otherwise the first free byte would let the whole queue in.
 
 // producerLapse is the time in which a request arrives unless its link is slow.
 const producerLapse = 250 * time.Millisecond

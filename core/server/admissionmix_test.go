@@ -125,6 +125,9 @@ func (m *mix) upTo(d time.Duration) time.Duration { return time.Duration(m.rando
 // memory is the part of the budget that is not set aside for reading ahead.
 func (m *mix) memory() int64 { return m.cfg.MemoryBudget - earlyMemory(m.cfg) }
 
+// uploadMemory is all that uploads can get.
+func (m *mix) uploadMemory() int64 { return m.memory() - m.memory()/4 }
+
 // settle waits until all requests have ended.
 func (m *mix) settle() {
 	m.clients.Wait()
@@ -251,7 +254,7 @@ func TestSlowUploadsDelayNobodyWhileThereIsMemory(t *testing.T) {
 	forEachMix(t, 20, func(t *testing.T, m *mix) {
 		spread := time.Duration(m.between(1, int(time.Minute)))
 		largest := m.between(smallestLarge, largestLarge)
-		for room := m.memory() - largestLarge; room > int64(largest); {
+		for room := m.uploadMemory() - largestLarge; room > int64(largest); {
 			size := m.between(smallestLarge, largest)
 			m.mustProduce(m.upTo(spread), size, m.between(minTransferRate, 1<<20))
 			room -= int64(size)
@@ -282,6 +285,38 @@ func TestSlowUploadsOutlastACrowdThatFillsTheBudget(t *testing.T) {
 		}
 		m.clients.Wait()
 		require.NotZero(t, m.budget.Stats().Waits)
+	})
+}
+
+// decoderMemory is about what a batch takes that librdkafka has compressed with zstd.
+const decoderMemory = 3 << 20
+
+// The requests arrive together, so the share holds back none of them. Each needs more memory before it can end.
+func TestBurstOfCompressedRequestsIsStored(t *testing.T) {
+	forEachMix(t, 8, func(t *testing.T, m *mix) {
+		m.prepare = func(ctx context.Context, call handler.Call) error { return call.Reserve(ctx, decoderMemory) }
+		for range m.between(30, 60) {
+			m.mustProduce(0, m.between(500<<10, largestLarge), 5<<20)
+		}
+	})
+}
+
+func TestCrowdOfUploadsLeavesMemoryToConsumers(t *testing.T) {
+	forEachMix(t, 8, func(t *testing.T, m *mix) {
+		m.writer <- struct{}{}
+		defer func() { <-m.writer }()
+		spread := time.Duration(m.between(1, int(time.Second)))
+		for range 30 {
+			m.mustProduce(m.upTo(spread), m.between(500<<10, largestLarge), 200<<10)
+		}
+		const response = 2 << 20
+		for range 10 {
+			time.Sleep(time.Second)
+			synctest.Wait()
+			consumer := m.budget.Lease()
+			assert.EqualValues(t, response, consumer.ReserveElastic(response, response))
+			consumer.Release()
+		}
 	})
 }
 
@@ -330,7 +365,7 @@ type obstacle struct {
 
 func TestGracePeriodIsSharedByAllWaitsAndTheLogNamesTheLast(t *testing.T) {
 	forEachMix(t, 80, func(t *testing.T, m *mix) {
-		uploads := m.memory() * 63 / 64 // all that they can get
+		uploads := m.uploadMemory()
 		share := &obstacle{limit: unreadWait(&m.cfg), cause: "producers send more than the backend stores"}
 		reading := &obstacle{limit: unreadWait(&m.cfg), cause: fmt.Sprint(uploads, " are for Produce requests that are still arriving")}
 		decoding := &obstacle{limit: m.cfg.BudgetWait, cause: "could not reserve 1048576 bytes"}

@@ -7,20 +7,24 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Semaphore is a weighted semaphore with a second, lower priority. Callers of Acquire are served in the order of
-// their arrival. Those of AcquireSpare get only what no such caller waits for, in the fair order, and leave a
-// reserve free. Unlike a Gate, it never exceeds its size.
+// Semaphore is a weighted semaphore with three priorities. Callers of Acquire are served in the order of
+// their arrival. Those of AcquireFree get only what no such caller waits for, in the fair order. Those of
+// AcquireSpare come last, also in the fair order, and leave a reserve free. Unlike a Gate, it never exceeds its size.
 type Semaphore struct {
 	sem     *semaphore.Weighted // its TryAcquire fails while it has waiters
 	reserve int64
 
 	mu    sync.Mutex
-	queue queue
+	free  queue // the callers of AcquireFree
+	spare queue // the callers of AcquireSpare
 }
 
 // NewSemaphore returns a semaphore of size bytes. allowance is that of [Options].
 func NewSemaphore(size, reserve, allowance int64) *Semaphore {
-	return &Semaphore{sem: semaphore.NewWeighted(size), reserve: reserve, queue: queue{allowance: allowance}}
+	return &Semaphore{
+		sem: semaphore.NewWeighted(size), reserve: reserve,
+		free: queue{allowance: allowance}, spare: queue{allowance: allowance},
+	}
 }
 
 // TryAcquire takes n bytes, unless Acquire would wait.
@@ -39,19 +43,31 @@ func (s *Semaphore) Acquire(ctx context.Context, n int64) error {
 func (s *Semaphore) TryAcquireSpare(n int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.queue.serveAtOnce(n, s.takeSpare)
+	return s.spare.serveAtOnce(n, s.takeSpare)
 }
 
 // Place returns the place of a new request whose parts have size bytes together.
 func (s *Semaphore) Place(size int64) *Place {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.queue.place(size)
+	return s.spare.place(size)
 }
 
-// AcquireSpare is Acquire with the lower priority.
+// AcquireSpare is Acquire with the lowest priority.
 func (s *Semaphore) AcquireSpare(ctx context.Context, place *Place, n int64) error {
-	w := s.enqueue(place, n)
+	return s.await(ctx, &s.spare, place, n)
+}
+
+// AcquireFree is Acquire with the middle priority. It may take the reserve, and holds back no caller of the other two.
+func (s *Semaphore) AcquireFree(ctx context.Context, n int64) error {
+	s.mu.Lock()
+	place := s.free.place(n)
+	s.mu.Unlock()
+	return s.await(ctx, &s.free, place, n)
+}
+
+func (s *Semaphore) await(ctx context.Context, q *queue, place *Place, n int64) error {
+	w := s.enqueue(q, place, n)
 	select {
 	case <-w.granted:
 		return nil
@@ -59,8 +75,8 @@ func (s *Semaphore) AcquireSpare(ctx context.Context, place *Place, n int64) err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.queue.remove(w) {
-		s.queue.serve(s.takeSpare)
+	if q.remove(w) {
+		s.serveLocked()
 		return ctx.Err()
 	}
 	return nil
@@ -72,18 +88,23 @@ func (s *Semaphore) Release(n int64) {
 	s.serve()
 }
 
-func (s *Semaphore) enqueue(place *Place, n int64) *waiter {
+func (s *Semaphore) enqueue(q *queue, place *Place, n int64) *waiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := s.queue.add(place, n)
-	s.queue.serve(s.takeSpare)
+	w := q.add(place, n)
+	s.serveLocked()
 	return w
 }
 
 func (s *Semaphore) serve() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.queue.serve(s.takeSpare)
+	s.serveLocked()
+}
+
+func (s *Semaphore) serveLocked() {
+	s.free.serve(s.sem.TryAcquire)
+	s.spare.serve(s.takeSpare)
 }
 
 func (s *Semaphore) takeSpare(n int64) bool {
