@@ -38,7 +38,7 @@ import (
 //
 // A request with acks=0 has one grace period of noAcksWait (package grace), which extends whichever of these waits
 // runs out. A shutdown closes the connections whose requests have not arrived, and ends the grace periods of the
-// others after shutdown_drain.
+// others after shutdown_drain. The period does not help against an error, such as that of an unreachable backend.
 //
 // A request that is still arriving does not count towards the share, because its link may be slow: then it needs
 // memory, but nothing from the backend. The price is that requests which begin together on an idle gateway can
