@@ -132,5 +132,11 @@ func (o options) storage08() []string {
 	if o.segment != 0 {
 		env = append(env, "IGGY_SYSTEM_SEGMENT_SIZE=1 MiB")
 	}
+	// With several shards, a send can move its connection to the partition's shard. If that send fails, the
+	// server drops the socket without a response, but lists the client until it restarts. The outcome then
+	// stays unknown, while the tests of a full disk are about the server's error.
+	if o.smallDisk {
+		env = append(env, "IGGY_TCP_SOCKET_MIGRATION=false")
+	}
 	return env
 }
