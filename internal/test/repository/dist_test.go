@@ -67,7 +67,7 @@ func checkManual(t *testing.T, unpacked string) {
 		require.FileExists(t, unpacked+"/"+page)
 	}
 	require.Equal(t, Read(t, "docs/tasks/install.md"), Read(t, unpacked+"/docs/tasks/install.md"), "a page without links to code is unchanged")
-	require.Contains(t, Read(t, unpacked+"/docs/architecture.md"), "modules. plugins.go lists them")
+	require.Contains(t, Read(t, unpacked+"/ARCHITECTURE.md"), "modules. plugins.go lists them")
 	require.Contains(t, Read(t, unpacked+"/docs/tasks/replica.md"), "](../../deploy/production/pair.yaml)")
 	require.FileExists(t, unpacked+"/handlers/produce/README.md")
 	script, err := os.Stat(unpacked + "/deploy/production/credentials.sh")

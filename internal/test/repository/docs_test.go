@@ -73,9 +73,10 @@ func anchors(page string) []string {
 // Every Go block of these pages is an excerpt of code that is compiled and tested.
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
-		"README.md":          {"examples"},
-		"docs/plugins.md":    {"examples", "admin", "plugin", "example_backend_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
-		"docs/tasks/test.md": {"app/gatewaytest"},
+		"README.md":              {"examples"},
+		"docs/plugins.md":        {"examples", "admin", "plugin", "example_backend_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
+		"core/handler/README.md": {"examples", "internal/test/plugins"},
+		"docs/tasks/test.md":     {"app/gatewaytest"},
 	} {
 		var source strings.Builder
 		for _, file := range goFiles(t) {
@@ -93,14 +94,14 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 
 // The package map covers every top-level directory and every directory of internal. core has its own overview.
 func TestArchitectureListsEveryPackage(t *testing.T) {
-	table := pagetest.Read(t, Path("docs/architecture.md")).Section(t, "Packages")
+	table := pagetest.Read(t, Path("ARCHITECTURE.md")).Section(t, "Packages")
 	for _, pattern := range []string{"[a-z]*", "internal/*"} {
 		for _, folder := range glob(t, pattern) {
 			info, err := os.Stat(Path(folder))
 			require.NoError(t, err)
 			wanted := info.IsDir() && folder != "bin" && folder != "data" && folder != "core"
-			if wanted && !strings.Contains(table, "["+folder+"](../"+folder+")") {
-				t.Errorf("the package map in docs/architecture.md lacks %s", folder)
+			if wanted && !strings.Contains(table, "["+folder+"]("+folder+")") {
+				t.Errorf("the package map in ARCHITECTURE.md lacks %s", folder)
 			}
 		}
 	}
