@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // These tests check how the manual is organized. CONTRIBUTING.md describes that.
@@ -46,4 +47,74 @@ func TestIndexListsEveryPage(t *testing.T) {
 			t.Errorf("%s does not list %s", index, page)
 		}
 	}
+}
+
+// The manual describes the present. Only the changelog and the steps for upgrades name releases.
+func TestPagesNameNoRelease(t *testing.T) {
+	var releases []string // the newest first
+	for _, found := range releaseHeading.FindAllStringSubmatch(Read(t, "CHANGELOG.md"), -1) {
+		releases = append(releases, found[1])
+	}
+	require.NotEmpty(t, releases)
+
+	others := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "bench/measurements.md", "deploy/helm/kafka-gateway/README.md"}
+	for _, page := range append(ManualPages(t), others...) {
+		forbidden := releases
+		switch page {
+		case "docs/upgrading.md":
+			continue
+		case "docs/performance.md", "bench/measurements.md":
+			forbidden = releases[1:] // they say which release was measured
+		}
+		for _, mention := range releasesIn(Read(t, page), forbidden) {
+			t.Errorf("%s names a release of the gateway in %q; move that to the changelog, "+
+				"or if the version is another program's, put that program's name directly before it", page, mention)
+		}
+	}
+}
+
+func TestWhatNamesARelease(t *testing.T) {
+	releases := []string{"1.0.0-rc.1", "0.8.0", "0.5.0"}
+	for text, want := range map[string]int{
+		"with release 0.8.0, for which":       1,
+		"*Release 0.5.0.*":                    1,
+		"From 0.8.0 and\n1.0.0-rc.1, or back": 2,
+		"| Iggy 0.9 | 0.5.0 |":                1,
+		"the tag `v0.8.0`":                    1,
+		"kafka-gateway:0.8.0":                 1,
+		"since release 0.5":                   1,
+		"Iggy 0.8.0, or Iggy\n0.8.0":          0,
+		"apache/iggy:0.8.0":                   0,
+		"Iggy 0.8 and 0.9.0-edge.5":           0,
+		"aiokafka 0.5.0":                      0,
+		"it takes from 0.5 to 0.8 s":          0,
+		"on 10.0.8.0 or 0.8.0.1":              0,
+	} {
+		assert.Len(t, releasesIn(text, releases), want, text)
+	}
+}
+
+var (
+	releaseHeading = regexp.MustCompile(`(?m)^## \[?(\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)`)
+	// versionMention matches a version, and the word directly before it if there is one.
+	versionMention = regexp.MustCompile("(?:([A-Za-z][\\w-]*)[\\s:`]+)?\\bv?(\\d+(?:\\.\\d+)+(?:-[a-z]+\\.\\d+)?)")
+
+	// ownNames are the words that make a version the gateway's, even a short one such as 0.5.
+	ownNames = strings.Fields("release releases gateway gateways kafka-gateway kafka-gateway-dev")
+	// plainWords name no program, so a whole version after one of them is the gateway's too.
+	plainWords = strings.Fields("after against and as at before between by chart for from image in is of on or since tag than the to unlike until version was with")
+)
+
+// releasesIn returns the places where text names one of the gateway's releases. Other programs have
+// some of the same version numbers, so the word before a version decides whose it is.
+func releasesIn(text string, releases []string) (mentions []string) {
+	for _, found := range versionMention.FindAllStringSubmatch(text, -1) {
+		word, version := strings.ToLower(found[1]), found[2]
+		own := slices.Contains(ownNames, word)
+		unnamed := word == "" || slices.Contains(plainWords, word)
+		if (own || unnamed) && slices.Contains(releases, version) || own && slices.Contains(releases, version+".0") {
+			mentions = append(mentions, found[0])
+		}
+	}
+	return mentions
 }
