@@ -84,6 +84,23 @@ func largest(logs []*log, amount func(*log) int64, rest int64) []*log {
 }
 
 // Decide returns what a store with a limit has to do. It does not change its argument.
+//
+// For example, take a limit of 100 GiB on a volume with plenty of free space, and topics of 120 GiB:
+//
+//	topic      cleanup.policy  written              has     keeps
+//	customers  compact         all week             30 GiB  30 GiB
+//	audit      delete          Monday                4 GiB   4 GiB
+//	orders     delete          Tuesday              26 GiB  10 GiB
+//	clicks     delete          Wednesday to Friday  60 GiB  56 GiB
+//
+// The topic customers is spared, so the other three may keep 70 GiB (share and room, below), and must lose
+// 20 GiB. The minimum of each, [Plan.Small], is a tenth of the limit. The oldest records are in audit, but that
+// topic is below the minimum and loses nothing. The next oldest are in orders, which loses 16 GiB and is then
+// at the minimum. The remaining 4 GiB come from the oldest records of clicks.
+//
+// If customers had 72 GiB, room would be 28 GiB. All minimums must fit into half of that. Of those 14 GiB,
+// audit needs only 4, so the minimum is 5 GiB. Then orders keeps 5 GiB, and clicks keeps 19 GiB.
+// ExampleDecide checks these numbers.
 func Decide(s Store) Plan {
 	limit := s.limit()
 	if limit == 0 {
