@@ -41,6 +41,7 @@ type dataPathRow struct {
 	// relayed rows reach Iggy through the relay. The others also run on Kafka.
 	relayed bool
 	native  bool // it also runs on the native client, directly and behind the copying relay
+	stock   bool // it runs the programs of -java and -librdkafka
 }
 
 var dataPathRows = []dataPathRow{

@@ -87,3 +87,14 @@ func ratioText(r []float64) string {
 	}
 	return fmt.Sprintf("%.2f (%.2f–%.2f)", median(r), slices.Min(r), slices.Max(r))
 }
+
+// quotientText returns the ratio of two medians, and the range of the rounds' ratios, which contains it. Unlike
+// the median of those ratios, it agrees with the medians that stand beside it.
+func quotientText(a, b []float64) string {
+	r := ratios(a, b)
+	if len(r) < 2 {
+		return ratioText(r)
+	}
+	rounds := min(len(a), len(b)) // an interrupted round may lack a target
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", median(a[:rounds])/median(b[:rounds]), slices.Min(r), slices.Max(r))
+}

@@ -35,6 +35,8 @@ var formatRows = []dataPathRow{
 	{name: "partitions", run: dataPath.newPartitions, native: true},
 	{name: "latency", run: withOptions(latency)},
 	{name: "transactions", run: withOptions(transactions)},
+	{name: "stock-1", run: stockProducers(1), stock: true},
+	{name: "stock-12", run: stockProducers(12), stock: true},
 }
 
 // formatsRun is the servers that the command formats starts.
@@ -42,6 +44,7 @@ type formatsRun struct {
 	dataPath
 	servers    []string
 	production production
+	fsync      bool
 }
 
 // runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build, a native client and Kafka.
@@ -60,7 +63,7 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
 	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
 	kafka := flags.String("kafka", "", "address of a Kafka broker on this machine")
-	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, partitions, latency, transactions (default all)", oneOrMore(&d.only, names))
+	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, partitions, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
 	flags.Func("servers", "comma-separated servers: "+strings.Join(formatServers, ", ")+" (default all)", oneOrMore(&d.servers, servers))
 	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
@@ -69,6 +72,10 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming zstd")
 	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
 	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of latency and transactions")
+	flags.StringVar(&d.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock-1 and stock-12")
+	flags.StringVar(&d.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py'")
+	flags.DurationVar(&d.delay, "delay", 0, "delay of Iggy's responses to the gateways")
+	flags.BoolVar(&d.fsync, "fsync", false, "give the gateways fsync, without TLS and SCRAM")
 	d.production.addFlags(flags)
 	limit := flags.Duration("limit", 15*time.Minute, "time after which bench stops and prints the figures that it has")
 	switch err := flags.Parse(args); {
@@ -80,18 +87,29 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 		return errors.New("formats requires -iggy and -gateway, and takes no addresses")
 	case d.rounds < 1 || d.bytes < 1 || d.wide < 1:
 		return errors.New("-rounds, -bytes and -partitions must be positive")
+	case d.delay < 0:
+		return errors.New("-delay must not be negative")
 	}
-	var err error
+	rows, err := d.selectedRows()
+	if err != nil {
+		return err
+	}
 	if d.login, err = d.production.login(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, *limit)
 	defer cancel()
-	rows := slices.DeleteFunc(slices.Clone(formatRows), func(row dataPathRow) bool { return d.only != nil && !slices.Contains(d.only, row.name) })
 	if d.iggy, err = startIggy(ctx, *server); err != nil {
 		return err
 	}
 	defer d.iggy.stop()
+	if d.delay > 0 {
+		if d.relay, err = startRelay(ctx, d.iggy.addr); err != nil {
+			return err
+		}
+		defer d.relay.close()
+		d.relay.setDelay(d.delay)
+	}
 	rep := newReport(nil, d.rounds)
 	defer d.printFormats(out, rep)
 	if *kafka != "" {
@@ -100,6 +118,22 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 		}
 	}
 	return d.compare(ctx, rows, rep)
+}
+
+// selectedRows returns the rows that -only names, or else all that can run.
+func (d formatsRun) selectedRows() ([]dataPathRow, error) {
+	canRunStock := (d.java != "" || d.librdkafka != "") && !d.production.enabled
+	var rows []dataPathRow
+	for _, row := range formatRows {
+		named, canRun := slices.Contains(d.only, row.name), canRunStock || !row.stock
+		if named && !canRun {
+			return nil, fmt.Errorf("%s requires -java or -librdkafka, and does not support -production", row.name)
+		}
+		if named || d.only == nil && canRun {
+			rows = append(rows, row)
+		}
+	}
+	return rows, nil
 }
 
 func (d formatsRun) compare(ctx context.Context, rows []dataPathRow, rep *report) error {
@@ -127,7 +161,7 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 		binary = d.baseline
 	}
 	switch {
-	case binary == "", name == relayedName && d.production.enabled:
+	case binary == "", name == relayedName && (d.production.enabled || d.fsync || d.delay > 0):
 		return nil, nil
 	case name == relayedName:
 		return startCopyRelay(ctx, d.iggy)
@@ -150,11 +184,18 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 	} else {
 		s.data, s.iggyPID, s.metrics = d.iggy.dir, d.iggy.pid, "http://"+admin.Address+"/metrics"
 	}
+	if d.fsync || d.production.enabled {
+		s.cmd.Args = append(s.cmd.Args, "--storage.sync=true", "--iggy.durability=fsync")
+	}
 	if err := d.production.apply(ctx, s); err != nil {
 		s.stop()
 		return nil, err
 	}
-	return s, s.runGateway(ctx, d.iggy.addr, newTopicName())
+	iggy := d.iggy.addr
+	if d.relay != nil {
+		iggy = d.relay.address()
+	}
+	return s, s.runGateway(ctx, iggy, newTopicName())
 }
 
 // zstdBatches produces JSON records, measures their files, and has one consumer read them when they are not cached.
@@ -204,6 +245,13 @@ func uncompressed(size int) func(dataPath, context.Context, *target, sink) error
 	}
 }
 
+func stockProducers(partitions int) func(dataPath, context.Context, *target, sink) error {
+	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+		d.partition = partitions
+		return stock(ctx, t, d.options, put)
+	}
+}
+
 func withOptions(measure func(context.Context, *target, options, sink) error) func(dataPath, context.Context, *target, sink) error {
 	return func(d dataPath, ctx context.Context, t *target, put sink) error {
 		return measure(ctx, t, d.options, put)
@@ -234,7 +282,7 @@ func (s fileSizes) growthSince(before fileSizes) (bytes int64) {
 	return bytes
 }
 
-// printFormats writes the medians, and the ratios of each round with their range.
+// printFormats writes the medians, and their ratios.
 func (d dataPath) printFormats(out io.Writer, rep *report) {
 	rows := rep.rows()
 	if len(rows) == 0 {
@@ -262,7 +310,7 @@ func (d dataPath) printFormats(out io.Writer, rep *report) {
 		fmt.Fprintf(tab, "\n%s\t%s", r.Figure, r.Unit)
 		r.printMedians(tab, targets)
 		for _, pair := range pairs {
-			fmt.Fprint(tab, "\t", ratioText(ratios(r.Values[pair[0]], r.Values[pair[1]])))
+			fmt.Fprint(tab, "\t", quotientText(r.Values[pair[0]], r.Values[pair[1]]))
 		}
 	}
 	fmt.Fprintln(tab)

@@ -20,7 +20,9 @@ func TestFormatRows(t *testing.T) {
 	on := &target{name: embeddedName, data: t.TempDir()}
 	on.addr = gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Storage.Backend, c.Storage.Dir = "embedded", on.data }))
 	got := map[string]float64{}
-	for _, row := range formatRows {
+	rows, err := formatsRun{dataPath: d}.selectedRows()
+	require.NoError(t, err)
+	for _, row := range rows {
 		require.NoError(t, row.run(d, t.Context(), on, func(figure, _ string, v float64) { got[figure] = v }), row.name)
 	}
 	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all", "consume from 5 partitions", "transaction p50"} {
@@ -53,12 +55,18 @@ func TestFormatRatios(t *testing.T) {
 	require.Regexp(t, `read +MB/s +60.00 +20.00 +25.00 +120 +3.00 +0.50 +0.80 +0.17`, out.String())
 }
 
+func TestRatioAgreesWithTheMedians(t *testing.T) {
+	require.Equal(t, "0.80 (0.50–1.10)", quotientText([]float64{110, 160, 220}, []float64{100, 320, 200}))
+}
+
 func TestFormatsArguments(t *testing.T) {
 	for want, args := range map[string][]string{
 		"requires -iggy": {"-gateway", "g"},
 		"be positive":    {"-gateway", "g", "-iggy", "i", "-rounds", "0"},
 		"is not one of":  {"-only", "nonsense"},
 		"requires -cert": {"-gateway", "g", "-iggy", "i", "-production"},
+		"requires -java": {"-gateway", "g", "-iggy", "i", "-only", "stock-1"},
+		"be negative":    {"-gateway", "g", "-iggy", "i", "-delay", "-1ms"},
 	} {
 		require.ErrorContains(t, run(t.Context(), append([]string{formatsCommand}, args...)), want)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 )
 
-// production gives the gateways that bench starts fsync, TLS and SCRAM.
+// production gives the gateways that bench starts TLS, SCRAM and the durable coordinator. It implies -fsync.
 type production struct {
 	enabled                              bool
 	certificate, key, user, passwordFile string
@@ -60,7 +60,7 @@ func (p production) apply(ctx context.Context, s *localServer) error {
 	if err != nil {
 		return fmt.Errorf("%s scram: %w", s.shown, err)
 	}
-	s.cmd.Args = append(s.cmd.Args, "--storage.sync=true", "--iggy.durability=fsync", "--groups.coordinator=durable",
+	s.cmd.Args = append(s.cmd.Args, "--groups.coordinator=durable",
 		"--protocol=SASL_SSL", "--tls.certificate", p.certificate, "--tls.key", p.key, "--sasl.users_file=users")
 	return os.WriteFile(filepath.Join(s.dir, "users"), credentials, 0o600)
 }
