@@ -158,6 +158,9 @@ func (c *conn) readAndRun() {
 		c.end(err)
 		return
 	}
+	if len(c.pipeline) > 0 { // only after the read, so that an idle connection keeps a small stack
+		growStack()
+	}
 	c.run(t)
 }
 
