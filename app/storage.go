@@ -79,6 +79,9 @@ func (p program) maintainStorage(ctx context.Context, l loaded, action string, e
 	p.showReport(plan, action == "repair")
 	problems := english.Plural(len(plan.Problems), "problem", "")
 	switch {
+	case len(plan.Problems) == 0 && len(plan.Losses) > 0:
+		p.showLosses(plan.Losses)
+		return nil
 	case len(plan.Problems) == 0:
 		fmt.Fprintln(p.out, "No problems found.")
 		return nil
@@ -112,4 +115,13 @@ func (p program) showReport(r embedded.Report, showRepairs bool) {
 	}
 	fmt.Fprintf(p.out, "Checked %s, %s and %s.\n", english.Plural(r.Topics, "topic", ""),
 		english.Plural(r.Segments, "segment", ""), english.Plural(int(r.Records), "intact record", ""))
+}
+
+// showLosses prints the losses of a store that needs no repair. They do not fail the command, because a
+// backup of such a store is as good as the store.
+func (p program) showLosses(losses []embedded.Problem) {
+	for _, loss := range losses {
+		fmt.Fprintf(p.out, "%s\n  warning: %s\n", cli.Printable(loss.Path), cli.Printable(loss.Description))
+	}
+	fmt.Fprintln(p.out, "The remaining files are intact. Restore the lost ones, or start the gateway and run topics accept-loss.")
 }

@@ -58,6 +58,15 @@ func TestStorageVerifyAndRepair(t *testing.T) {
 	require.Equal(t, damaged, original)
 	require.Equal(t, exitOK, storage("verify").code)
 
+	// A loss that a repair has recorded is not called sound.
+	require.NoError(t, os.Remove(segments[0]))
+	require.Equal(t, exitFailed, storage("verify").code)
+	require.Equal(t, exitOK, storage("repair", "--execute").code)
+	lost := storage("verify")
+	require.Equal(t, exitOK, lost.code)
+	require.Contains(t, lost.out, "warning: topic orders partition 0: its first records are lost (offsets 0 to 2)\n")
+	require.NotContains(t, lost.out, "No problems found.")
+
 	require.Contains(t, storage("verify", "--storage.backend=memory").err, "works only on the embedded store")
 }
 

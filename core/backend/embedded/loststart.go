@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"fmt"
 
 	"go.uber.org/zap"
 
@@ -30,6 +31,19 @@ func lostStarts(topics []*partition.Topic) (outages []problem.Outage) {
 		}
 	}
 	return outages
+}
+
+// describeLostStarts is lostStarts for a Report.
+func describeLostStarts(topics []*partition.Topic) (losses []Problem) {
+	for _, t := range topics {
+		for _, p := range t.Logs() {
+			if lost, _ := p.LostStart(); lost.Any() {
+				description := fmt.Sprintf("%s: its first records are lost (offsets %d to %d)", p.ID(), lost.From, lost.To-1)
+				losses = append(losses, Problem{Path: t.Dir, Description: description})
+			}
+		}
+	}
+	return losses
 }
 
 // PendingLoss implements backend.LossRecovery.

@@ -27,6 +27,9 @@ type Report struct {
 	Records int64
 	// Problems is sorted by path.
 	Problems []Problem
+	// Losses has the partitions that have lost their first records, until an operator accepts that. Such a loss
+	// is also one of Problems until a start or a repair has recorded it.
+	Losses []Problem
 	// Quarantine is the directory in which Repair has kept damaged and stray files, or "" if it kept
 	// none.
 	Quarantine string
@@ -117,7 +120,7 @@ func (s *Store) checkSegments(ctx context.Context, onDamaged func(*partition.Log
 	if err != nil {
 		return Report{}, err
 	}
-	report := Report{Topics: len(all), Segments: counts.Segments, Records: counts.Records}
+	report := Report{Topics: len(all), Segments: counts.Segments, Records: counts.Records, Losses: describeLostStarts(all)}
 	for _, p := range s.dir.Problems() {
 		report.Problems = append(report.Problems, Problem{Path: p.Path, Description: p.Description, Action: p.Action})
 	}
