@@ -27,8 +27,11 @@ func TestKafkaGo(t *testing.T) {
 func open(addr string, over *tls.Config, login sasl.Mechanism) *client {
 	transport := &kafka.Transport{TLS: over, SASL: login}
 	dialer := &kafka.Dialer{Timeout: dialTime, DualStack: true, TLS: over, SASLMechanism: login}
-	return &client{addr, transport, dialer, &kafka.Client{Addr: kafka.TCP(addr), Transport: transport}}
+	return &client{addr, transport, dialer, &kafka.Client{Addr: kafka.TCP(addr), Transport: transport, Timeout: adminTime}}
 }
+
+// adminTime replaces kafka-go's 2 seconds, in which a real Iggy server on a busy machine does not create a topic.
+const adminTime = time.Minute
 
 // dialTime is kafka-go's own.
 const dialTime = 10 * time.Second

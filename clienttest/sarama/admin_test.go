@@ -19,6 +19,7 @@ func TestAdmin(t *testing.T) {
 		config.Producer.Return.Successes = true
 		config.Producer.Partitioner = sarama.NewManualPartitioner
 		config.Admin.Retry.Max = 0
+		config.Admin.Timeout = adminTime
 		admin, err := sarama.NewClusterAdmin([]string{addr}, config)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, admin.Close()) }()

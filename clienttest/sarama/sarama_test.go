@@ -42,6 +42,7 @@ func run(t *testing.T, version sarama.KafkaVersion) {
 func settings(version sarama.KafkaVersion) *sarama.Config {
 	config := sarama.NewConfig()
 	config.Version = version
+	config.Admin.Timeout = adminTime
 	config.Metadata.AllowAutoTopicCreation = false
 	config.Producer.Return.Successes = true
 	config.Producer.RequiredAcks = sarama.WaitForAll // which idempotence asks for
@@ -53,6 +54,9 @@ func settings(version sarama.KafkaVersion) *sarama.Config {
 	config.Consumer.MaxWaitTime = 200 * time.Millisecond
 	return config
 }
+
+// adminTime replaces Sarama's 3 seconds, in which a real Iggy server on a busy machine does not create a topic.
+const adminTime = 25 * time.Second
 
 // open connects.
 func open(addr string, config *sarama.Config) (*client, error) {
