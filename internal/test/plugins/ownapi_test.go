@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
-// docs/plugins.md quotes the plugins of this file.
+// core/handler/README.md quotes the plugins of this file.
 
 var rename = plugin.New("rename", handler.Replace(kmsg.DescribeCluster, func(original handler.Handler) handler.Handler {
 	return renamed{original}
