@@ -294,10 +294,11 @@ iggy:
   # 0.10 (default auto: detect it when the gateway starts).
   protocol: auto
 
-  # What acknowledged records survive in the topics that the gateway creates on
-  # Iggy 0.9: write for kill -9 of the server, or fsync for a power loss too
-  # (default write). It does not change existing topics. Iggy 0.10 always gets
-  # fsync, and on Iggy 0.8 the server's own configuration decides.
+  # The durability of the topics that the gateway creates on Iggy 0.9: write or
+  # fsync (default write). With write, acknowledged records survive a crash of
+  # the Iggy server. With fsync, they also survive a power failure. The key does
+  # not change existing topics. Iggy 0.10 always gets fsync, and on Iggy 0.8 the
+  # server's own configuration decides.
   durability: write
 
   # The iggy.format of new topics that do not set that topic config (default

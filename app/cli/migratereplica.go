@@ -14,7 +14,7 @@ import (
 // from a backup, so its replica does not let it roll anything back until the operator agrees.
 func migrateAccept(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
-		Use: "accept", Short: "Let a replica follow access and commits after its source has lost records", Args: none,
+		Use: "accept", Short: "Resume copying ACLs, quotas, users and offset rewinds after the source lost records", Args: none,
 		Long: "After the source has lost records, as a restored backup has, a replica changes no ACL,\n" +
 			"quota or user, and moves no commit back. This lets it make those changes, which \"doctor\"\n" +
 			"lists. If the replica is the better copy, promote it instead. This needs only --to.",
@@ -38,7 +38,7 @@ func migrateAccept(o *migrateOptions) *cobra.Command {
 // it, until that user is adopted.
 func migrateAdopt(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
-		Use: "adopt USER...", Short: "Let a replica's own users follow the source",
+		Use: "adopt USER...", Short: "Overwrite or delete users created on a replica, to match the source",
 		Long: "Let a replica inside a gateway treat local SCRAM users as copies. Within seconds, they\n" +
 			"get the source's credentials, or are deleted if the source does not have them. * stands\n" +
 			"for any characters. Users in the users file, and super users of only the replica, never\n" +

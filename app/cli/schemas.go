@@ -268,7 +268,7 @@ func (s skippedIDs) table(t *table) {
 }
 
 func (s *schemaCommands) skipIDs() *cobra.Command {
-	c := &cobra.Command{Use: "skip-ids", Short: "Leave out IDs that were assigned after a backup was made", Args: none,
+	c := &cobra.Command{Use: "skip-ids", Short: "Skip schema IDs, so that a restored registry does not assign one twice", Args: none,
 		Example: "  kafka-gateway schemas skip-ids --count 10000"}
 	count := c.Flags().Int("count", 10*catalog.CopyMargin, "number of IDs to leave out")
 	c.RunE = s.writing(func(ctx context.Context, _ *cobra.Command, registry *schemas.Registry, _ []string) (result, error) {

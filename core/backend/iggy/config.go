@@ -27,10 +27,10 @@ type Config struct {
 	// Protocol is the Iggy release line whose protocol the gateway speaks: auto, 0.8, 0.9
 	// or 0.10 (default auto: detect it when the gateway starts).
 	Protocol string `koanf:"protocol"`
-	// Durability is what acknowledged records survive in the topics that the gateway
-	// creates on Iggy 0.9: write for kill -9 of the server, or fsync for a power loss too
-	// (default write). It does not change existing topics. Iggy 0.10 always gets fsync, and
-	// on Iggy 0.8 the server's own configuration decides.
+	// Durability is the durability of the topics that the gateway creates on Iggy 0.9: write
+	// or fsync (default write). With write, acknowledged records survive a crash of the Iggy
+	// server. With fsync, they also survive a power failure. The key does not change existing
+	// topics. Iggy 0.10 always gets fsync, and on Iggy 0.8 the server's own configuration decides.
 	Durability string `koanf:"durability"`
 	// Format is the iggy.format of new topics that do not set that topic config (default record).
 	// With record, Iggy stores one message for each record, which native clients can read. With

@@ -66,8 +66,8 @@ var (
 	hiddenRecords    = perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients.")
 	hiddenBytes      = perTopic("hidden_bytes", "Estimated disk space of the hidden records.")
 	nativeMessages   = perTopic("native_messages", "Messages that native clients have written to a topic with iggy.format=batch. Kafka clients do not get them.")
-	evictedKeys      = perTopic("evicted_keys_total", "Live keys of a compacted topic that retention.bytes has removed, although overwritten values count towards it. Set iggy.rewrite to prevent that.")
-	overrun          = perTopic("overrun_partitions", "Partitions in which Iggy has deleted needed segments in the last 7 days.")
+	evictedKeys      = perTopic("evicted_keys_total", "Keys of a compacted topic whose latest value retention.bytes has deleted. Overwritten values that Iggy still stores count towards retention.bytes; set the topic config iggy.rewrite to free their space.")
+	overrun          = perTopic("overrun_partitions", "Partitions that have lost records in the last 7 days, because Iggy deleted segments that the gateway still needed.")
 	compactionBehind = prometheus.NewDesc("kafka_gateway_iggy_compaction_behind_seconds",
 		"Time for which the compaction of a partition has been stopped or behind. The problem is list_full, backlog, blocked, unpinned, unanswered, overdue or failing.", []string{"topic", "problem"}, nil)
 	envelopeRecords = perTopic("envelope_records_total", "Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.")

@@ -12,7 +12,7 @@ var problemsMetric = prometheus.NewDesc("kafka_gateway_problems",
 	"Partitions and gateways that have a problem, by its kind. `cluster health` names them, with the cause and the remedy.", []string{"kind"}, nil)
 
 var saturationMetric = prometheus.NewDesc("kafka_gateway_log_dir_saturation",
-	"How near the embedded store's volume is to its limit, from 0 to 1: the share of about the last 10 seconds in which a write had been waiting for it unusually long.", nil, nil)
+	"Fraction of about the last 10 seconds in which a write to the embedded store's volume was waiting unusually long, from 0 to 1. Near 1, the volume limits throughput.", nil, nil)
 
 // collector presents a list, and the saturation of the backend's volume, as metrics.
 type collector struct {

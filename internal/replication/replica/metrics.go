@@ -26,8 +26,8 @@ func (c collector) Describe(out chan<- *prometheus.Desc) {
 
 func (f *follower) stateMetrics() collector {
 	state := prometheus.NewDesc("kafka_gateway_replica_state",
-		"1 for the state of a gateway with replica.source: following, waiting for a migrate command, promoted, or standby if it leaves that to another gateway.", []string{"state"}, nil)
-	diverged := prometheus.NewDesc("kafka_gateway_replica_diverged_topics", "Topics in which a promoted gateway's former source, if reachable, has records that it lacks.", nil, nil)
+		"1 for the current state of a gateway with replica.source: following (it copies the source), waiting (a migrate command is copying instead), promoted, or standby (another gateway of the deployment does the copying).", []string{"state"}, nil)
+	diverged := prometheus.NewDesc("kafka_gateway_replica_diverged_topics", "Topics in which the former source has records that this promoted gateway lacks. The gateway can find them only while the former source is reachable.", nil, nil)
 	return collector{[]*prometheus.Desc{state, diverged}, func(out chan<- prometheus.Metric) {
 		phase := f.phase.Load()
 		out <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, string(cmp.Or(phase.state, "standby")))
@@ -48,7 +48,7 @@ func (f *follower) runMetrics() collector {
 
 // absenceMetric tells whether a replica follows a gateway that is meant to have one, unless that is a replica itself.
 func (f *follower) absenceMetric(meant bool, visits *mirror.Visits) collector {
-	absent := prometheus.NewDesc("kafka_gateway_replica_absent_seconds", "Time without a replica, on a primary with authorization.credential_readers.", nil, nil)
+	absent := prometheus.NewDesc("kafka_gateway_replica_absent_seconds", "Time since a replica last read this gateway's users, or since the gateway started if none has. Present on a primary with authorization.credential_readers.", nil, nil)
 	started := time.Now()
 	return collector{[]*prometheus.Desc{absent}, func(out chan<- prometheus.Metric) {
 		if meant && (f.Source == "" || f.phase.Load().state == replicastatus.Promoted) {
