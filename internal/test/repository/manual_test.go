@@ -57,14 +57,14 @@ func TestPagesNameNoRelease(t *testing.T) {
 	}
 	require.NotEmpty(t, releases)
 
-	others := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "bench/measurements.md", "deploy/helm/kafka-gateway/README.md"}
+	others := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "deploy/helm/kafka-gateway/README.md"}
 	for _, page := range append(ManualPages(t), others...) {
 		forbidden := releases
 		switch page {
 		case "docs/upgrading.md":
 			continue
-		case "docs/performance.md", "bench/measurements.md":
-			forbidden = releases[1:] // they say which release was measured
+		case "docs/performance.md":
+			forbidden = releases[1:] // it says which release was measured
 		}
 		for _, mention := range releasesIn(Read(t, page), forbidden) {
 			t.Errorf("%s names a release of the gateway in %q; move that to the changelog, "+

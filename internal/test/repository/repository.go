@@ -70,6 +70,6 @@ func ManualPages(t testing.TB) []string {
 func OperatorPages(t testing.TB) []string {
 	t.Helper()
 	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "clienttest/README.md", "clienttest/cli/README.md",
-		"clienttest/simulation/README.md", "bench/README.md", "bench/measurements.md", "admin/console/README.md", "internal/storage/format/README.md",
+		"clienttest/simulation/README.md", "bench/README.md", "admin/console/README.md", "internal/storage/format/README.md",
 		"ARCHITECTURE.md", "coordinator/README.md", "core/handler/README.md")
 }

@@ -1,0 +1,166 @@
+#!/usr/bin/env bash
+# Usage: KAFKA_HOME=DIRECTORY IGGY_SERVER_0_9=PROGRAM bench/figures.sh [PART...]
+#
+# Repeats the figures of docs/performance.md, and prints bench's tables. It starts all servers
+# itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, and one gateway 19095.
+#
+#   defaults    throughput and latency without fsync or TLS
+#   production  the same with fsync, TLS and SCRAM, and the CPU times
+#   volume      a simulated network volume; requires root, FUSE and mkfs.xfs
+#   network     Iggy 2 ms away from the gateway
+#   failover    takeovers between gateways
+#   footprint   memory, startup, and the cost of filters and of schema validation
+#
+# Without a PART, all run, which takes about 45 minutes on two cores. ROUNDS is 5 by default.
+# BASELINE may name another kafka-gateway program, which then also runs on Iggy in the batch format.
+# The part defaults requires the Python package confluent-kafka.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+all=(defaults production volume network failover footprint)
+parts=("$@")
+[ $# -gt 0 ] || parts=("${all[@]}")
+for part in "${parts[@]}"; do
+	if [[ " ${all[*]} " != *" $part "* ]]; then
+		sed -n '2,/^set /s/^# \{0,1\}//p' bench/figures.sh >&2
+		exit 2
+	fi
+done
+: "${KAFKA_HOME:?must name the directory of Kafka 4.4}"
+: "${IGGY_SERVER_0_9:?must name an iggy-server 0.9 that was compiled with opt-level=3}"
+rounds=${ROUNDS:-5}
+java=$KAFKA_HOME/bin/kafka-producer-perf-test.sh
+gateway=$PWD/bin/kafka-gateway
+
+# running has the processes of the current part, the latest first.
+running=()
+
+stop_servers() {
+	for pid in "${running[@]}"; do
+		kill -INT "$pid" 2>/dev/null || true
+		wait "$pid" || true
+	done
+	running=()
+}
+
+work=$(mktemp -d)
+trap 'stop_servers; rm -rf --one-file-system "$work"' EXIT
+bench=$work/bench
+
+# start LOG TEXT COMMAND... starts a server, and waits until its output has a text.
+start() {
+	local log=$work/$1.log text=$2
+	shift 2
+	: >"$log"
+	set -m # without job control, a background process ignores SIGINT
+	"$@" >>"$log" 2>&1 </dev/null &
+	set +m
+	running=($! "${running[@]}")
+	until grep -q "$text" "$log"; do
+		if ! kill -0 "${running[0]}" 2>/dev/null; then
+			cat "$log" >&2
+			exit 1
+		fi
+		sleep 0.1
+	done
+}
+
+# start_kafka DIRECTORY [SETTING...] starts one broker. Later settings replace earlier ones.
+start_kafka() {
+	local data=$1 properties=$work/server.properties
+	shift
+	cat >"$properties" <<-END
+		process.roles=broker,controller
+		node.id=1
+		controller.quorum.voters=1@127.0.0.1:19093
+		listeners=PLAINTEXT://127.0.0.1:19092,CONTROLLER://127.0.0.1:19093
+		advertised.listeners=PLAINTEXT://127.0.0.1:19092
+		controller.listener.names=CONTROLLER
+		log.dirs=$data
+		offsets.topic.replication.factor=1
+		offsets.topic.num.partitions=5
+		transaction.state.log.replication.factor=1
+		transaction.state.log.min.isr=1
+		transaction.state.log.num.partitions=5
+		group.initial.rebalance.delay.ms=0
+		# By default, Kafka keeps deleted topics for a minute, and their writeback disturbs later rounds.
+		log.segment.delete.delay.ms=100
+	END
+	printf '%s\n' "$@" >>"$properties"
+	"$KAFKA_HOME/bin/kafka-storage.sh" format -t benchbenchbenchbenchAA -c "$properties" \
+		--add-scram 'SCRAM-SHA-512=[name=bench,password=benchsecret]' >/dev/null
+	start kafka 'Kafka Server started' "$KAFKA_HOME/bin/kafka-server-start.sh" "$properties"
+}
+
+# formats SERVERS FLAG... compares the embedded store and the formats on Iggy.
+formats() {
+	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -limit 1h \
+		-servers "$1,baseline-batch" "${@:2}"
+}
+
+defaults() {
+	start_kafka "$work/kafka-defaults"
+	formats embedded,batch,record -kafka 127.0.0.1:19092 -only zstd-1m,zstd-16k,100b,1k,latency,transactions -bytes 80000000
+	formats embedded,batch,record -kafka 127.0.0.1:19092 -warmup 1 -only stock-1,stock-12 -bytes 150000000 \
+		-java "$java" -librdkafka 'python3 bench/librdkafka-perf-test.py'
+}
+
+production() {
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/tls.key" -out "$work/tls.crt" \
+		-subj /CN=bench -addext subjectAltName=IP:127.0.0.1 2>/dev/null
+	cat "$work/tls.key" "$work/tls.crt" >"$work/kafka.pem"
+	(umask 077 && echo benchsecret >"$work/password")
+	start_kafka "$work/kafka-production" \
+		listeners=SASL_SSL://127.0.0.1:19092,INTERNAL://127.0.0.1:19094,CONTROLLER://127.0.0.1:19093 \
+		advertised.listeners=SASL_SSL://127.0.0.1:19092,INTERNAL://127.0.0.1:19094 \
+		listener.security.protocol.map=SASL_SSL:SASL_SSL,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT \
+		inter.broker.listener.name=INTERNAL \
+		ssl.keystore.type=PEM \
+		"ssl.keystore.location=$work/kafka.pem" \
+		sasl.enabled.mechanisms=SCRAM-SHA-512 \
+		'listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;' \
+		log.flush.interval.messages=1
+	local secure=(-production -cert "$work/tls.crt" -key "$work/tls.key" -user bench -password-file "$work/password"
+		-kafka sasl_ssl://127.0.0.1:19092)
+	formats embedded,batch,record "${secure[@]}" -only zstd-16k,latency,transactions -bytes 40000000
+	formats embedded,batch,record "${secure[@]}" -only 1k -bytes 268435456
+}
+
+volume() {
+	local mounted=$work/volume
+	mkdir "$mounted"
+	start disk 'is mounted' "$bench" disk "$mounted"
+	start_kafka "$mounted/kafka" log.flush.interval.messages=1
+	TMPDIR=$mounted formats embedded,batch -fsync -kafka 127.0.0.1:19092 -warmup 1 \
+		-only 1k,latency,stock-1,stock-12 -bytes 40000000 -java "$java"
+	start gateway 127.0.0.1:19095 "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
+		--storage.dir "$mounted/gateway" --storage.sync=true
+	"$bench" -warmup 0 -rounds 3 -only overload -bystanders -clients 4 -partitions 1000 -offered 20,80 -duration 8s 127.0.0.1:19095
+}
+
+network() {
+	formats batch -delay 2ms -only 1k,latency,transactions,stock-1 -bytes 64000000 -java "$java"
+}
+
+failover() {
+	"$bench" scaleout -only failover -rounds 1 -limit 10m -iggy "$IGGY_SERVER_0_9" -gateway "$gateway"
+}
+
+footprint() {
+	local command="$gateway --listen 127.0.0.1:19095 --admin.listen= --log.level warn --max_connections 20000 --storage.dir $work/gateway"
+	"$bench" -rounds "$rounds" -only startup -start-a "$command" 127.0.0.1:19095
+	# shellcheck disable=SC2086 # the command is split at spaces, as bench splits it
+	start gateway 127.0.0.1:19095 $command
+	"$bench" -only idle 127.0.0.1:19095
+	go test -run '^$' -bench Filter -count 3 ./internal/test/plugins
+	go test -run '^$' -bench Validation -count 3 ./bench
+}
+
+ulimit -n 20000
+make build
+go build -o "$bench" ./bench
+for part in "${parts[@]}"; do
+	printf '\n=== %s\n' "$part"
+	"$part"
+	stop_servers
+done
