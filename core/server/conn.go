@@ -158,7 +158,8 @@ func (c *conn) readAndRun() {
 		c.end(err)
 		return
 	}
-	if len(c.pipeline) > 0 { // only after the read, so that an idle connection keeps a small stack
+	// A request that cannot yield leaves this goroutine idle, and an idle connection should keep a small stack.
+	if len(c.pipeline) > 0 && c.s.dispatch.Overlaps(t.frame.Payload) {
 		growStack()
 	}
 	c.run(t)
