@@ -52,8 +52,8 @@ start() {
 	local log=$work/$1.log text=$2
 	shift 2
 	: >"$log"
-	set -m # without job control, a background process ignores SIGINT
-	"$@" >>"$log" 2>&1 </dev/null &
+	set -m # so that Ctrl-C reaches only this script, which stops the servers in order
+	env --default-signal=INT "$@" >>"$log" 2>&1 </dev/null & # a background process may inherit an ignored SIGINT
 	set +m
 	running=($! "${running[@]}")
 	until grep -q "$text" "$log"; do
@@ -133,7 +133,7 @@ volume() {
 	start_kafka "$mounted/kafka" log.flush.interval.messages=1
 	TMPDIR=$mounted formats embedded,batch -fsync -kafka 127.0.0.1:19092 -warmup 1 \
 		-only 1k,latency,stock-1,stock-12 -bytes 40000000 -java "$java"
-	start gateway 127.0.0.1:19095 "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
+	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
 		--storage.dir "$mounted/gateway" --storage.sync=true
 	"$bench" -warmup 0 -rounds 3 -only overload -bystanders -clients 4 -partitions 1000 -offered 20,80 -duration 8s 127.0.0.1:19095
 }
@@ -150,7 +150,7 @@ footprint() {
 	local command="$gateway --listen 127.0.0.1:19095 --admin.listen= --log.level warn --max_connections 20000 --storage.dir $work/gateway"
 	"$bench" -rounds "$rounds" -only startup -start-a "$command" 127.0.0.1:19095
 	# shellcheck disable=SC2086 # the command is split at spaces, as bench splits it
-	start gateway 127.0.0.1:19095 $command
+	start gateway 'is ready on' $command
 	"$bench" -only idle 127.0.0.1:19095
 	go test -run '^$' -bench Filter -count 3 ./internal/test/plugins
 	go test -run '^$' -bench Validation -count 3 ./bench
