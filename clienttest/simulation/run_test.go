@@ -58,6 +58,8 @@ type run struct {
 	rounds    int
 	checks    [rounds + 1][]func()
 	specimens int
+	// poweredOff is true once loseUnsyncedWrites has cut the power.
+	poweredOff bool
 	// pair is true if the round has two faults, and hit has the processes that they have hit.
 	pair bool
 	hit  []any
