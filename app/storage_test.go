@@ -59,7 +59,12 @@ func TestStorageVerifyAndRepair(t *testing.T) {
 	require.Equal(t, exitOK, storage("verify").code)
 
 	// A loss that a repair has recorded is not called sound.
-	require.NoError(t, os.Remove(segments[0]))
+	rewritten, err := filepath.Glob(filepath.Join(dir, "topics", "*", "*.log"))
+	require.NoError(t, err)
+	require.NotEmpty(t, rewritten)
+	for _, segment := range rewritten {
+		require.NoError(t, os.Remove(segment))
+	}
 	require.Equal(t, exitFailed, storage("verify").code)
 	require.Equal(t, exitOK, storage("repair", "--execute").code)
 	lost := storage("verify")

@@ -14,7 +14,7 @@ import (
 // from a backup, so its replica does not let it roll anything back until the operator agrees.
 func migrateAccept(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
-		Use: "accept", Short: "Resume copying ACLs, quotas, users and offset rewinds after the source lost records", Args: none,
+		Use: "accept", Short: "Resume copying ACLs, quotas, users and offset rewinds after a source's loss", Args: none,
 		Long: "After the source has lost records, as a restored backup has, a replica changes no ACL,\n" +
 			"quota or user, and moves no commit back. This lets it make those changes, which \"doctor\"\n" +
 			"lists. If the replica is the better copy, promote it instead. This needs only --to.",
