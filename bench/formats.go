@@ -104,7 +104,8 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	}
 	defer d.iggy.stop()
 	if d.delay > 0 {
-		if d.relay, err = startRelay(ctx, d.iggy.addr); err != nil {
+		d.relay, err = startRelay(ctx, d.iggy.addr)
+		if err != nil {
 			return err
 		}
 		defer d.relay.close()
