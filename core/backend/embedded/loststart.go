@@ -3,11 +3,13 @@ package embedded
 import (
 	"context"
 	"fmt"
+	"iter"
 
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
@@ -21,27 +23,32 @@ var lostStart = problem.Cause{
 	Remedy: "stop the gateway and restore the files, or " + problem.AcceptLostStart,
 }
 
-// lostStarts returns an outage for each partition whose loss nobody has accepted.
-func lostStarts(topics []*partition.Topic) (outages []problem.Outage) {
-	for _, t := range topics {
-		for _, p := range t.Logs() {
-			if lost, _ := p.LostStart(); lost.Any() {
-				outages = append(outages, problem.Outage{Cause: lostStart, Partition: p.ID().Partition})
+// unacceptedLosses yields each partition whose loss nobody has accepted, with that loss.
+func unacceptedLosses(topics []*partition.Topic) iter.Seq2[*partition.Log, schema.LostStart] {
+	return func(yield func(*partition.Log, schema.LostStart) bool) {
+		for _, t := range topics {
+			for _, p := range t.Logs() {
+				if lost, _ := p.LostStart(); lost.Any() && !yield(p, lost) {
+					return
+				}
 			}
 		}
+	}
+}
+
+// lostStarts returns an outage for each unaccepted loss.
+func lostStarts(topics []*partition.Topic) (outages []problem.Outage) {
+	for p := range unacceptedLosses(topics) {
+		outages = append(outages, problem.Outage{Cause: lostStart, Partition: p.ID().Partition})
 	}
 	return outages
 }
 
 // describeLostStarts is lostStarts for a Report.
 func describeLostStarts(topics []*partition.Topic) (losses []Problem) {
-	for _, t := range topics {
-		for _, p := range t.Logs() {
-			if lost, _ := p.LostStart(); lost.Any() {
-				description := fmt.Sprintf("%s: its first records are lost (offsets %d to %d)", p.ID(), lost.From, lost.To-1)
-				losses = append(losses, Problem{Path: t.Dir, Description: description})
-			}
-		}
+	for p, lost := range unacceptedLosses(topics) {
+		description := fmt.Sprintf("%s: its first records are lost (offsets %d to %d)", p.ID(), lost.From, lost.To-1)
+		losses = append(losses, Problem{Path: p.Topic.Dir, Description: description})
 	}
 	return losses
 }
