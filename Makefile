@@ -20,7 +20,13 @@ NEW_PATH := PATH="$$PATH:/nonexistent/$(shell date +%s-$$$$)"
 # Many tests wait for timers and sockets, so more packages run at once than there are cores.
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
 # CHANGES, a commit or a range such as origin/main...HEAD, leaves out the packages that it cannot affect.
-TEST = $(NEW_PATH) $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)' )$(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
+AFFECTED = $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)')
+GO_TEST = $(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
+TEST = $(NEW_PATH) $(AFFECTED) $(GO_TEST)
+
+# titled-test is TEST with a title, which shows its progress and then its failures. VERBOSE=1 shows go test's own output instead.
+PROGRESS := $(if $(VERBOSE)$(filter -v -json,$(TESTFLAGS)),,.cache/progress)
+titled-test = $(if $(PROGRESS),$(NEW_PATH) $(AFFECTED) $(PROGRESS) '$(1)' $(GO_TEST),echo '$(1)'; $(TEST))
 
 # All targets compile with the same flags, so `make test` reuses the work of `make run`.
 # With -trimpath, all checkouts share one build cache. Only a debugger needs DWARF, which takes a tenth of the compiler's time.
@@ -50,7 +56,7 @@ packages-with = $(sort $(dir $(shell $(FIND_GO) -name '*_test.go' -exec grep -lE
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
 .PHONY: help build dist run test-replaced test-compat simulate mutants mutate mutate-store lint lint-cgo generate tidy fuzz bench clean
-.PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-steps lint-darwin lint-vet lint-analyzers lint-workflows
+.PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-steps lint-darwin lint-windows lint-vet lint-analyzers lint-workflows
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -75,15 +81,23 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 .cache/examples/go.work: go.mod $(EXAMPLES:=/go.mod)
 	@mkdir -p $(@D) && rm -f $@ && cd $(@D) && $(GO) work init ../.. $(EXAMPLES:%=../../%)
 
-# The checks of the layout and the manual are among the unit tests, in internal/test/repository.
-test: ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
-	$(TEST) -short . ./internal/test/smoke $(call select,unit)
-	$(TEST) -run '^Test(Seeds|Disaster|Replica|MutantsApply)$$' ./clienttest/simulation -seeds 2
+.PHONY: .cache/progress
+.cache/progress:
+	@echo 'Preparing the tests. The first run compiles them, which takes some minutes.'
+	@$(GO) build -buildvcs=false -o $@ ./internal/test/progress
 
-test-system: .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go
-	$(TEST) $(call select,system)
-	$(TEST) $(call select,long)
-	GOWORK='$(CURDIR)/$<' $(TEST) $(EXAMPLES:%=./%/...)
+# The checks of the layout and the manual are among the unit tests, in internal/test/repository.
+# Results appear in the order of the packages, so the two that wait for the whole gateway to compile are last.
+test: $(PROGRESS) ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
+	@$(call titled-test,Step 1 of 2: the unit tests and a smoke test) -short $(call select,unit) . ./internal/test/smoke
+	@$(call titled-test,Step 2 of 2: simulated failures) -run '^Test(Seeds|Disaster|Replica|MutantsApply)$$' ./clienttest/simulation -seeds 2
+	@echo 'All tests passed.'
+
+test-system: $(PROGRESS) .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go
+	@$(call titled-test,Step 1 of 3: the packages that link the whole gateway) $(call select,system)
+	@$(call titled-test,Step 2 of 3: the shortened tests in full) $(call select,long)
+	@export GOWORK='$(CURDIR)/.cache/examples/go.work'; $(call titled-test,Step 3 of 3: the examples) $(EXAMPLES:%=./%/...)
+	@echo 'All tests passed.'
 
 test-full: ## every check for a release, or for a change to storage or leases; needs the real Iggy servers of test-iggy
 	$(MAKE) -j1 --keep-going test test-system lint lint-cgo lint-workflows test-compat test-race test-clients test-iggy simulate mutants
@@ -205,7 +219,7 @@ mutate-store: ## the same for the whole embedded store
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh
 
-lint: lint-format lint-steps lint-darwin lint-vet lint-analyzers ## gofmt, lint-steps, a type check for macOS, go vet, staticcheck and gosec
+lint: lint-format lint-steps lint-darwin lint-windows lint-vet lint-analyzers ## gofmt, lint-steps, type checks for macOS and Windows, go vet, staticcheck and gosec
 
 lint-steps: ## refuse changes of a field in the header of an if or a switch, and assignments of three or more unrelated values
 	$(TEST) -run '^TestOneStepOnALine$$' ./internal/test/repository
@@ -215,7 +229,11 @@ lint-format:
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
 
 lint-darwin:
-	GOGC=400 $(GO) run ./internal/test/typecheck darwin arm64
+	GOGC=400 $(GO) run ./internal/test/typecheck darwin arm64 ./...
+
+# Most tests need Unix.
+lint-windows:
+	GOGC=400 $(GO) run ./internal/test/typecheck windows amd64 ./app/kafka-gateway ./internal/test/smoke
 
 lint-vet:
 	$(GO) vet -tags $(TAGS),clients,stress,rust,kubernetes ./...

@@ -21,7 +21,7 @@ jobs:
       matrix:
         # These are all steps of .ci/run but test-iggy, which has its own workflow.
         steps:
-          - lint-format lint-steps lint-darwin lint-vet
+          - lint-format lint-steps lint-darwin lint-windows lint-vet
           - lint-analyzers
           - test
           - test-compat test-upgrade
@@ -39,3 +39,27 @@ jobs:
         with:
           go-version: 1.26.x
       - run: .ci/run ${{ matrix.steps }}
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+      - run: make test VERBOSE=1
+
+  windows:
+    runs-on: windows-2025
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+      - run: go test ./internal/test/smoke

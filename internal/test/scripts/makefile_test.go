@@ -27,6 +27,15 @@ func TestIggyWorkflowSetsNoVariableOfTheServer(t *testing.T) {
 	}
 }
 
+func TestCIPrintsTheResultsOfGoTest(t *testing.T) {
+	c := newCheckout(t, "Makefile", "CHANGELOG.md", ".ci/run")
+	c.fake("go", `case $1 in run) echo ./selected ;; test) printf 'ok  \texample\n'; exit ${FAILURES:-0} ;; esac`)
+	out := c.run(0, ".ci/run test")
+	require.Regexp(t, `(?s)\nok  \texample\n.*\nAll tests passed`, out)
+	require.NotContains(t, out, "./selected", "the command is too long to print")
+	require.NotContains(t, c.run(1, "FAILURES=1 .ci/run test"), "All tests passed")
+}
+
 func TestCacheRepeatsNoPassThatDependsOnAProgram(t *testing.T) {
 	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.write("check.mk", "check:\n\t$(TEST) ./...\n")

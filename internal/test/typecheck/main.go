@@ -1,6 +1,7 @@
-// Command typecheck checks the types of the current module and its tests for another platform.
+// Command typecheck checks the types of packages and their tests for another platform, and of all that they
+// import from the current module.
 //
-//	typecheck darwin arm64
+//	typecheck darwin arm64 ./...
 //
 // go vet would first compile the standard library and every dependency for that platform, which
 // takes minutes. This command reads only their declarations.
@@ -25,10 +26,10 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 3 {
-		log.Fatal("usage: typecheck GOOS GOARCH")
+	if len(os.Args) < 4 {
+		log.Fatal("usage: typecheck GOOS GOARCH PACKAGE...")
 	}
-	if err := run(os.Args[1], os.Args[2]); err != nil {
+	if err := run(os.Args[1], os.Args[2], os.Args[3:]...); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -38,11 +39,12 @@ type listed struct {
 	ImportPath, Dir string
 	GoFiles         []string
 	ImportMap       map[string]string
-	DepOnly         bool
+	Module          struct{ Main bool }
 }
 
-func run(goos, goarch string) error {
-	list := exec.Command("go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly", "./...")
+func run(goos, goarch string, patterns ...string) error {
+	args := append([]string{"list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,Module"}, patterns...)
+	list := exec.Command("go", args...) // #nosec G204 G702 -- the Makefile's packages
 	list.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
 	list.Stderr = os.Stderr
 	out, err := list.Output()
@@ -84,7 +86,7 @@ func (c *checker) check(p listed) {
 		files = append(files, file)
 	}
 	config := types.Config{
-		IgnoreFuncBodies: p.DepOnly, Sizes: c.sizes, Error: c.report,
+		IgnoreFuncBodies: !p.Module.Main, Sizes: c.sizes, Error: c.report,
 		Importer: importer(func(path string) *types.Package { return c.checked[cmp.Or(p.ImportMap[path], path)] }),
 	}
 	c.checked[p.ImportPath], _ = config.Check(p.ImportPath, c.files, files, nil) // report has every error

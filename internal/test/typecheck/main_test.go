@@ -19,8 +19,8 @@ func TestFindsWhatOnlyLinuxHas(t *testing.T) {
 		"a_linux.go": {Data: []byte("package a; func mount() {}")},
 		"a_test.go":  {Data: []byte("package a; func g() { mount() }")},
 	}))
-	require.NoError(t, run("linux", "arm64"))
-	err := run("darwin", "arm64")
+	require.NoError(t, run("linux", "arm64", "./..."))
+	err := run("darwin", "arm64", "./...")
 	require.ErrorContains(t, err, "undefined: syscall.Fallocate")
 	require.ErrorContains(t, err, "undefined: mount")
 }
