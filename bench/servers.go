@@ -128,6 +128,7 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 	s.cmd.Env = []string{
 		"IGGY_ROOT_USERNAME=iggy", "IGGY_ROOT_PASSWORD=iggy", "IGGY_TCP_ADDRESS=" + s.addr,
 		"IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false",
+		"IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false", // that of Iggy 0.9 panics at the first expired token
 	}
 	for _, setting := range system {
 		s.cmd.Env = append(s.cmd.Env, prefix+setting)

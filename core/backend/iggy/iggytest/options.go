@@ -102,6 +102,9 @@ func (o options) environment(address, data string, flat bool) []string {
 	} else {
 		env = append(env, "IGGY_SYSTEM_SHARDING_PIN_CORES=false", "IGGY_TELEMETRY_ENABLED=false")
 	}
+	if o.version == V09 {
+		env = append(env, "IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false") // it panics at the first expired token
+	}
 	if o.cert != "" {
 		env = append(env, "IGGY_TCP_TLS_ENABLED=true", "IGGY_TCP_TLS_SELF_SIGNED=false",
 			"IGGY_TCP_TLS_CERT_FILE="+o.cert, "IGGY_TCP_TLS_KEY_FILE="+o.key)
