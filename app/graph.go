@@ -72,7 +72,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			fx.Annotate(l.fallbackMetrics, fx.ParamTags(`optional:"true"`), fx.ResultTags(`name:"gateway.metrics.fallback"`)),
 			l.topicConfigCatalog,
 			l.brokerSettings,
-			l.embeddedOptions,
+			fx.Annotate(l.embeddedOptions, fx.ParamTags("", `optional:"true"`)),
 			l.iggyOptions,
 			strandedStore,
 		),
@@ -100,11 +100,15 @@ func (l loaded) topicConfigCatalog() (*topicconfig.Catalog, error) {
 }
 
 // embeddedOptions returns the options of the embedded store that do not come from the storage
-// section. The memory backend is the embedded store on an in-memory file system.
-func (l loaded) embeddedOptions(log *zap.Logger) embedded.Options {
+// section. The memory backend is the embedded store on an in-memory file system. That is a new one,
+// unless gatewaytest supplies the disk of a gateway that it restarts.
+func (l loaded) embeddedOptions(log *zap.Logger, disk *memdisk.Disk) embedded.Options {
 	options := embedded.Options{Log: log.Named("storage"), ProducerExpiration: l.Producer.IDExpiration}
 	if l.Storage.Backend == string(chosen.Memory) {
-		options.FS, options.Volatile = memdisk.New(memdisk.DefaultSize()), true
+		if disk == nil {
+			disk = memdisk.New(memdisk.DefaultSize())
+		}
+		options.FS, options.Volatile = disk, true
 	}
 	if l.kafka != nil {
 		options.ClusterID = l.kafka.ClusterID.Value

@@ -11,22 +11,25 @@ type In[T any] struct {
 	Links []Link[T] `group:"gateway.links"`
 }
 
-// applied is in the graph if the provider of T applies the links around T.
-type applied[T any] bool
+// applied is in the graph if the provider of T applies the links around T. It is in a group, because
+// a module that replaces that provider declares the same.
+type applied[T any] struct{}
 
 // Applies declares that the module which provides T calls [Decorate].
-func Applies[T any]() fx.Option { return fx.Supply(applied[T](true)) }
+func Applies[T any]() fx.Option {
+	return fx.Supply(fx.Annotated{Group: "gateway.applied", Target: applied[T]{}})
+}
 
 type appliedIn[T any] struct {
 	fx.In
-	Applied applied[T] `optional:"true"`
+	Applied []applied[T] `group:"gateway.applied"`
 }
 
 // Require fails the startup with err unless a module [Applies] the links around T.
 // They would be ignored silently otherwise.
 func Require[T any](err error) fx.Option {
 	return fx.Invoke(func(in appliedIn[T]) error {
-		if in.Applied {
+		if len(in.Applied) > 0 {
 			return nil
 		}
 		return err
