@@ -84,7 +84,12 @@ func readRules() rules {
 			s.stablePair()
 			s.advanceTo(16 * time.Second)
 			if s.traits.OnTime { // timers expire sessions
-				require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Empty}}, s.List(s.Context(), coordinator.Filter{}))
+				listed := s.List(s.Context(), coordinator.Filter{})
+				if s.traits.Keeps {
+					require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Empty}}, listed)
+				} else {
+					require.Empty(s, listed)
+				}
 				return
 			}
 			// Describe applies timeouts, and List does not.
