@@ -60,11 +60,11 @@ func (s Seen) Expired(now time.Time) bool { return now.Sub(s.StartAt) >= s.TTL()
 // Doubt records a sign that the start has moved. Only a poll that begins later ends the doubt.
 func (s *Seen) Doubt(now time.Time) { s.doubtedAt = now }
 
-// DoubtedAt returns the time of the last Doubt.
-func (s Seen) DoubtedAt() time.Time { return s.doubtedAt }
+// StartDoubtedAt returns the time of the last Doubt.
+func (s Seen) StartDoubtedAt() time.Time { return s.doubtedAt }
 
-// Doubted reports whether no poll has begun since then.
-func (s Seen) Doubted() bool { return s.StartAt.Before(s.doubtedAt) }
+// StartDoubted reports whether the start has not been polled since the last Doubt.
+func (s Seen) StartDoubted() bool { return s.StartAt.Before(s.doubtedAt) }
 
 // Compare records that a poll which began at a time has shown the log to be the known one.
 func (s *Seen) Compare(began time.Time) { s.comparedAt = began }

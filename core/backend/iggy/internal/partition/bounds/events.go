@@ -271,10 +271,10 @@ func (t *Tracker) reconcile(r logend.Report, now time.Time) (settled bool) {
 		todo, endDue := t.end.Reconcile(r, now)
 		// Only the first message tells whether native messages continue the log, or have refilled it.
 		mayBeRefilled := t.end.Foreign(r.End) && t.start.Expired(now)
-		if (r.Unexplained || mayBeRefilled) && (r.News() || !t.start.Doubted()) {
+		if (r.Unexplained || mayBeRefilled) && (r.News() || !t.start.StartDoubted()) {
 			t.start.Doubt(now)
 		}
-		startDue := !t.start.StartAt.IsZero() && t.start.Doubted()
+		startDue := !t.start.StartAt.IsZero() && t.start.StartDoubted()
 		todo.Wake = todo.Wake || startDue && t.start.Expired(now)
 		settled = !endDue && !startDue || t.end.EndAt.IsZero() && t.Watchers.Len() == 0
 		return todo

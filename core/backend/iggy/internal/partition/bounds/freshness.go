@@ -21,7 +21,7 @@ const (
 
 // StartConfirmedAt returns when the start of a snapshot was last known to be right.
 func (t *Tracker) StartConfirmedAt(s Snapshot) time.Time {
-	at, _ := t.stats.confirmedAt(s.StartAt, s.Doubted())
+	at, _ := t.stats.confirmedAt(s.StartAt, s.StartDoubted())
 	return at
 }
 
@@ -42,7 +42,7 @@ func (t *Tracker) Freshness(offset int64, asked time.Time) (visible backend.Boun
 		return visible, false, false, s.Loss
 	}
 	followed := t.stats.current.Load()
-	startAt, trusted := t.stats.confirmedAt(s.StartAt, s.Doubted())
+	startAt, trusted := t.stats.confirmedAt(s.StartAt, s.StartDoubted())
 	startOK = !lost && s.KnowsHead() && (trusted && followed || asked.Sub(startAt) < s.TTL())
 
 	endAt, trusted := t.stats.confirmedAt(s.EndAt, s.EndDoubted())
@@ -67,7 +67,7 @@ func (t *Tracker) Freshness(offset int64, asked time.Time) (visible backend.Boun
 // check: a fetch counts all its partitions, and its reads check the few that it has room for.
 func (t *Tracker) CountedAt(offset int64) time.Time {
 	s := t.Snapshot()
-	if v := t.VisibleAt(s); v.Start <= offset && offset < v.End && s.Known() && !s.Doubted() && !t.stats.failed.Load() {
+	if v := t.VisibleAt(s); v.Start <= offset && offset < v.End && s.Known() && !s.StartDoubted() && !t.stats.failed.Load() {
 		return s.StartAt
 	}
 	return time.Now()
@@ -80,7 +80,7 @@ func (t *Tracker) Confirm(ctx context.Context, offset int64, asked time.Time) {
 	_, startOK, endOK, _ := t.Freshness(offset, asked)
 	needed, confirmable := asked.Add(-endTTL), s.State() == logend.Confirmed && !endOK && !t.stats.StaleReads
 	if !startOK {
-		needed, confirmable = asked.Add(-s.TTL()), s.State() != logend.Lost && !s.StartAt.IsZero() && !s.Doubted()
+		needed, confirmable = asked.Add(-s.TTL()), s.State() != logend.Lost && !s.StartAt.IsZero() && !s.StartDoubted()
 	}
 	large := !startOK && !startIsOld(&s.Seen, asked) && s.First.Size > int64(requestCost+partitions)*descriptionBytes
 	if confirmable && (large || t.stats.misses.add(needed, partitions)) {
@@ -104,7 +104,7 @@ func (t *Tracker) EndWithin(ctx context.Context, age time.Duration) bool {
 // StartDoubted reports whether the start has been doubted since a time, and its poll is due.
 func (t *Tracker) StartDoubted(since time.Time) bool {
 	s := t.Snapshot()
-	return !s.DoubtedAt().Before(since) && s.Expired(since)
+	return !s.StartDoubtedAt().Before(since) && s.Expired(since)
 }
 
 // startIsOld reports whether statistics have stood in for a poll of the start for long enough. That

@@ -326,7 +326,7 @@ func (s *story) changes() (changed []string) {
 	show("visible", s.log.Visible())
 	show("known", now.Known())
 	show("numbered", now.Numbered())
-	show("start-doubted", now.Doubted())
+	show("start-doubted", now.StartDoubted())
 	show("start-at", s.since(s.log.StartConfirmedAt(now)))
 	show("end-at", s.since(s.log.EndConfirmedAt(now)))
 	show("reached", []int64{int64(end), offset})
