@@ -33,13 +33,13 @@ const (
 
 // progress is what the journal has of a partition's transactions.
 type progress struct {
-	exists  bool // there is a checkpoint, or there may be
-	active  bool // the checkpoint is certainly that of an active partition
-	covered int64
+	exists  bool  // there is a checkpoint, or a commit of unknown outcome may have stored one
+	active  bool  // the checkpoint is certainly that of an active partition
+	covered int64 // by the checkpoint
 	// stale is true if the checkpoint has to be written although it covers the same offsets.
 	stale bool
-	// unknown is true if the stored aborted transactions may differ from those of the index by
-	// more than Index.TakeChanges.
+	// unknown is true if it is not known which aborted transactions the journal has, as after a failed
+	// commit. The next save then compares all of them, instead of storing only the index's changes.
 	unknown bool
 	// invalid is true if the index has started over, and the checkpoint may not say so yet.
 	invalid bool
@@ -57,9 +57,14 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 	if err == nil {
 		t.index, err = txnindex.Restore(c.Producers, aborted)
 	}
-	t.usedAt, t.saved.exists, t.compactedEnd = t.Now(), true, t.hidden.Compacted.Load().End()
-	// The index has forgotten the aborted records that a corrupt compaction state used to hide.
-	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.hidden.Compacted.Load().Bytes() == nil {
+	t.usedAt = t.Now()
+	t.saved.exists = true
+	t.compactedEnd = t.hidden.Compacted.Load().End()
+	// The index forgets the aborted records that compaction hides. If the compaction state is corrupt,
+	// they are visible again, so the index has to be rebuilt too.
+	_, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted))
+	compactionCorrupt := compacted && t.hidden.Compacted.Load().Bytes() == nil
+	if err != nil || compactionCorrupt {
 		t.who.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
 		t.startOver()
 		return t
@@ -73,11 +78,16 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 
 // startOver makes the index apply the whole log, if that has ever had transactions.
 func (t *Index) startOver() {
-	if t.saved.exists {
-		t.index, t.active, t.covered, t.compacted, t.compactedEnd, t.written = txnindex.Index{}, true, 0, nil, 0, false
-		t.saved = progress{exists: true, stale: true, unknown: true, invalid: true}
-		t.loadLosses()
+	if !t.saved.exists {
+		return
 	}
+	t.index = txnindex.Index{}
+	t.active = true
+	t.covered = 0
+	t.written = false
+	t.compacted, t.compactedEnd = nil, 0
+	t.saved = progress{exists: true, stale: true, unknown: true, invalid: true}
+	t.loadLosses()
 }
 
 // invalidation returns the change that makes a later gateway apply the whole log.
@@ -85,8 +95,8 @@ func (t *Index) invalidation() journal.Change {
 	return metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})
 }
 
-// BetweenCheckpoints calls do while no checkpoint is being stored. One from before a truncation must
-// not be stored after it.
+// BetweenCheckpoints calls do while no checkpoint is being stored. A truncation runs in it, because a
+// checkpoint that was taken before the truncation must not be stored after it.
 func (t *Index) BetweenCheckpoints(do func() error) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -99,7 +109,8 @@ func (t *Index) activate(ctx context.Context, from int64) error {
 	defer t.saving.Unlock()
 	t.mu.Lock()
 	if !t.active {
-		t.active, t.covered = true, min(from, t.bounds.Visible().End)
+		t.active = true
+		t.covered = min(from, t.bounds.Visible().End)
 	}
 	t.saved.exists, t.saved.stale = true, true
 	t.mu.Unlock()
@@ -132,7 +143,8 @@ func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
 	t.mu.Lock()
-	exists, lags := t.saved.exists, t.active && t.covered < offset
+	exists := t.saved.exists
+	lags := t.active && t.covered < offset
 	t.mu.Unlock()
 	switch {
 	case !exists:
@@ -158,52 +170,85 @@ func (t *Index) Restart(ctx context.Context) error {
 	return t.SaveUpTo(ctx, 0)
 }
 
+// saveLocked stores a checkpoint, if the index has changed. The caller holds saving, but not mu.
 func (t *Index) saveLocked(ctx context.Context) error {
 	if t.who.Deleted() {
 		return backend.ErrUnknownTopic
 	}
+	next, due, err := t.takeCheckpoint()
+	if err != nil || !due {
+		return err
+	}
+	err = t.commit(ctx, next)
+
 	t.mu.Lock()
-	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating { // the journal may have the start of a truncation
-		t.mu.Unlock()
-		return loss
+	defer t.mu.Unlock()
+	t.saved.unknown = err != nil
+	if err != nil {
+		return err
+	}
+	t.saved.active, t.saved.covered = next.Active, next.Covered
+	t.saved.invalid = false
+	return nil
+}
+
+// checkpoint is a copy of the index that is about to be stored.
+type checkpoint struct {
+	metastore.TransactionCheckpoint
+	before  progress
+	aborted []backend.AbortedTransaction
+	// added and removed are the changes of aborted since the previous checkpoint.
+	added   []backend.AbortedTransaction
+	removed []int64
+}
+
+// takeCheckpoint copies the index. due is false if the journal is up to date.
+func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	// A truncation whose commit returned an error may be in the journal. This index is from before it,
+	// and must not replace the invalidation that the truncation has stored.
+	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating {
+		return c, false, loss
 	}
 	t.shrinkIndex()
-	before, aborted := t.saved, t.index.Stable(backend.Bounds{}).Aborted
-	added, removed := t.index.TakeChanges()
-	if !before.stale && !before.unknown && before.covered == t.covered && len(added)+len(removed) == 0 {
-		t.mu.Unlock()
-		return nil
+	c.before = t.saved
+	c.aborted = t.index.Stable(backend.Bounds{}).Aborted
+	c.added, c.removed = t.index.TakeChanges()
+	changed := t.saved.covered != t.covered || len(c.added)+len(c.removed) > 0
+	if !changed && !t.saved.stale && !t.saved.unknown {
+		return c, false, nil
 	}
-	c := metastore.TransactionCheckpoint{Active: t.active, Covered: t.covered, Producers: t.index.AppendProducers(nil)}
+	c.Active, c.Covered = t.active, t.covered
+	c.Producers = t.index.AppendProducers(nil)
 	t.saved.stale = false
-	t.mu.Unlock()
+	return c, true, nil
+}
 
-	if before.unknown {
-		added, removed = t.who.Meta.DiffAborted(t.who.ID, aborted)
+// commit writes a checkpoint to the journal.
+//
+// That may take several commits, and the gateway can crash between them. So an invalid checkpoint is
+// replaced first, then the aborted transactions change, and the checkpoint that covers them comes last.
+func (t *Index) commit(ctx context.Context, c checkpoint) error {
+	if c.before.unknown {
+		c.added, c.removed = t.who.Meta.DiffAborted(t.who.ID, c.aborted)
 	}
-	// The changes may take several commits. A checkpoint follows the aborted transactions that
-	// it covers, and a checkpoint that is invalid is replaced before they change.
-	changes := append(metastore.ChangeAborted(t.who.ID, added, removed), metastore.SetTransactions(t.who.ID, c))
-	if before.invalid {
+	changes := metastore.ChangeAborted(t.who.ID, c.added, c.removed)
+	changes = append(changes, metastore.SetTransactions(t.who.ID, c.TransactionCheckpoint))
+	if c.before.invalid {
 		changes = slices.Insert(changes, 0, t.invalidation())
 	}
 	ctx, cancel := t.who.Meta.WithTimeout(ctx)
 	defer cancel()
-	err := t.who.Meta.CommitAll(ctx, slices.Concat(t.who.Meta.RequireTransactions(), changes))
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.saved.unknown = err != nil; err == nil {
-		t.saved.active, t.saved.covered, t.saved.invalid = c.Active, c.Covered, false
-	}
-	return err
+	return t.who.Meta.CommitAll(ctx, slices.Concat(t.who.Meta.RequireTransactions(), changes))
 }
 
 // shrinkIndex forgets the aborted transactions that clients no longer see; mu is held.
 func (t *Index) shrinkIndex() {
 	t.index.Trim(max(t.bounds.Visible().Start, t.hidden.Compacted.Load().Base().Cut))
 	if state := t.hidden.Compacted.Load(); state != t.compacted {
-		t.compacted, t.compactedEnd = state, max(t.compactedEnd, state.End())
+		t.compacted = state
+		t.compactedEnd = max(t.compactedEnd, state.End())
 		hidden := state.Cursor(0)
 		t.index.Hide(hidden.Hides)
 	}
@@ -213,7 +258,11 @@ func (t *Index) shrinkIndex() {
 func (t *Index) NeedsRefresh() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.active || len(t.index.Stable(backend.Bounds{}).Aborted) > 0 && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > trimAge
+	if t.active {
+		return true
+	}
+	hasAborted := len(t.index.Stable(backend.Bounds{}).Aborted) > 0
+	return hasAborted && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > trimAge
 }
 
 // DeactivateIfQuiet ends the activity of a partition that has had no transaction for a while.
@@ -223,9 +272,12 @@ func (t *Index) DeactivateIfQuiet() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()
-	settled := !t.sending && !s.Frozen && s.Tail.Position >= s.End && t.covered >= s.Tail.Offset && len(t.index.Open(t.who.ID)) == 0
-	if t.active && settled && t.Now().Sub(t.usedAt) > QuietTime {
-		t.active, t.saved.active, t.saved.stale = false, false, true
+	endKnown := !t.sending && !s.Frozen && s.Tail.Position >= s.End
+	allDecided := endKnown && t.covered >= s.Tail.Offset && len(t.index.Open(t.who.ID)) == 0
+	if t.active && allDecided && t.Now().Sub(t.usedAt) > QuietTime {
+		t.active = false
+		t.saved.active = false
+		t.saved.stale = true
 	}
 }
 
@@ -233,6 +285,9 @@ func (t *Index) DeactivateIfQuiet() {
 func (t *Index) Expire() (checkpointed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.saved.stale = t.index.Expire(t.Now().UnixMilli(), t.Expiration.Milliseconds()) || t.saved.stale
+	removed := t.index.Expire(t.Now().UnixMilli(), t.Expiration.Milliseconds())
+	if removed {
+		t.saved.stale = true
+	}
 	return t.saved.exists
 }

@@ -1,4 +1,24 @@
-// Package txn follows the transactions in a partition's log.
+// Package txn keeps the index of the transactions in a partition's log, from which readers get the last
+// stable offset and the aborted transactions.
+//
+// The log is the source of truth, and the index follows it. The writer applies the batches that it has
+// stored. [Index.CatchUp] reads and applies whatever else appears in the log: the tail after a restart,
+// sends of unknown outcome, and messages of native clients. The last stable offset never passes the offset
+// up to which the index has applied the log.
+//
+// Only an active partition does any of this. The writer marks a partition as active in the journal before
+// a transactional send, and it stays so while transactions continue. A commit therefore does not have to
+// write to the journal.
+//
+// # Terms
+//
+//	journal     the gateway's metadata log in Iggy
+//	active      said of a partition whose log may have transactional messages that its checkpoint lacks
+//	covered     the offset before which the index, or its checkpoint, has applied the log
+//	checkpoint  the copy of the index in the journal (checkpoint.go)
+//	loss        a range of offsets that Iggy has lost, and that an operator has given up (loss.go)
+//
+// Package recovery defines truncation, hole, base and cut.
 package txn
 
 import (
@@ -23,25 +43,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// The log is the truth about transactions, and the index follows it. The writer applies what
-// it has stored. Whatever else appears in the log is read and applied: the tail after a
-// restart, sends of unknown outcome, and messages of native clients. The last stable offset
-// never passes what the index covers.
-//
-// Only an active partition does any of this. A partition becomes active, in the journal,
-// before a transactional send, and stays so while transactions continue. A transaction
-// that commits therefore writes nothing to the journal. See checkpoint.go.
-
 // Settings are what the indexes of all partitions have in common.
 type Settings struct {
 	Now   func() time.Time
 	Clock *clock.Clock
 	// Expiration is how long an idle producer is remembered.
 	Expiration time.Duration
-	// No transaction can begin while Aborted, the number of aborted ones in all indexes as of
-	// the last checkpoint, is at least MaxAborted.
+	// MaxAborted is the value of Aborted at which no further transaction can begin.
 	MaxAborted int64
-	Aborted    atomic.Int64
+	// Aborted is the number of aborted transactions in all indexes, as of the last checkpoint.
+	Aborted atomic.Int64
 }
 
 // Bounds is what an Index needs of a bounds.Tracker.
@@ -77,13 +88,13 @@ type Index struct {
 	// sending is true while the writer has a request in flight, which it will apply itself.
 	sending bool
 	usedAt  time.Time // of the last transactional send, or of the start
-	// written is true once the writer has found the index at the end of the log.
+	// written is true once the writer has begun a request, before which it brings the index up to date.
 	written bool
-	// losses are the accepted ones that the index has not passed.
+	// losses are the accepted losses that the index has yet to apply, in the order of their offsets.
 	losses []txnindex.Loss
-	// compacted is the compaction state by which the index was last shrunk. It has forgotten no
-	// aborted transaction whose marker is at or after compactedEnd.
-	compacted    *cleaner.State
+	// compacted is the compaction state at the last call of shrinkIndex.
+	compacted *cleaner.State
+	// compactedEnd is the offset from which the index still has every aborted transaction, by its marker.
 	compactedEnd int64
 	saved        progress
 }
@@ -94,7 +105,7 @@ func (t *Index) Stable() backend.Stable {
 	return stable
 }
 
-// StableAt is stable, and also returns the state of the bounds that it used.
+// StableAt is like Stable, and also returns the snapshot of the bounds that it used.
 func (t *Index) StableAt() (backend.Stable, bounds.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,8 +117,8 @@ func (t *Index) StableAt() (backend.Stable, bounds.Snapshot) {
 	return stable, s
 }
 
-// Truncate is that of the bounds. It resets the index in the same step, so nobody combines the new
-// bounds with the old index.
+// Truncate truncates the partition's bounds, and resets the index under the same lock. So no reader
+// combines the new bounds with the old index.
 func (t *Index) Truncate(at message.Mark) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -144,45 +155,62 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 	if from >= to {
 		return nil
 	}
-	// cover applies b, if it is not nil, and moves on to the offset next.
-	cover := func(next int64, b *record.Batch, storedAt int64) bool {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		valid := t.bounds.TruncationCount() == truncations
-		if valid && next > t.covered {
-			if t.covered = next; b != nil {
-				t.settle(b.BaseOffset)
-				t.index.Apply(b, storedAt)
-			}
-			t.settle(next)
-		}
-		return valid
-	}
 	defer t.watchers.Wake()
-	// A base has only committed records, and the log may have lost the markers below its cut.
-	span, err := format.Span(ctx, f, max(from, t.hidden.Compacted.Load().Base().Cut), to)
+	// The scan begins at the cut at the earliest: a base has only committed records, and the log may have
+	// lost the markers below it.
+	from = max(from, t.hidden.Compacted.Load().Base().Cut)
+	span, err := format.Span(ctx, f, from, to)
 	if err != nil {
 		return err
 	}
-	err = log.ScanToTornTail(ctx, max(span.Start, t.bounds.Stored().Start), span.End, func(m *message.Message) bool {
+	start := max(span.Start, t.bounds.Stored().Start)
+	err = log.ScanToTornTail(ctx, start, span.End, func(m *message.Message) bool {
 		_, next, counts := f.Offsets(m)
 		if b, ok := f.Transactional(m); ok {
-			return cover(next, &b, t.Clock.LocalMs(m.Header.Timestamp))
+			return t.advance(truncations, next, &b, t.Clock.LocalMs(m.Header.Timestamp))
 		}
-		return !counts || cover(next, nil, 0)
+		if !counts {
+			return true
+		}
+		return t.advance(truncations, next, nil, 0)
 	})
-	// A torn tail may become readable and hold a transaction, so the index stays before it.
+	// Unreadable messages at the end may become readable and hold a transaction, so the index stays before them.
 	if tail, torn := errors.AsType[stored.TornTail](err); torn {
 		to, err = f.OffsetAt(ctx, tail.Range.First)
 	}
-	if err == nil && !cover(to, nil, 0) {
-		err = fmt.Errorf("%w: %w", backend.ErrUnavailable, stored.ErrTruncatedMeanwhile)
+	if err != nil {
+		return err
 	}
-	return err
+	current := t.advance(truncations, to, nil, 0)
+	if !current {
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, stored.ErrTruncatedMeanwhile)
+	}
+	return nil
 }
 
-// Admit applies the rules for transactions to a batch. sequenceErr and duplicate are the verdict
-// on its sequence, and sequenced is true if the partition knows its producer.
+// advance applies b, unless it is nil, and moves covered to the offset next. truncations is the number
+// of truncations when the caller began to read. If there has been another, advance only returns false.
+func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt int64) (current bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.bounds.TruncationCount() != truncations {
+		return false
+	}
+	if next <= t.covered {
+		return true
+	}
+	t.covered = next
+	if b != nil {
+		t.settle(b.BaseOffset)
+		t.index.Apply(b, storedAt)
+	}
+	t.settle(next)
+	return true
+}
+
+// Admit applies the rules for transactions to a batch, and returns why it must be rejected. sequenceErr
+// and duplicate are the results of the check of its sequence number, and sequenced is true if the partition
+// knows its producer. fenced is true if the batch has an outdated epoch, which overrides those results.
 func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Guard, sequenced, duplicate bool, sequenceErr error, now int64) (fenced bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -199,11 +227,14 @@ func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Gua
 	if duplicate || sequenceErr != nil {
 		return false, sequenceErr
 	}
-	err = t.index.Admit(b, guard, sequenced)
-	if limit := t.MaxAborted; err == nil && b.Transactional() && !t.index.IsOpen(b.ProducerID) && t.Aborted.Load() >= limit {
-		err = fmt.Errorf("%w: the logs hold the maximum of %d aborted transactions; delete or compact older records", backend.ErrStorage, limit)
+	if err := t.index.Admit(b, guard, sequenced); err != nil {
+		return false, err
 	}
-	return false, err
+	beginsTransaction := b.Transactional() && !t.index.IsOpen(b.ProducerID)
+	if beginsTransaction && t.Aborted.Load() >= t.MaxAborted {
+		return false, fmt.Errorf("%w: the logs hold the maximum of %d aborted transactions; delete or compact older records", backend.ErrStorage, t.MaxAborted)
+	}
+	return false, nil
 }
 
 // InTransaction reports whether a producer has an open transaction.
@@ -213,16 +244,18 @@ func (t *Index) InTransaction(producerID int64) bool {
 	return t.index.IsOpen(producerID)
 }
 
-// BeginRequest leaves it to the writer to apply the end of the log, until EndRequest. If the
-// request is transactional, it makes sure that the journal has the partition as active.
+// BeginRequest pauses CatchUp until ApplyRequest or EndRequest, because the writer applies its own batches.
+// If the request is transactional, it makes sure that the journal has the partition as active.
 func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool) error {
 	t.mu.Lock()
-	if t.sending, t.written = true, true; transactional {
+	t.sending = true
+	t.written = true
+	if transactional {
 		t.usedAt = t.Now()
 	}
-	announced := t.saved.active
+	savedAsActive := t.saved.active
 	t.mu.Unlock()
-	if !transactional || announced {
+	if !transactional || savedAsActive {
 		return nil
 	}
 	return t.activate(ctx, base)
@@ -233,7 +266,8 @@ func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool
 func (t *Index) ApplyRequest(batches []record.Batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.sending = false; !t.active || t.covered != batches[0].BaseOffset {
+	t.sending = false
+	if !t.active || t.covered != batches[0].BaseOffset {
 		return
 	}
 	now := t.Now().UnixMilli()
@@ -255,7 +289,7 @@ func (t *Index) EndRequest() {
 	}
 }
 
-// Guard is that of txnindex.Index.
+// Guard implements backend.Transactions.GuardAppend.
 func (t *Index) Guard(w backend.TransactionalWrite) (backend.Guard, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -269,7 +303,7 @@ func (t *Index) Producers() []backend.TransactionalProducer {
 	return t.index.Describe(t.who.ID, t.Now().UnixMilli(), t.Expiration.Milliseconds())
 }
 
-// Open returns the open transactions. Unless active is true, the rest of the log adds none.
+// Open returns the open transactions. If active is true, the log beyond the index may have more.
 func (t *Index) Open() (open []backend.TransactionalProducer, active bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

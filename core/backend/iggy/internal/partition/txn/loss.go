@@ -14,8 +14,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 )
 
-// An accepted loss may include markers. The journal keeps what the index knew of them, for as long as
-// the log has earlier records, and the index applies that in their place whenever it reads the log.
+// The records of an accepted loss may include transaction markers. An index that is rebuilt from the log
+// would then not know how those transactions ended. So the journal keeps the outcomes that the index knew
+// at the time, for as long as the log has earlier records. When the index reaches the lost offsets, it
+// applies those outcomes in place of the markers.
 
 // storedLosses returns the accepted losses in the order of their offsets.
 func (t *Index) storedLosses() (losses []txnindex.Loss) {
@@ -32,32 +34,39 @@ func (t *Index) loadLosses() {
 	t.losses = slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < t.covered })
 }
 
-// LossChanges returns the changes that accept a loss. If the log is truncated, Truncate has to follow
-// their commit, and otherwise PassLoss.
+// LossChanges returns the journal changes that accept a loss. After their commit, the caller must call
+// PassLoss if the loss is a hole (lost.Unreadable), and Truncate otherwise.
 func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.saved.exists {
 		return nil
 	}
-	covered, start := t.covered, t.bounds.Snapshot().Head.Offset
+	truncated := !lost.Unreadable
+	logStart := t.bounds.Snapshot().Head.Offset
+	// An earlier loss is obsolete once retention has passed it, or a truncation has cut it off.
+	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool {
+		return l.At < logStart || (truncated && l.At > lost.From)
+	})
+	abortsKnownUpTo := t.covered
 	if lost.From < t.compactedEnd {
-		covered = 0 // the index has forgotten some aborted transactions
+		abortsKnownUpTo = 0 // the index has forgotten some aborted transactions
 	}
-	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < start || !lost.Unreadable && l.At > lost.From })
-	// The markers of a former gateway may have gone beyond the end that the journal knows.
-	complete := t.covered >= lost.To && (t.written || lost.Unreadable)
-	losses = append(losses, t.index.Loss(lost.From, covered, complete))
+	// A truncation may also have taken markers that a former gateway wrote beyond the end that the journal
+	// knows. The index has seen those only if this gateway has written since.
+	sawAllLost := t.covered >= lost.To && (t.written || !truncated)
+	losses = append(losses, t.index.Loss(lost.From, abortsKnownUpTo, sawAllLost))
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.who.ID), Value: value}}
-	if !lost.Unreadable {
-		changes, t.saved.truncating = append(changes, t.invalidation()), true
+	if truncated {
+		changes = append(changes, t.invalidation())
+		t.saved.truncating = true
 	}
 	return changes
 }
 
-// PassLoss lets the index continue behind the lost offsets of a log that is not truncated.
+// PassLoss lets the index continue after a hole whose loss has been accepted.
 func (t *Index) PassLoss() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,16 +75,18 @@ func (t *Index) PassLoss() {
 
 // settle applies the losses up to an offset; mu is held.
 func (t *Index) settle(offset int64) {
-	for ; len(t.losses) > 0 && t.losses[0].At <= offset; t.losses = t.losses[1:] {
-		for id, outcome := range t.index.Settle(t.losses[0]) {
+	for len(t.losses) > 0 && t.losses[0].At <= offset {
+		outcomes := t.index.Settle(t.losses[0])
+		for id, outcome := range outcomes {
 			t.who.Log.Warn("a transaction is open where a partition has lost records; if its outcome is unknown, it is aborted and its producer is fenced, unless the coordinator can prove a commit",
 				zap.Int64("producer_id", id), zap.String("producer_id_string", strconv.FormatInt(id, 10)),
 				zap.Int64("offset", t.losses[0].At), zap.String("outcome", string(outcome)))
 		}
+		t.losses = t.losses[1:]
 	}
 }
 
-// Resolve is that of txnindex.Index.
+// Resolve returns the marker to write in place of m. It differs only if a loss has left the transaction's outcome in doubt.
 func (t *Index) Resolve(m backend.Marker) backend.Marker {
 	t.mu.Lock()
 	defer t.mu.Unlock()
