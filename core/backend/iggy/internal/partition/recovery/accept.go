@@ -19,7 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file is the only code that gives records up.
+// This file is the only code that gives records up. Each function that does so takes a principal, which
+// names whoever has consented.
 
 // configured is the principal of the losses that iggy.accept_truncation accepts.
 const configured = "iggy.accept_truncation"
@@ -31,7 +32,8 @@ func Outdated(err error) bool {
 	return errors.Is(err, errOutdated) || errors.Is(err, stored.ErrTruncatedMeanwhile) || errors.Is(err, cleaner.ErrStale)
 }
 
-// Preview returns the loss that accepting a finding would report. In doubt, that is the whole loss.
+// Preview returns the loss that Accept would report for a finding. Padding can make that smaller than the
+// finding's. If Preview cannot find out, it returns the whole loss.
 func (r *Loss) Preview(ctx context.Context, found loss.Finding) backend.Loss {
 	if to, _ := r.planPadding(ctx, found); to > 0 {
 		return found.ContinuedAt(message.Mark{Position: to, Offset: int64(to)}, found.To).Loss
@@ -42,20 +44,25 @@ func (r *Loss) Preview(ctx context.Context, found loss.Finding) backend.Loss {
 // Accept gives up the records of a finding in the name of a principal, and returns what was given up.
 // It refuses a finding that is Outdated.
 func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string) (loss.Finding, error) {
-	busy, accept := r.base.busy, r.acceptRefusedBase
-	switch found.Cause {
-	case loss.Truncated:
+	if found.Cause == loss.Truncated {
 		return r.acceptTruncation(ctx, found, principal)
-	case loss.Hole:
-		busy, accept = r.Measuring, r.acceptHole
-	case loss.DamagedPage:
-		accept = r.acceptPage
+	}
+	busy := r.base.busy
+	if found.Cause == loss.Hole {
+		busy = r.Measuring
 	}
 	if err := busy.Lock(ctx); err != nil {
 		return found, err
 	}
 	defer busy.Unlock()
-	return found, accept(ctx, found, principal)
+	switch found.Cause {
+	case loss.Hole:
+		return found, r.acceptHole(ctx, found, principal)
+	case loss.DamagedPage:
+		return found, r.acceptPage(ctx, found, principal)
+	default:
+		return found, r.acceptRefusedBase(ctx, found, principal)
+	}
 }
 
 // acceptTruncation lets a log continue where it ends, so that other records get the lost offsets.
@@ -64,39 +71,52 @@ func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, princip
 		return found, err
 	}
 	err := r.pauseAll(ctx, func() (err error) {
-		// A finding with offsets has been shown to somebody, whose consent covers no others.
+		// If the finding has offsets, an operator has seen them, and has consented to lose only those.
 		if !found.Empty() && r.Bounds.Snapshot().Lineage.From != found.Shortfall.From {
 			return errOutdated
 		}
-		if found.Shortfall, err = r.record(found.Shortfall); err != nil {
+		found.Shortfall, err = r.record(found.Shortfall)
+		if err != nil {
 			return err
 		}
-		if found.Shortfall, err = r.spareBase(ctx, found); err == nil {
-			found, err = r.measure(ctx, found)
-		}
-		if err == nil && !found.Empty() {
-			err = r.commitTruncation(ctx, found, principal)
-		}
+		found, err = r.truncate(ctx, found, principal)
 		return r.resume(ctx, found, err)
 	})
 	return found, err
 }
 
-// spareBase limits a truncation to the offsets that the base does not have, if padding can do that.
-func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfall, error) {
-	s, base := found.Shortfall, r.Hidden.Compacted.Load().Base()
-	to, err := r.planPadding(ctx, found)
-	if to > 0 {
-		s, err = r.pad(ctx, s, to)
+// truncate makes a recorded loss as small as possible, and commits what is left of it.
+func (r *Loss) truncate(ctx context.Context, found loss.Finding, principal string) (_ loss.Finding, err error) {
+	found.Shortfall, err = r.spareBase(ctx, found)
+	if err != nil {
+		return found, err
 	}
-	if s.From > found.Shortfall.From {
-		base.Cut = int64(s.From) // the log may have no earlier message
-		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
-		r.Bounds.ObserveDurable(s.From + 1) // so measure still finds a loss, and its end is stored
+	found, err = r.measure(ctx, found)
+	if err != nil || found.Empty() {
+		return found, err
 	}
-	return s, err
+	return found, r.commitTruncation(ctx, found, principal)
 }
 
+// spareBase pads the log if that keeps the base's records from being given up with the lost ones.
+// It returns the shortfall that is left.
+func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfall, error) {
+	left := found.Shortfall
+	base := r.Hidden.Compacted.Load().Base()
+	padTo, err := r.planPadding(ctx, found)
+	if padTo > 0 {
+		left, err = r.pad(ctx, left, padTo)
+	}
+	if left.From > found.Shortfall.From {
+		base.Cut = int64(left.From) // the log may have no earlier message
+		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
+		// Otherwise measure could find nothing lost, and the caller would not commit the new end.
+		r.Bounds.ObserveDurable(left.From + 1)
+	}
+	return left, err
+}
+
+// commitTruncation stores that the log ends after its surviving records.
 func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, principal string) error {
 	log := r.Partition.Log.With(zap.Int64("end", found.From), zap.Int64("had_reached", found.To))
 	if principal == configured {
@@ -104,28 +124,39 @@ func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, princip
 	} else {
 		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss", zap.String("principal", principal))
 	}
-	at, end := found.Surviving, found.Surviving.Position
+	end := found.Surviving.Position
 	r.Bounds.Rewind(end)
 	r.Checkpoint.SetSaved(end)
-	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Hidden.Truncate(at, found.Shortfall.End), r.Txns.LossChanges(found.Loss), r.Checkpoint.TailChanges(logend.Tail{Mark: at}),
-		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)),
-		// A past request to delete segments still applies, and the records that are left are shown again.
-		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Lower(min(end, r.Bounds.Snapshot().Start)) }))
-	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Snapshot().Lineage.Truncated(end)), r.Checkpoint.EndChange(end)))
+	meta, id := r.Partition.Meta, r.Partition.ID
+	// New records will get the lost offsets, so nothing that is stored about those offsets may stay.
+	hidden := r.Hidden.Truncate(found.Surviving, found.Shortfall.End)
+	transactions := r.Txns.LossChanges(found.Loss)
+	tail := r.Checkpoint.TailChanges(logend.Tail{Mark: found.Surviving})
+	producers := metastore.Deletions(meta, metastore.ProducerPrefix(id))
+	// A past request to delete segments still applies, and the records that are left are shown again.
+	cleanup := metastore.CleanupChanges(meta, id, func(c *metastore.Cleanup) { c.Lower(min(end, r.Bounds.Snapshot().Start)) })
+	lineage := r.Bounds.Snapshot().Lineage.Truncated(end)
+	changes := slices.Concat(hidden, transactions, tail, producers, cleanup)
+	changes = append(changes, r.Checkpoint.LineageChange(lineage), r.Checkpoint.EndChange(end))
+	return meta.Commit(ctx, changes)
 }
 
 // acceptHole makes readers skip a hole, even if it becomes readable.
 func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal string) error {
-	h, hidden, skipped := found.Hole, r.Hidden, gaps.Range{First: found.Hole.First, Next: found.Hole.Next}
+	h, hidden := found.Hole, r.Hidden
+	skipped := gaps.Range{First: h.First, Next: h.Next}
 	return r.pauseAll(ctx, func() error {
 		if current, _ := hidden.Holes.At(h.First); current != h {
 			return errOutdated
 		}
 		h.Accepted = true
-		// Whatever lets readers pass the hole has to be stored first.
-		changes := append(r.Txns.LossChanges(found.Loss), metastore.SetHoles(r.Partition.ID, hidden.Holes.With(h)),
-			hidden.DiscardedChangeWith(skipped), r.Checkpoint.EndChange(max(r.Bounds.KnownEnd(), h.Next)))
+		// The journal must have the decision before any reader can pass the hole.
+		changes := r.Txns.LossChanges(found.Loss)
+		changes = append(changes,
+			metastore.SetHoles(r.Partition.ID, hidden.Holes.With(h)),
+			hidden.DiscardedChangeWith(skipped),
+			r.Checkpoint.EndChange(max(r.Bounds.KnownEnd(), h.Next)),
+		)
 		if err := r.Partition.Meta.Commit(ctx, changes); err != nil {
 			return err
 		}
@@ -140,9 +171,10 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 	})
 }
 
-// acceptRefusedBase is acceptBase for the finding of an earlier check.
+// acceptRefusedBase calls acceptBase, if the finding is still that of the latest CheckBase.
 func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, principal string) error {
-	if last := r.base.refusal.Load(); last == nil || last.Finding.Loss != found.Loss || r.Hidden.Compacted.Load() != found.State {
+	last := r.base.refusal.Load()
+	if last == nil || last.Finding.Loss != found.Loss || r.Hidden.Compacted.Load() != found.State {
 		return errOutdated
 	}
 	defer r.base.expire()
@@ -151,30 +183,33 @@ func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, princi
 
 // acceptBase continues with another base, which has whatever can be salvaged from an unusable one.
 func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal string) error {
-	if damaged := found.State.Base(); found.Cause == loss.UnusableBase && damaged.Exists() {
-		if salvaged, err := r.Bases.Salvage(ctx, damaged); err == nil {
+	damaged := found.State.Base()
+	if found.Cause == loss.UnusableBase && damaged.Exists() {
+		salvaged, err := r.Bases.Salvage(ctx, damaged)
+		if err == nil {
 			found.Next = salvaged
 		} else if !errors.Is(err, base.ErrUnusable) {
 			return err
 		}
 	}
-	err := r.replaceBase(ctx, found.State, found.Next)
-	if err == nil {
-		r.warnOfSkipping(found, principal, zap.Int64("compacted_records_left", found.Next.Records))
+	if err := r.replaceBase(ctx, found.State, found.Next); err != nil {
+		return err
 	}
-	return err
+	r.warnOfSkipping(found, principal, zap.Int64("compacted_records_left", found.Next.Records))
+	return nil
 }
 
-// acceptPage hides the offsets of a run of damaged pages.
+// acceptPage makes readers skip the offsets of consecutive damaged pages of the base.
 func (r *Loss) acceptPage(ctx context.Context, found loss.Finding, principal string) error {
 	next, err := found.State.Hiding(found.From, found.To)
-	if err == nil {
-		err = r.SaveState(ctx, found.State, next)
+	if err != nil {
+		return part.NotSent(err)
 	}
-	if err == nil {
-		r.warnOfSkipping(found, principal, zap.Skip())
+	if err := r.SaveState(ctx, found.State, next); err != nil {
+		return part.NotSent(err)
 	}
-	return part.NotSent(err)
+	r.warnOfSkipping(found, principal, zap.Skip())
+	return nil
 }
 
 func (r *Loss) warnOfSkipping(found loss.Finding, principal string, more zap.Field) {

@@ -23,9 +23,10 @@ import (
 // baseCheck is what CheckBase remembers.
 type baseCheck struct {
 	busy part.Mutex // held while the base is diagnosed, repaired or given up
-	// opened is when this gateway got the partition. A base whose commit is lost is older.
+	// opened is when this gateway got the partition. If the journal has lost the commit of a base, that
+	// base was written before then, so any later list of Iggy's bases has it.
 	opened time.Time
-	// listed and settled are for loss.Bases.
+	// listed and settled are the facts of the same names in loss.Bases.
 	listed  atomic.Bool
 	settled atomic.Int64
 	refusal atomic.Pointer[baseRefusal]
@@ -47,14 +48,8 @@ func (c *baseCheck) expire() {
 // CheckBase returns nil if the partition needs no base, or its base exists and reaches the log. It
 // usually sends no request.
 func (r *Loss) CheckBase(ctx context.Context) error {
-	// Not the effective config, which depends on a cleanup.policy that may be lost with the journal.
-	if t := r.Partition.Topic(); t == nil || !topicconfig.Rewrites(t.Info.Overrides) && !r.Hidden.Compacted.Load().Base().Exists() {
+	if !r.mayHaveBase() || r.baseKnownSound() {
 		return nil
-	}
-	if s := r.Bounds.Snapshot(); r.base.refusal.Load() == nil && s.KnowsHead() {
-		if f, _ := r.recall(s); f.Listed && f.Reaches() && (!f.Base.Exists() || r.Bases.IsOpen(f.Base.Name)) {
-			return nil
-		}
 	}
 	if err := r.base.busy.Lock(ctx); err != nil {
 		return err
@@ -77,37 +72,66 @@ func (r *Loss) CheckBase(ctx context.Context) error {
 		r.ReportOverrun(ctx)
 	}
 	refusal := found.Refusal(r.Partition)
-	if r.base.refusal.Store(&baseRefusal{refusal, time.Now()}); last == nil {
+	r.base.refusal.Store(&baseRefusal{refusal, time.Now()})
+	if last == nil {
 		r.Partition.Log.Error("a partition is not served", zap.Error(refusal))
 	}
 	return refusal
 }
 
-// examineBase diagnoses and repairs until the partition is sound, or only an operator can help.
+// mayHaveBase reports whether the partition has a base, or belongs to a topic that is rewritten.
+func (r *Loss) mayHaveBase() bool {
+	topic := r.Partition.Topic()
+	if topic == nil {
+		return false
+	}
+	// The effective config would not do: it depends on a cleanup.policy that may be lost with the journal.
+	return topicconfig.Rewrites(topic.Info.Overrides) || r.Hidden.Compacted.Load().Base().Exists()
+}
+
+// baseKnownSound reports whether the check passes on what is known without a request.
+func (r *Loss) baseKnownSound() bool {
+	s := r.Bounds.Snapshot()
+	if r.base.refusal.Load() != nil || !s.KnowsHead() {
+		return false
+	}
+	facts, _ := r.knownFacts(s)
+	if !facts.Listed || !facts.Reaches() {
+		return false
+	}
+	return !facts.Base.Exists() || r.Bases.IsOpen(facts.Base.Name)
+}
+
+// examineBase diagnoses and repairs until the partition is sound, or only an operator can help. In the
+// second case it returns the finding.
 func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 	for {
-		facts, state, err := r.gather(ctx)
+		facts, state, err := r.gatherFacts(ctx)
 		if err != nil {
 			return none, err
 		}
 		v, err := r.diagnose(ctx, facts)
-		v.State = state
-		switch {
-		case err != nil || v.Step == loss.Serve:
+		if err != nil || v.Step == loss.Serve {
 			return none, err
-		case r.Hidden.Compacted.Load() != state: // the cleaner has committed meanwhile
+		}
+		if r.Hidden.Compacted.Load() != state { // the cleaner has committed meanwhile, so the facts are outdated
 			continue
-		case r.Partition.Deleted():
+		}
+		if r.Partition.Deleted() {
 			return none, backend.ErrUnknownTopic
-		case v.Step == loss.Settle:
+		}
+		v.State = state
+		switch v.Step {
+		case loss.Settle:
 			r.base.settled.Store(facts.Head)
 			return none, nil
-		case v.Step != loss.Report:
-			err = r.repair(ctx, v)
-		case v.Cause == loss.Gap && r.AcceptTruncation:
+		case loss.Report:
+			if v.Cause != loss.Gap || !r.AcceptTruncation {
+				return v.Finding, nil
+			}
 			err = r.acceptBase(ctx, v.Finding, configured)
 		default:
-			return v.Finding, nil
+			err = r.repair(ctx, v)
 		}
 		if err != nil && !Outdated(err) {
 			return none, err
@@ -115,35 +139,54 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 	}
 }
 
-// recall returns the facts that need no request, and the state that they are from. It reads that after the
-// bounds, because the commit of a base precedes the deletion of segments.
-func (r *Loss) recall(s bounds.Snapshot) (loss.Bases, *cleaner.State) {
-	state, trimmed, t := r.Hidden.Compacted.Load(), r.Hidden.Trimmed.Load(), r.Partition.Topic()
+// knownFacts returns the facts that need no request, and the compaction state that they are from.
+//
+// A rewrite first commits its base, and then deletes the segments that the base replaces. So the state is
+// read after the snapshot s. In the other order, an old base and a new log start would look like a loss.
+func (r *Loss) knownFacts(s bounds.Snapshot) (loss.Bases, *cleaner.State) {
+	state := r.Hidden.Compacted.Load()
+	trimmed := r.Hidden.Trimmed.Load()
+	topic := r.Partition.Topic()
 	return loss.Bases{
-		Base: state.Base(), Log: bounds.Extent{Start: s.Start, End: s.End}, Head: s.Head.Offset, Tail: s.Tail.Offset,
-		Start: state.LogStart(trimmed, s.Head.Offset), Deleted: max(trimmed, state.Start()), Compacted: state.Covers(),
-		Listed: r.base.listed.Load(), Settled: r.base.settled.Load(), Pads: r.pads(), Expires: t != nil && !catalog.Unlimited(t.Retention),
+		Base:      state.Base(),
+		Log:       bounds.Extent{Start: s.Start, End: s.End},
+		Head:      s.Head.Offset,
+		Tail:      s.Tail.Offset,
+		Start:     state.LogStart(trimmed, s.Head.Offset),
+		Deleted:   max(trimmed, state.Start()),
+		Compacted: state.Covers(),
+		Listed:    r.base.listed.Load(),
+		Settled:   r.base.settled.Load(),
+		Pads:      r.pads(),
+		Expires:   topic != nil && !catalog.Unlimited(topic.Retention),
 	}, state
 }
 
-// gather is recall, but polls what is not known.
-func (r *Loss) gather(ctx context.Context) (f loss.Bases, state *cleaner.State, err error) {
-	if s := r.Bounds.Snapshot(); !s.KnowsHead() || !s.Numbered() || r.base.refusal.Load() != nil {
+// gatherFacts is like knownFacts, but polls the bounds if necessary, and tries to open the base.
+func (r *Loss) gatherFacts(ctx context.Context) (f loss.Bases, state *cleaner.State, err error) {
+	s := r.Bounds.Snapshot()
+	if !s.KnowsHead() || !s.Numbered() || r.base.refusal.Load() != nil {
 		if err := r.pollHead(ctx); err != nil {
 			return f, nil, err
 		}
 	}
-	f, state = r.recall(r.Bounds.Snapshot())
-	_, f.Guessed = r.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First < f.Log.Start })
-	if f.Base.Exists() && f.Guessed { // the head leaves the gap out
-		var first int64
-		first, err = r.Format.OffsetAt(ctx, f.Log.Start)
-		f.Head = max(f.Head, first)
+	f, state = r.knownFacts(r.Bounds.Snapshot())
+	acceptedBeforeStart := func(h bounds.Hole) bool { return h.Accepted && h.First < f.Log.Start }
+	_, f.Guessed = r.Hidden.Holes.First(acceptedBeforeStart)
+	if !f.Base.Exists() {
+		return f, state, nil
 	}
-	if f.Base.Exists() && err == nil {
-		if _, err = r.Bases.View(ctx, state); errors.Is(err, base.ErrUnusable) {
-			f.Unusable, err = err, nil
+	if f.Guessed { // the snapshot's head lies before the accepted gap, but the diagnosis needs the offset after it
+		afterGap, err := r.Format.OffsetAt(ctx, f.Log.Start)
+		if err != nil {
+			return f, state, err
 		}
+		f.Head = max(f.Head, afterGap)
+	}
+	_, err = r.Bases.View(ctx, state)
+	if errors.Is(err, base.ErrUnusable) {
+		f.Unusable = err
+		return f, state, nil
 	}
 	return f, state, err
 }
@@ -158,10 +201,11 @@ func (r *Loss) PollBounds(ctx context.Context) error {
 
 // pollHead is PollBounds, but ignores a hole that hides only the end.
 func (r *Loss) pollHead(ctx context.Context) error {
-	if err := r.PollBounds(ctx); !stored.AtHole(err) || !r.Bounds.Snapshot().KnowsHead() {
-		return err
+	err := r.PollBounds(ctx)
+	if stored.AtHole(err) && r.Bounds.Snapshot().KnowsHead() {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // repair takes the step Pad, Drop, Bridge or Adopt.
@@ -177,19 +221,25 @@ func (r *Loss) repair(ctx context.Context, v loss.Verdict) error {
 	case loss.Bridge:
 		return r.replaceBase(ctx, v.State, v.Next)
 	}
-	// The log may have lost its end along with the commit. No append may come before that is known.
-	r.Bounds.RequireOffset(v.Next.Cut)
-	defer r.Bounds.ForgetStart()
-	err := r.replaceBase(ctx, v.State, v.Next)
-	if err == nil {
-		r.Partition.Log.Warn("the internal stream did not have the latest compacted records of a partition, as after a power failure; they are served from their copy",
-			zap.Stringer("copy", v.Next.Name))
-	}
-	return err
+	return r.adoptBase(ctx, v)
 }
 
-// replaceBase commits a base that no pass has led to. The transactions are read from the log again, because
-// the index depends on what was hidden.
+// adoptBase commits a base that Iggy has, but whose commit the journal has lost.
+func (r *Loss) adoptBase(ctx context.Context, v loss.Verdict) error {
+	// The same failure may have cut the log's end off. These calls force a poll before the next append,
+	// and make it report a loss if the log ends before the cut.
+	r.Bounds.RequireOffset(v.Next.Cut)
+	defer r.Bounds.ForgetStart()
+	if err := r.replaceBase(ctx, v.State, v.Next); err != nil {
+		return err
+	}
+	r.Partition.Log.Warn("the internal stream did not have the latest compacted records of a partition, as after a power failure; they are served from their copy",
+		zap.Stringer("copy", v.Next.Name))
+	return nil
+}
+
+// replaceBase commits a base that does not come from the cleaner, and drops the rest of the compaction state.
+// The transaction index is rebuilt from the log, because it has forgotten the records that this state hid.
 func (r *Loss) replaceBase(ctx context.Context, state *cleaner.State, next rewrite.Base) error {
 	if err := r.Txns.Restart(ctx); err != nil {
 		return err
@@ -211,7 +261,8 @@ func (r *Loss) DamagedPage() (_ base.Damage, found bool) {
 	return r.Bases.Damage(r.Hidden.Compacted.Load(), r.Bounds.Visible().Start)
 }
 
-// FindDamagedPages returns the run of unreadable pages around that page, if it still fails.
+// FindDamagedPages reads the page of DamagedPage again. If that still fails, it returns a finding with
+// the consecutive unreadable pages around it.
 func (r *Loss) FindDamagedPages(ctx context.Context) (found loss.Finding, _ error) {
 	state := r.Hidden.Compacted.Load()
 	damage, damaged := r.Bases.Damage(state, r.Bounds.Visible().Start)

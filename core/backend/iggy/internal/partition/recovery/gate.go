@@ -8,13 +8,17 @@ import (
 
 // Gate keeps a partition's sends apart from the deletion of its topic. Requests name
 // the topic, so a late send would reach a new topic of the same name.
+//
+// A deletion (partition.Logs.Quiesce) normally waits for Attempt. If the writer holds that for too long,
+// the deletion calls AddDeleters instead, which blocks further sends. It may then proceed only if no
+// send is in flight.
 type Gate struct {
-	// Attempt is held by the writer during an attempt, and by Quiesce until release.
+	// Attempt is held by the writer during an attempt, and by a deletion until it has finished.
 	Attempt part.Mutex
 
 	mu       sync.Mutex
 	inFlight bool // the server may still execute a send
-	deleters int  // calls of Quiesce that did not get Attempt, and block sends instead
+	deleters int  // deletions that did not get Attempt, and block sends instead
 }
 
 // beginSend returns false if the topic is being deleted.
@@ -35,7 +39,7 @@ func (g *Gate) endSend() {
 	g.inFlight = false
 }
 
-// AddDeleters changes their number, and reports whether no send is in flight.
+// AddDeleters adds n to the number of deletions that block sends, and reports whether no send is in flight.
 func (g *Gate) AddDeleters(n int) (idle bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

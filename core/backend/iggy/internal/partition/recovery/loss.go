@@ -45,9 +45,12 @@ type LossBounds interface {
 // one partition and repairs what it can: tail.go for the log, and bases.go for its base. accept.go gives
 // records up.
 //
-// Loss alone truncates. Whatever stores state that a truncation resets must not overlap one: see
-// BetweenTruncations, Checkpoints and txn.Index.BetweenCheckpoints. The locks are taken in the order
-// Measuring or that of the base, recreating, truncating, that of txn.Index, that of Checkpoints.
+// Only Loss truncates a log, which resets state in the journal, such as the log end offset. If other
+// code read that state before a truncation and stored it afterwards, it would bring the lost offsets
+// back. So such code runs within BetweenTruncations or Checkpoints.Exclusively, or holds the lock of
+// txn.Index.BetweenCheckpoints.
+//
+// The lock order is: Measuring or base.busy, recreating, truncating, the lock of txn.Index, and that of Checkpoints.
 type Loss struct {
 	Partition        *part.Identity
 	Bounds           LossBounds
@@ -65,19 +68,22 @@ type Loss struct {
 	// Confirm returns nil if the topic's name has not passed to another topic.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
-	// SaveState is that of cleaner.Log.
+	// SaveState replaces the compaction state; see cleaner.Log.
 	SaveState     func(ctx context.Context, old, next *cleaner.State) error
 	ReportOverrun func(context.Context)
 
 	Measuring  part.Mutex   // held while holes are measured or accepted
 	recreating iolock.Mutex // held while a new incarnation is handled
-	truncating iolock.Mutex
+	truncating iolock.Mutex // held during a truncation, and by BetweenTruncations
 	base       baseCheck
 }
 
-// Open precedes the first use. It makes the driver keep to the stored incarnation.
+// Open must be called before any other method. It passes the stored incarnation to the driver, which
+// then reports if the partition has been recreated.
 func (r *Loss) Open() {
-	r.Measuring, r.base.busy, r.base.opened = part.NewMutex(), part.NewMutex(), time.Now()
+	r.Measuring = part.NewMutex()
+	r.base.busy = part.NewMutex()
+	r.base.opened = time.Now()
 	if r.storedIncarnation() != 0 {
 		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
 	}
@@ -85,40 +91,49 @@ func (r *Loss) Open() {
 
 // diagnose returns the verdict on some facts. Its requests change no record and no known bound.
 func (r *Loss) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
-	return loss.Inquire(f, func(q loss.Question) (a loss.Answer, err error) {
-		switch q.About {
-		case loss.FirstMessage:
-			return r.peek(ctx, iggcon.FirstPollingStrategy(), q.Optional)
-		case loss.NextMessage:
-			return r.peek(ctx, iggcon.OffsetPollingStrategy(uint64(q.At)), q.Optional) // #nosec G115 -- a wrong position only finds nothing
-		case loss.ServerTime:
-			a.Time = r.Stored.Clock.Before(ctx, q.Time)
-		case loss.BaseNames, loss.NewBaseNames:
-			after := r.base.opened
-			if q.About == loss.NewBaseNames {
-				after = time.Now()
-			}
-			if a.Names, err = r.Bases.ListAfter(ctx, after); q.Optional && errors.Is(err, backend.ErrStorage) {
-				err = nil
-			}
-		case loss.Trailer:
-			if a.Base, err = r.Bases.Describe(ctx, q.Name); errors.Is(err, base.ErrUnusable) {
-				a.Unusable, err = err, nil
-			}
-		}
-		return a, err
-	})
+	return loss.Inquire(f, func(q loss.Question) (loss.Answer, error) { return r.answer(ctx, q) })
 }
 
-func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional bool) (a loss.Answer, _ error) {
+// answer sends the request that answers a question of the diagnosis.
+func (r *Loss) answer(ctx context.Context, q loss.Question) (a loss.Answer, err error) {
+	switch q.About {
+	case loss.FirstMessage:
+		return r.peek(ctx, iggcon.FirstPollingStrategy(), q.Optional)
+	case loss.NextMessage:
+		return r.peek(ctx, iggcon.OffsetPollingStrategy(uint64(q.At)), q.Optional) // #nosec G115 -- a wrong position only finds nothing
+	case loss.ServerTime:
+		a.Time = r.Stored.Clock.Before(ctx, q.Time)
+	case loss.BaseNames, loss.NewBaseNames:
+		after := r.base.opened
+		if q.About == loss.NewBaseNames {
+			after = time.Now()
+		}
+		a.Names, err = r.Bases.ListAfter(ctx, after)
+		if q.Optional && errors.Is(err, backend.ErrStorage) {
+			return a, nil
+		}
+	case loss.Trailer:
+		a.Base, err = r.Bases.Describe(ctx, q.Name)
+		if errors.Is(err, base.ErrUnusable) {
+			a.Unusable = err
+			return a, nil
+		}
+	}
+	return a, err
+}
+
+// peek polls one message. If the question is optional, an unreadable message is answered like a missing one.
+func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional bool) (loss.Answer, error) {
 	polled, err := r.Stored.Peek(ctx, from, 1)
 	defer polled.Release()
 	if len(polled.Messages) > 0 {
-		a.Message, a.Padding = logend.LandmarkOf(&polled.Messages[0]), isPadding(&polled.Messages[0])
-	} else if !optional || !driver.Unreadable(err) {
-		return a, err
+		m := &polled.Messages[0]
+		return loss.Answer{Message: logend.LandmarkOf(m), Padding: isPadding(m)}, nil
 	}
-	return a, nil
+	if optional && driver.Unreadable(err) {
+		return loss.Answer{}, nil
+	}
+	return loss.Answer{}, err
 }
 
 // Known returns the most serious finding that needs no request.
@@ -133,9 +148,13 @@ func (r *Loss) Known() (found loss.Finding) {
 	}
 	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 {
 		found = loss.OfHole(holes[0])
-		found.Refused = !s.Known() || s.Tail.Position < s.End || r.Txns.Lags() // a hole hides the end, or a marker
-	} else if page, damaged := r.DamagedPage(); damaged {
-		found = loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}
+		// A hole stops the whole partition if it hides the log end offset, or may hide a transaction marker.
+		hidesEnd := !s.Known() || s.Tail.Position < s.End
+		found.Refused = hidesEnd || r.Txns.Lags()
+		return found
+	}
+	if page, damaged := r.DamagedPage(); damaged {
+		return loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}
 	}
 	return found
 }
@@ -144,7 +163,7 @@ func (r *Loss) Known() (found loss.Finding) {
 // offset from before a truncation must not be stored after it.
 type Checkpoints struct{ busy *semaphore.Weighted }
 
-// NewCheckpoints returns those of a gateway.
+// NewCheckpoints returns the Checkpoints that all partitions of a gateway share.
 func NewCheckpoints() *Checkpoints { return &Checkpoints{semaphore.NewWeighted(1)} }
 
 // Exclusively calls do when no other such call is in progress, unless ctx ends first.

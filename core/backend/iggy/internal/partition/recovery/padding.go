@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Padding is abort markers of no transaction. Every reader skips them, so a send that arrives late does
-// no harm. Package loss decides when a log needs it.
+// Padding fills the positions that a truncated log has lost, so that new records do not get offsets
+// that the base still has. It consists of abort markers that belong to no transaction. Every reader skips
+// them, so a send of padding that arrives late does no harm. Package loss decides when a log needs it.
 const (
 	paddingPerSend = 10_000
 	// paddingProducer is an ID that no producer gets.
@@ -25,7 +26,8 @@ func isPadding(m *message.Message) bool {
 	return ok && b.ProducerID == paddingProducer
 }
 
-// pads is false in the batch format, whose messages hold their offsets.
+// pads reports whether the log can need padding. The batch format does not, because its messages hold
+// their offsets.
 func (r *Loss) pads() bool { return !r.Format.Conditional() }
 
 // planPadding returns the position up to which a truncated log is padded when its loss is accepted, or 0.
@@ -37,30 +39,36 @@ func (r *Loss) planPadding(ctx context.Context, found loss.Finding) (message.Pos
 	return v.PadTo, err
 }
 
-// pad fills a log that has lost its messages from a position on up to another, and with at least one
-// message. It returns the shortfall that is left. A server that skips offsets after a crash can begin the
-// padding above to, and From is then there.
+// pad appends padding until the log reaches the position to, and has at least one message from s.From on.
+// It returns the shortfall that is left, which begins at to. If the server has skipped positions after a
+// crash, and put the last send above to, the shortfall begins at that send.
 func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
-	server, end := r.Stored.Server, s.End
+	server := r.Stored.Server
 	layout := server.Capabilities().Layout
-	marker, _, err := driver.EncodeBatch(ctx, layout, record.Marker{ProducerID: paddingProducer}.Batch(0), message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32})
+	marker := record.Marker{ProducerID: paddingProducer}.Batch(0)
+	unlimited := message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
+	encoded, _, err := driver.EncodeBatch(ctx, layout, marker, unlimited)
 	if err != nil {
 		return s, err
 	}
-	for m := marker.Messages()[0]; end < to || end == s.From; {
+	m := encoded.Messages()[0]
+	end := s.End
+	for end < to || end == s.From {
 		run := driver.NewRun(layout)
 		for range min(max(to-end, 1), paddingPerSend) {
 			m.Header.Id = message.RandomID()
 			run.Append(&m)
 		}
 		receipt, err := server.Send(ctx, r.Partition.At, r.Partition.Index, run)
-		if _, recreated := errors.AsType[*driver.Recreated](err); recreated { // the base is that of another log
-			return s, nil
-		} else if err != nil {
+		if _, recreated := errors.AsType[*driver.Recreated](err); recreated {
+			return s, nil // the base belongs to the former log, so the new one needs no padding
+		}
+		if err != nil {
 			return s, part.NotSent(err)
 		}
 		first := max(end, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
-		to, end = max(to, first), first+message.Position(len(run.Entries))
+		to = max(to, first)
+		end = first + message.Position(len(run.Entries))
 	}
 	s.From, s.End = to, end
 	return s, nil

@@ -11,7 +11,7 @@ import (
 
 // readBack is what can be read of the messages of one send.
 type readBack struct {
-	base  message.Position // the offset of the first message
+	base  message.Position // the position of the first message
 	count int              // of the consecutive messages from base; 0 if the first is not readable
 	end   message.Position // of the log
 	// torn are the unreadable offsets, if the first message was not found.
@@ -24,7 +24,8 @@ type readBack struct {
 // tornRange is an unreadable offset, followed by the rest of the send if that is stored there.
 type tornRange struct {
 	gaps.Range
-	ours, foreign bool // whose message has the offset, if that is certain
+	// ours is true if the unreadable message is certainly from the send, and foreign if it certainly is not.
+	ours, foreign bool
 }
 
 // parts returns the ranges that hold parts of a send that is not readable as a whole.
@@ -33,7 +34,9 @@ func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 		return []gaps.Range{{First: r.base, Next: r.base + message.Position(r.count)}}
 	}
 	for _, t := range r.torn {
-		if t.ours || acknowledged && messages == 1 && !t.foreign {
+		// An acknowledged message must be somewhere. If it was sent alone, no later message can identify it.
+		presumedOurs := acknowledged && messages == 1 && !t.foreign
+		if t.ours || presumedOurs {
 			parts = append(parts, t.Range)
 		}
 	}
@@ -51,10 +54,15 @@ func (s *Sender) readBack(ctx context.Context, from message.Position, messages [
 	r.base = from
 	if found {
 		r.end = s.Bounds.Snapshot().End // as of that poll
-	} else if found, err = s.searchFirst(ctx, &r, first); err != nil {
+	} else {
+		found, err = s.searchFirst(ctx, &r, first)
+		if err != nil {
+			return r, err
+		}
+	}
+	if !found {
+		err = s.attributeTorn(ctx, &r, messages)
 		return r, err
-	} else if !found {
-		return r, s.attributeTorn(ctx, &r, messages)
 	}
 	r.count, err = s.countStored(ctx, r.base, r.end, messages)
 	return r, err
@@ -66,28 +74,42 @@ func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id mes
 	if driver.Withheld(err) {
 		return false, nil
 	}
-	return err == nil && len(polled.Messages) == 1 && message.PositionOf(&polled.Messages[0]) == offset && polled.Messages[0].Header.Id == id &&
-		!s.Hidden.FenceList().Voids(&polled.Messages[0]), err
-}
-
-// searchFirst searches for a message from r.base on. It sets all of r but the count.
-func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (found bool, err error) {
-	if r.end, err = s.Stored.RefreshEnd(ctx); err != nil {
+	if err != nil || len(polled.Messages) != 1 {
 		return false, err
 	}
-	for from, count := r.base, s.Scanner.Sizes.ChunkSize(); from < r.end; {
-		n := min(count, int64(r.end-from))
+	m := &polled.Messages[0]
+	return message.PositionOf(m) == offset && s.isLiveCopy(m, id), nil
+}
+
+// isLiveCopy reports whether a message has an ID, and is not a late write that a fence hides.
+func (s *Sender) isLiveCopy(m *message.Message, id message.ID) bool {
+	return m.Header.Id == id && !s.Hidden.FenceList().Voids(m)
+}
+
+// searchFirst searches for a message from r.base on. It sets all of r but the count. One torn message
+// makes a whole poll fail, so it halves a failing poll until it has found that message.
+func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (found bool, err error) {
+	r.end, err = s.Stored.RefreshEnd(ctx)
+	if err != nil {
+		return false, err
+	}
+	from := r.base
+	chunk := s.Scanner.Sizes.ChunkSize()
+	for from < r.end {
+		n := min(chunk, int64(r.end-from))
 		polled, err := s.Stored.PollAt(ctx, from, n)
 		switch {
 		case driver.Withheld(err) && n > 1:
-			count = n / 2
+			chunk = n / 2
 		case driver.Withheld(err):
 			r.torn = append(r.torn, tornRange{Range: gaps.Range{First: from, Next: from + 1}})
-			from, count = from+1, s.Scanner.Sizes.ChunkSize()
+			from++
+			chunk = s.Scanner.Sizes.ChunkSize()
 		case err != nil:
 			return false, err
 		default:
-			if from, found, err = s.searchResponse(ctx, r, from, polled, id); found || err != nil {
+			from, found, err = s.searchResponse(ctx, r, from, polled, id)
+			if found || err != nil {
 				return found, err
 			}
 		}
@@ -106,16 +128,18 @@ func (s *Sender) searchResponse(ctx context.Context, r *readBack, from message.P
 		return from + 1, false, nil
 	}
 	for i := range messages {
-		if messages[i].Header.Id != id || s.Hidden.FenceList().Voids(&messages[i]) {
+		if !s.isLiveCopy(&messages[i], id) {
 			continue
 		}
-		// A misindexed server returns the message only together with others.
+		// A misindexed server returns the message only together with others, so it is polled again alone.
 		offset := message.PositionOf(&messages[i])
-		if found, err = s.hasMessage(ctx, offset, id); err != nil {
+		found, err = s.hasMessage(ctx, offset, id)
+		if err != nil {
 			return 0, false, err
 		}
 		if found {
-			r.base, r.torn, r.omitted = offset, nil, false
+			r.base = offset
+			r.torn, r.omitted = nil, false
 			return 0, true, nil
 		}
 		r.omitted = true
@@ -127,28 +151,37 @@ func (s *Sender) searchResponse(ctx context.Context, r *readBack, from message.P
 // many of the other messages follow them.
 func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []message.Message) error {
 	for i := range r.torn {
-		t := &r.torn[i]
-		if len(messages) > 1 && t.Next < r.end {
-			second, err := s.hasMessage(ctx, t.Next, messages[1].Header.Id)
-			if err != nil {
-				return err
-			}
-			if second {
-				n, err := s.countStored(ctx, t.Next, r.end, messages[1:])
-				if err != nil {
-					return err
-				}
-				t.Next, t.ours = t.Next+message.Position(n), true
-				continue
-			}
+		if err := s.attribute(ctx, &r.torn[i], r.end, messages); err != nil {
+			return err
 		}
-		m, ok, err := s.Scanner.Damage.Salvage(ctx, t.First)
+	}
+	return nil
+}
+
+// attribute finds out whether a torn message is the first of the sent ones. It is if the second follows it.
+// Otherwise its ID decides, if that can be salvaged.
+func (s *Sender) attribute(ctx context.Context, t *tornRange, end message.Position, messages []message.Message) error {
+	if len(messages) > 1 && t.Next < end {
+		secondFollows, err := s.hasMessage(ctx, t.Next, messages[1].Header.Id)
 		if err != nil {
 			return err
 		}
-		t.ours = ok && m.Header.Id == messages[0].Header.Id && !s.Hidden.FenceList().Voids(&m)
-		t.foreign = ok && !t.ours
+		if secondFollows {
+			n, err := s.countStored(ctx, t.Next, end, messages[1:])
+			if err != nil {
+				return err
+			}
+			t.Next += message.Position(n)
+			t.ours = true
+			return nil
+		}
 	}
+	m, salvaged, err := s.Scanner.Damage.Salvage(ctx, t.First)
+	if err != nil {
+		return err
+	}
+	t.ours = salvaged && s.isLiveCopy(&m, messages[0].Header.Id)
+	t.foreign = salvaged && !t.ours
 	return nil
 }
 
@@ -159,13 +192,15 @@ func (s *Sender) countStored(ctx context.Context, base, end message.Position, me
 	if last == 0 {
 		return 1, nil
 	}
-	if base+message.Position(last) < end {
-		if whole, err := s.hasMessage(ctx, base+message.Position(last), messages[last].Header.Id); whole || err != nil {
-			return last + 1, err
+	lastAt := base + message.Position(last)
+	if lastAt < end {
+		whole, err := s.hasMessage(ctx, lastAt, messages[last].Header.Id)
+		if whole || err != nil {
+			return len(messages), err
 		}
 	}
 	n := 0
-	err := s.Scanner.Scan(ctx, base, min(end, base+message.Position(last)+1), func(m *message.Message) bool {
+	err := s.Scanner.Scan(ctx, base, min(end, lastAt+1), func(m *message.Message) bool {
 		if m.Header.Id != messages[n].Header.Id || message.PositionOf(m) != base+message.Position(n) {
 			return false
 		}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +18,11 @@ import (
 )
 
 const (
-	// provenEnd is the lowest log end offset that contradicts an empty response. A current
-	// offset of 0 can also mean one message.
+	// provenEnd is the shortest log that Iggy's response tells apart from an empty one. It reports the
+	// position of the last message, which is 0 both for no message and for one.
 	provenEnd = 2
-	// MaxDiscarded is the number of discarded ranges from which a producer's request adds no more.
-	// Each is kept until the log start passes it. Only a kill of the server can add further ones.
+	// MaxDiscarded limits the discarded ranges that producers can cause, because each is kept until the
+	// log start passes it. The ranges that a kill of the server causes may exceed the limit.
 	MaxDiscarded = 1_000
 )
 
@@ -34,27 +33,32 @@ var ErrUnresolved = fmt.Errorf("%w: the outcome of an earlier request is not kno
 var errMovedDuringSend = fmt.Errorf("%w: the gateway gave the partition up during the send", backend.ErrOutcomeUnknown)
 
 // afterError handles the error of a send. Its results are those of Method.Store.
-func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (at Placement, err error) {
-	switch unanswered, code := driver.AsUnanswered(sendErr), driver.Code(sendErr); {
-	case unanswered != nil:
+func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (Placement, error) {
+	if unanswered := driver.AsUnanswered(sendErr); unanswered != nil {
 		s.verified = 0
 		return s.findUnanswered(ctx, r, unanswered)
-	case errors.Is(sendErr, driver.ErrConnectionChanged):
+	}
+	if errors.Is(sendErr, driver.ErrConnectionChanged) {
 		s.verified = 0
 		s.state.Resync()
-		return at, ErrResend
-	case code != 0 && len(r.Runs) > 1 && part.GoneError(sendErr) == nil && code != ierror.UnauthorizedCode:
-		return at, ErrResendEach
+		return Placement{}, ErrResend
 	}
-	return at, s.sendError(sendErr)
+	// Unless the error concerns the whole partition, one batch may have caused it.
+	code := driver.Code(sendErr)
+	mayBeOneBatch := code != 0 && code != ierror.UnauthorizedCode && part.GoneError(sendErr) == nil
+	if mayBeOneBatch && len(r.Runs) > 1 {
+		return Placement{}, ErrResendEach
+	}
+	return Placement{}, s.sendError(sendErr)
 }
 
 // sendError translates the error of a send that was rejected or never reached the server.
 func (s *Sender) sendError(err error) error {
 	code := driver.Code(err)
-	if code == 0 {
+	if code == 0 { // the error is not the server's
 		s.state.Resync()
-		if err = part.NotSent(err); !errors.Is(err, backend.ErrUnavailable) && !part.IsGone(err) {
+		err = part.NotSent(err)
+		if !errors.Is(err, backend.ErrUnavailable) && !part.IsGone(err) {
 			// This is unexpected. If the records were written, the next attempt finds them.
 			err = fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
 		}
@@ -87,50 +91,65 @@ func (s *Sender) reportVanished() error {
 	return backend.ErrOutcomeUnknown
 }
 
-// findUnanswered finds out from the log whether an unanswered send was stored. If only a part
-// was, it discards that part. Unless all was, it returns ErrResend.
-func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *driver.Unanswered) (at Placement, err error) {
-	s.Bounds.Hold()
+// findUnanswered finds out from the log whether an unanswered send was stored. If none of it was, it
+// returns ErrResend. If only the first messages were, it discards them and returns ErrResend too.
+func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *driver.Unanswered) (Placement, error) {
+	s.Bounds.Hold() // readers must not see messages that may be discarded
 	defer s.Bounds.Unhold()
+	var at Placement
 	var count int
-	err = s.resolve(ctx, unanswered, func() (err error) {
-		if at.End, err = s.Stored.RefreshEnd(ctx); err != nil {
-			return err
-		}
-		if at.Base, count = -1, 0; at.End > r.Base {
-			at.Base, err = r.find(ctx, s.Scanner.Scan, at.End)
-		}
-		if err == nil && at.Base >= 0 {
-			count, err = s.countStored(ctx, at.Base, at.End, r.messages())
-		}
+	err := s.resolve(ctx, unanswered, func() (err error) {
+		at, count, err = s.searchLog(ctx, r)
 		return err
 	})
-	kept := gaps.Range{First: at.Base, Next: at.Base + message.Position(count)}
-	if err != nil || kept.Next == r.endFrom(at.Base) {
+	if err != nil {
 		return at, err
 	}
-	if count > 0 && r.Conditional {
+	kept := gaps.Range{First: at.Base, Next: at.Base + message.Position(count)}
+	switch {
+	case kept.Next == r.endFrom(at.Base): // all of it is stored
+		return at, nil
+	case count == 0:
+		return at, ErrResend
+	case r.Conditional:
 		// Each of these messages is a whole batch, and may count. Only its producer can tell
 		// whether to send it again.
 		return at, backend.ErrOutcomeUnknown
 	}
-	if count > 0 {
-		s.Partition.Log.Warn("the Iggy server was killed during a write and kept only the first messages of a request; all are sent again, and consumers skip the first copies",
-			zap.Int64("first", int64(kept.First)), zap.Int64("last", int64(kept.Next-1)))
-		err = s.Discard(ctx, kept)
+	s.Partition.Log.Warn("the Iggy server was killed during a write and kept only the first messages of a request; all are sent again, and consumers skip the first copies",
+		zap.Int64("first", int64(kept.First)), zap.Int64("last", int64(kept.Next-1)))
+	if err := s.Discard(ctx, kept); err != nil {
+		return at, err
 	}
-	return at, cmp.Or(err, ErrResend)
+	return at, ErrResend
 }
 
-// resolve calls step until its result is final. If a send is unanswered, it first waits
-// until the server has finished with it. The queue rejects everything meanwhile.
+// searchLog returns where a request is in the log, and how many of its messages are there.
+func (s *Sender) searchLog(ctx context.Context, r *Request) (at Placement, count int, err error) {
+	at.Base = -1
+	at.End, err = s.Stored.RefreshEnd(ctx)
+	if err != nil || at.End <= r.Base {
+		return at, 0, err
+	}
+	at.Base, err = r.find(ctx, s.Scanner.Scan, at.End)
+	if err != nil || at.Base < 0 {
+		return at, 0, err
+	}
+	count, err = s.countStored(ctx, at.Base, at.End, r.messages())
+	return at, count, err
+}
+
+// resolve calls step, which establishes the outcome of a send, until a retry would change nothing.
+// If the send is unanswered, resolve first waits until it is settled. The queue rejects all batches
+// meanwhile, so that none overtakes the send.
 //
 // It returns an error if the partition is gone, diskguard.ErrUnsaved, or
 // backend.ErrOutcomeUnknown if the partition is broken, the lease is lost or the store closes.
 func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, step func() error) error {
 	if unanswered == nil {
 		// The first try is part of a normal send, and seldom fails.
-		if final, err := finalResult(step()); final {
+		final, err := finalResult(step())
+		if final {
 			if err != nil {
 				s.state.Resync() // the log may have batches that the producer state lacks
 			}
@@ -141,36 +160,56 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 	s.queue.Reject(ErrUnresolved)
 	defer s.queue.Accept()
 	s.state.Resync() // the server may have restarted
-	var err error
-	for range part.Backoff.Attempts(ctx) {
-		if err = ctx.Err(); unanswered != nil && err == nil {
-			if err = unanswered.Settle(ctx); err == nil {
-				s.Gate.endSend()
-				err = s.checkSaved(ctx, s.failed)
-			}
+	settled := unanswered == nil
+	return s.retry(ctx, func() (final bool, err error) {
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+		if !settled {
+			err := s.settle(ctx, unanswered)
 			if errors.Is(err, diskguard.ErrUnsaved) {
-				return unsavedResult(unanswered)
+				return true, unsavedResult(unanswered)
 			}
-			if err == nil {
-				unanswered = nil
+			if err != nil {
+				return false, err
 			}
+			settled = true
 		}
-		if err == nil {
-			if err = s.fence(ctx); err == nil {
-				err = step()
-			}
-			if final, err := finalResult(err); final {
-				return err
-			}
+		if err := s.fence(ctx); err != nil {
+			return finalResult(err)
 		}
-		if tasks.Closed(s.Partition.Meta.Lost()) { // only a successor can find the outcome
+		return finalResult(step())
+	})
+}
+
+// settle waits until the server has finished with an unanswered send, and checks that the send has
+// left no unsaved messages.
+func (s *Sender) settle(ctx context.Context, unanswered *driver.Unanswered) error {
+	if err := unanswered.Settle(ctx); err != nil {
+		return err
+	}
+	s.Gate.endSend()
+	return s.checkSaved(ctx, s.failed)
+}
+
+// retry calls try with a backoff until its result is final. If ctx ends or the lease is lost before
+// that, it returns an error that matches backend.ErrOutcomeUnknown.
+func (s *Sender) retry(ctx context.Context, try func() (final bool, err error)) error {
+	var lastErr error
+	for range part.Backoff.Attempts(ctx) {
+		final, err := try()
+		if final {
+			return err
+		}
+		lastErr = err
+		if tasks.Closed(s.Partition.Meta.Lost()) { // only the next gateway can find the outcome
 			break
 		}
 	}
 	if s.Partition.Refused() != nil {
 		return errMovedDuringSend
 	}
-	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, lastErr)
 }
 
 // finalResult reports whether a retry would change nothing, and returns the batch's error.
@@ -185,10 +224,11 @@ func finalResult(err error) (final bool, result error) {
 // unsaved messages.
 func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error {
 	from, unsaved, err := s.Suspension.findUnsaved(ctx, known)
-	switch {
-	case err != nil && driver.Code(err) == 0:
+	// An error response of the server is ignored here, because the caller's next poll reports it.
+	if err != nil && driver.Code(err) == 0 {
 		return err
-	case !unsaved: // the caller's next poll reports an error of the server
+	}
+	if !unsaved {
 		s.Bounds.FreezeEnd(false)
 		return nil
 	}
@@ -199,8 +239,8 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 	return diskguard.ErrUnsaved
 }
 
-// FinishFence stores an additional fence whose commit has failed, however long that takes. The
-// log end offset stands still until then, and no further batch may come.
+// FinishFence retries the commit of a fence that has failed, however long that takes. The log end
+// offset cannot advance without the fence, and there may be no further batch that would retry it.
 func (s *Sender) FinishFence(ctx context.Context) {
 	if !s.fenceDue || !s.Bounds.Snapshot().Fencing {
 		return
@@ -240,15 +280,17 @@ func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 	})
 }
 
-// DiscardPartial discards the part of a batch that arrives again, if the log has these
-// messages of it from base on, and reports whether it did.
+// DiscardPartial is for a batch that a producer sends again after only a part of it was stored. If the
+// log has these messages from base on, DiscardPartial discards them. It reports whether it did.
 func (s *Sender) DiscardPartial(ctx context.Context, base message.Position, messages []message.Message) (bool, error) {
-	if same, err := s.hasMessages(ctx, base, messages); err != nil || !same {
+	same, err := s.hasMessages(ctx, base, messages)
+	if err != nil || !same {
 		return false, part.NotSent(err)
 	}
 	r := gaps.Range{First: base, Next: base + message.Position(len(messages))}
 	fields := []zap.Field{zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1))}
-	if s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start); len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
+	s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start) // only forgets the ranges before the log start
+	if len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
 		s.Partition.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
 		return false, nil
 	}

@@ -1,8 +1,3 @@
-// Package recovery decides what a partition's log holds after a fault, and stores that decision: after
-// a send of unknown outcome ([Sender]), a write that the server has failed to save ([Suspension]), and
-// a loss of records ([Loss]). Any send can need that, so the normal one is here too.
-//
-// It reads the log through package stored, which also has the faults that concern only readers.
 package recovery
 
 import (
@@ -31,8 +26,8 @@ var (
 	ErrResend = errors.New("send the batches again")
 	// ErrResendEach means that the server may have rejected only one of the batches.
 	ErrResendEach = errors.New("send each batch alone")
-	// ErrDisplaced means that other messages took the positions of a conditional request. It asks for
-	// a new plan too, but that may fail in the same way.
+	// ErrDisplaced means that a native client's messages took the positions of a conditional request.
+	// The writer may plan the batches again, but the next send can be displaced too.
 	ErrDisplaced = fmt.Errorf("%w: native Iggy clients keep writing to a topic in the batch format", backend.ErrUnavailable)
 )
 
@@ -66,24 +61,31 @@ func (r *Request) messages() (all []message.Message) {
 	return all
 }
 
-// Landmarks returns the first and the last message of a request that is stored from an offset on.
+// Landmarks returns the first and the last message of a request that is stored at base.
 func (r *Request) Landmarks(base message.Position) (first, last logend.Landmark) {
+	first = logend.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))}
+	last = logend.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(r.lastID())}
+	return first, last
+}
+
+// lastID returns the ID of the request's last message.
+func (r *Request) lastID() message.ID {
 	run := r.Runs[len(r.Runs)-1]
-	return logend.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))},
-		logend.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(run.ID(len(run.Entries) - 1))}
+	return run.ID(len(run.Entries) - 1)
 }
 
 // scanFunc is Scanner.Scan or Scanner.ScanBackward.
 type scanFunc func(ctx context.Context, from, to message.Position, visit func(*message.Message) bool) error
 
-// find searches what was appended since the request was planned. It returns the offset of
-// the request's first message, or -1.
+// find searches the messages that were appended since the request was planned for any of its own.
+// It returns the position of the request's first message, or -1.
 func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position) (message.Position, error) {
 	index := make(map[message.ID]message.Position, r.End-r.Base)
 	next := message.Position(0)
 	for _, run := range r.Runs {
 		for i := range run.Entries {
-			index[run.ID(i)], next = next, next+1
+			index[run.ID(i)] = next
+			next++
 		}
 	}
 	base := message.Position(-1)
@@ -121,12 +123,15 @@ type Deps struct {
 	Suspension *Suspension
 	Gate       *Gate
 	Cache      *batchcache.Partition
-	// Fence makes sure that the partition has a fence of this term, or adds another one.
+	// Fence makes sure that this gateway has stored a fence for the partition. If another is true, it
+	// stores a new one in any case.
 	Fence func(ctx context.Context, another bool) error
-	// Stamps is true if messages carry their writer's epoch. Exclusive is true if nothing else can
-	// append, not even a late write.
-	Stamps, Exclusive bool
-	Resent            *atomic.Int64 // counts batches
+	// Stamps is true if messages carry their writer's epoch, without which a fence has no effect.
+	Stamps bool
+	// Exclusive is true if nothing else can append, not even a late write.
+	Exclusive bool
+	// Resent counts the batches that were sent again because their first copy was torn.
+	Resent *atomic.Int64
 }
 
 // Queue has the batches that wait behind a send.
@@ -162,9 +167,9 @@ type Sender struct {
 	fenceDue bool
 	// failed identifies the last unanswered send, if the server reported a failed write.
 	failed driver.FailedSend
-	// verified is the connection whose first message was read back, or 0.
+	// verified is the connection whose first message was read back, or 0; see verify.go.
 	verified uint64
-	denied   bool // it has been logged that the server denies writes
+	denied   bool // the server denies writes, and that has been logged
 }
 
 // Method is how requests are stored on one kind of server.
@@ -172,18 +177,20 @@ type Method interface {
 	// Store sends a request and returns where its messages are. Its error is ErrResend,
 	// ErrResendEach, or that of all batches.
 	Store(ctx context.Context, r *Request) (Placement, error)
-	// MustVerify reports whether the next request may have only one batch.
+	// MustVerify reports whether the next request will be read back, and so may have only one batch.
 	MustVerify() bool
-	// Misindexed returns why nobody could read what is written, or nil.
+	// Misindexed returns an error if the partition is misindexed, so that nobody could read new messages.
 	Misindexed() error
-	// CheckLastMessage makes sure that consumers can read the batches that count as duplicates.
+	// CheckLastMessage returns an error if the server cannot find the log's last message. The writer
+	// would otherwise acknowledge a retry as the duplicate of a batch that no consumer can read.
 	CheckLastMessage(ctx context.Context, last message.Position) error
 }
 
 // NewSender returns a Sender with the Method for its server.
 func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state State) *Sender {
 	s := &Sender{Deps: deps, queue: queue, state: state, sparse: caps.SparseOffsets, servesUnsaved: caps.FailedWrites != nil}
-	if s.Method = (trusting{s}); caps.TornWrites != nil {
+	s.Method = trusting{s}
+	if caps.TornWrites != nil {
 		s.Method = &tornWrites{s: s, server: caps.TornWrites}
 	}
 	return s
@@ -202,7 +209,7 @@ func (t trusting) Store(ctx context.Context, r *Request) (Placement, error) {
 	})
 }
 
-// Store is that of the Method. It also returns ErrDisplaced.
+// Store is like Method.Store, but returns ErrDisplaced if a conditional request is not where it was planned.
 func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 	at, err := s.Method.Store(ctx, r)
 	if err != nil || !r.Conditional {
@@ -213,7 +220,8 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 		s.Bounds.ObserveDurable(at.End)
 		return at, ErrDisplaced
 	}
-	return Placement{r.Base, r.End}, nil // nobody has read what follows yet
+	// The log may be longer than r.End, but the offsets of further messages are unknown until they are read.
+	return Placement{r.Base, r.End}, nil
 }
 
 // Prepare makes sure that no earlier send has left unsaved messages, or can still add messages
@@ -234,7 +242,9 @@ func (s *Sender) Prepare(ctx context.Context) error {
 // fence makes sure that no earlier send can still add messages that count.
 func (s *Sender) fence(ctx context.Context) error {
 	err := s.Fence(ctx, s.fenceDue)
-	s.fenceDue = s.fenceDue && err != nil
+	if err == nil {
+		s.fenceDue = false
+	}
 	return err
 }
 
@@ -249,16 +259,17 @@ func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.
 	return s.locate(ctx, r, receipt, before)
 }
 
-// send calls transmit, unless the topic is being deleted or is gone. base is the lowest offset
+// send calls transmit, unless the topic is being deleted or is gone. base is the lowest position
 // that the request can get.
 //
-// An unanswered send stays in flight until resolve has settled it, and the log end offset
-// stays frozen until checkSaved.
+// If the send is unanswered, the gate treats it as in flight until resolve has settled it. The log
+// end offset then stays frozen until checkSaved has found no unsaved messages.
 func (s *Sender) send(r *Request, base message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
 	if !s.Gate.beginSend() {
 		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.At.Name)
 	}
-	if err := s.Partition.NotServed(); err != nil { // the preparation took longer than the deletion or the release waited
+	// A deletion or a move of the partition waits only so long for the writer, and may have finished by now.
+	if err := s.Partition.NotServed(); err != nil {
 		s.Gate.endSend()
 		return receipt, err
 	}
@@ -270,9 +281,8 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	}
 	receipt, err = transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
-		last := r.Runs[len(r.Runs)-1]
 		s.fenceDue = s.Stamps
-		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(r.endFrom(base)))
+		s.failed = unanswered.FailedSend(r.lastID(), uint64(r.endFrom(base)))
 	} else {
 		s.Bounds.FreezeEnd(false)
 		s.Gate.endSend()
@@ -280,34 +290,52 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	return receipt, err
 }
 
-// locate finds the offsets of an acknowledged send. It polls if the server does not return them.
-func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (at Placement, err error) {
+// locate returns the position of an acknowledged send. It polls if the receipt has no plausible one.
+// before is what was known about the log before the send.
+func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
 	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base >= r.Base {
 		return Placement{base, r.endFrom(base)}, nil
 	}
-	expected := r.End
 	if s.Exclusive && !receipt.HasOffset && !s.sparse {
-		return Placement{r.Base, expected}, nil
+		return Placement{r.Base, r.End}, nil
 	}
-	err = s.resolve(ctx, nil, func() (err error) {
-		// The log has shrunk. A poll would not show that if this send has filled it again.
-		if receipt.HasOffset && base < before.Floor {
-			err := s.Stored.Loss.Examine(ctx, loss.Reuse{Before: before, First: base, End: r.endFrom(base)})
-			if err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile) {
-				return err
-			}
-		}
-		at.Base = r.Base
-		if at.End, err = s.Stored.RefreshEnd(ctx); err == nil && (at.End > expected || r.Foreign || receipt.HasOffset || s.sparse) {
-			// Another client has written too. If that write failed, ours cannot be read. Or the
-			// server gave no offset because it took the send for a duplicate.
-			at.Base, err = r.find(ctx, s.Scanner.ScanBackward, at.End)
-		}
+	var at Placement
+	err := s.resolve(ctx, nil, func() (err error) {
+		at, err = s.findAcknowledged(ctx, r, receipt, before)
 		return err
 	})
-	if err == nil && (at.Base < 0 || at.End < expected) {
-		err = s.reportVanished()
+	if err != nil {
+		return at, err
 	}
-	return at, err
+	if at.Base < 0 || at.End < r.End {
+		return at, s.reportVanished()
+	}
+	return at, nil
+}
+
+// findAcknowledged makes one try to find an acknowledged send in the log.
+func (s *Sender) findAcknowledged(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
+	base := message.Position(receipt.BaseOffset)
+	if receipt.HasOffset && base < before.Floor {
+		// The server has reused a position, so the log has lost records. A poll would not show that if
+		// this send has filled the log again.
+		err := s.Stored.Loss.Examine(ctx, loss.Reuse{Before: before, First: base, End: r.endFrom(base)})
+		if err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile) {
+			return Placement{}, err
+		}
+	}
+	end, err := s.Stored.RefreshEnd(ctx)
+	if err != nil {
+		return Placement{}, err
+	}
+	// If another client has written too, either may have been first. If that write failed, ours cannot be read.
+	othersWrote := end > r.End || r.Foreign
+	// A receipt with an offset gets here only if that is lower than planned. A server with sparse offsets
+	// gives none if it takes the send for a duplicate.
+	if !othersWrote && !receipt.HasOffset && !s.sparse {
+		return Placement{r.Base, end}, nil
+	}
+	found, err := r.find(ctx, s.Scanner.ScanBackward, end)
+	return Placement{found, end}, err
 }

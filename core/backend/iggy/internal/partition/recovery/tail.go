@@ -17,9 +17,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// Examine handles a response that may show a truncated log. It acts once, however many responses show
-// the same. Unless the loss is accepted, it returns a loss.Refusal, which every use of the partition then
-// gets. After stored.ErrTruncatedMeanwhile, the caller polls again.
+// Examine handles a response that may show a truncated log. If many responses show the same loss, it
+// acts only once. Unless iggy.accept_truncation is set, it refuses the partition and returns a
+// loss.Refusal. If it returns stored.ErrTruncatedMeanwhile, the caller has to poll again.
 func (r *Loss) Examine(ctx context.Context, seen loss.Facts) error {
 	v, err := r.diagnose(ctx, seen)
 	switch {
@@ -37,25 +37,29 @@ func (r *Loss) Examine(ctx context.Context, seen loss.Facts) error {
 	return err
 }
 
-// refuse stops a truncated log, and stores that.
+// refuse stops serving a truncated log, and stores its loss in the journal.
 func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
 	return r.pausePartition(func() (err error) {
-		if found.Shortfall, err = r.record(found.Shortfall); err != nil {
+		found.Shortfall, err = r.record(found.Shortfall)
+		if err != nil {
 			return err
 		}
 		defer r.saveLoss(ctx)
-		if found, err = r.measure(ctx, found); err == nil && !found.Empty() {
+		found, err = r.measure(ctx, found)
+		// A log that was recreated may have had nothing to lose, and then continues.
+		if err == nil && !found.Empty() {
 			err = found.Refusal(r.Partition)
 		}
-		return r.resume(ctx, found, err) // a recreated log may have had nothing to lose
+		return r.resume(ctx, found, err)
 	})
 }
 
-// record adds a shortfall to the lineage, and returns all that is lost so far; truncating is held. It fails
-// if the shortfall says nothing about the log as it is now.
+// record adds a shortfall to the lineage, and returns it extended by any earlier loss. It fails if the
+// log has been truncated or restored since the request that showed the shortfall. The caller holds truncating.
 func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 	then, now := s.Before.Lineage, r.Bounds.Snapshot()
-	if now.Truncations != s.Before.Truncations || then.Lost && !now.Lineage.Lost {
+	restored := then.Lost && !now.Lineage.Lost
+	if now.Truncations != s.Before.Truncations || restored {
 		return s, stored.ErrTruncatedMeanwhile
 	}
 	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
@@ -68,11 +72,13 @@ func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 		}
 		s.From = r.Bounds.RecordLoss(s.From, s.Noticed)
 	}
-	s.Before.Lineage, s.Cut = r.Bounds.Snapshot().Lineage, r.Hidden.Compacted.Load().Base().Cut
+	s.Before.Lineage = r.Bounds.Snapshot().Lineage
+	s.Cut = r.Hidden.Compacted.Load().Base().Cut
 	return s, nil
 }
 
-// measure adds the offsets to the finding of a truncated log. They are empty if it has all known records.
+// measure adds the range of lost offsets to the finding of a truncated log. That range is empty if the
+// log has all the records that the gateway knows of.
 func (r *Loss) measure(ctx context.Context, found loss.Finding) (loss.Finding, error) {
 	at, err := r.Format.Surviving(ctx, found.Shortfall.From)
 	end, offset := r.Bounds.Reached()
@@ -82,18 +88,21 @@ func (r *Loss) measure(ctx context.Context, found loss.Finding) (loss.Finding, e
 	return found.ContinuedAt(at, offset), nil
 }
 
-// resume continues a truncated log behind its surviving records, or keeps it stopped for an error.
+// resume ends the handling of a truncated log. If err is nil, the log continues after its surviving
+// records. Otherwise the partition is refused with err.
 func (r *Loss) resume(ctx context.Context, found loss.Finding, err error) error {
-	if err == nil && r.Bounds.Snapshot().End > found.Shortfall.From { // clients may have seen offsets that other records will get
+	// Clients may have seen offsets that other records will get. A new leader epoch lets them detect that.
+	if err == nil && r.Bounds.Snapshot().End > found.Shortfall.From {
 		err = r.RaiseEpoch(ctx)
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		r.Txns.Truncate(found.Surviving)
-	case r.Bounds.Refuse(err):
+	} else {
+		newlyRefused := r.Bounds.Refuse(err)
+		if !newlyRefused {
+			return err
+		}
 		r.Partition.Log.Error("a partition is not served", zap.Error(err))
-	default: // it is stopped already
-		return err
 	}
 	r.ForgetRecords()
 	r.Partition.Invalidate()
@@ -110,7 +119,9 @@ func (r *Loss) saveLoss(ctx context.Context) {
 	defer cancel()
 	_ = r.Checkpoints.Exclusively(ctx, func() error {
 		end := r.Bounds.KnownEnd()
-		return r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Checkpoint.UnsavedLineage(), r.Checkpoint.UnsavedTail(end)), r.Checkpoint.EndChange(end)))
+		changes := slices.Concat(r.Checkpoint.UnsavedLineage(), r.Checkpoint.UnsavedTail(end))
+		changes = append(changes, r.Checkpoint.EndChange(end))
+		return r.Partition.Meta.Commit(ctx, changes)
 	})
 }
 
@@ -118,13 +129,15 @@ func (r *Loss) saveLoss(ctx context.Context) {
 // stored.ErrTruncatedMeanwhile, so that the caller polls again.
 func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
 	return r.pauseAll(ctx, func() error {
-		if known := r.Bounds.Snapshot().Lineage; known == before.Lineage {
-			if err := r.Partition.Meta.CommitInTime(ctx, r.Checkpoint.LineageChange(known.Restored())); err != nil {
-				return part.NotSent(err)
-			}
-			r.Bounds.Restore()
-			r.Partition.Log.Info("a partition is served again, because its records are back")
+		known := r.Bounds.Snapshot().Lineage
+		if known != before.Lineage { // the response is about an earlier state of the loss
+			return stored.ErrTruncatedMeanwhile
 		}
+		if err := r.Partition.Meta.CommitInTime(ctx, r.Checkpoint.LineageChange(known.Restored())); err != nil {
+			return part.NotSent(err)
+		}
+		r.Bounds.Restore()
+		r.Partition.Log.Info("a partition is served again, because its records are back")
 		return stored.ErrTruncatedMeanwhile
 	})
 }
@@ -133,21 +146,22 @@ func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
 // id, and a new log may soon be longer than the old one. If the server has incarnations, they
 // tell the two apart even without a logend.Lineage. Both are stored with a fence or a log end offset.
 
-// HandleRecreation treats a recreated partition as one that has lost all its records. After nil,
-// the caller polls again.
+// HandleRecreation treats a recreated partition as one that has lost all its records. If it returns
+// nil, the caller has to poll again.
 func (r *Loss) HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error {
 	r.recreating.Lock()
 	defer r.recreating.Unlock()
 	if r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index) == recreated.Incarnation {
 		return nil // another poll has handled it
 	}
-	switch err := r.Examine(ctx, loss.Recreation{Before: before}); {
-	case err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile):
-		return fmt.Errorf("%w: %w", recreated, err)
-	case err == nil:
-		return r.switchIncarnation(ctx, recreated.Incarnation)
+	err := r.Examine(ctx, loss.Recreation{Before: before})
+	if errors.Is(err, stored.ErrTruncatedMeanwhile) {
+		return nil
 	}
-	return nil
+	if err != nil {
+		return fmt.Errorf("%w: %w", recreated, err)
+	}
+	return r.switchIncarnation(ctx, recreated.Incarnation)
 }
 
 // switchIncarnation stores an incarnation before the driver may use it. After an error, the next
@@ -175,7 +189,8 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 // has them. It is called within BetweenTruncations or Checkpoints.Exclusively.
 func (r *Loss) UnsavedIdentity() []journal.Change {
 	changes := r.Checkpoint.UnsavedLineage()
-	if current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index); current != 0 && r.storedIncarnation() == 0 {
+	current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index)
+	if current != 0 && r.storedIncarnation() == 0 {
 		changes = append(changes, r.incarnationChange(current))
 	}
 	return changes

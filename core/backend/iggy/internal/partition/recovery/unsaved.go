@@ -43,14 +43,15 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
 }
 
+// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin.
 func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from message.Position, unsaved bool, err error) {
 	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.At, s.Partition.Index, known)
 	return message.Position(first), unsaved, err
 }
 
-// recordFailedSend lets the next gateway recognize the send. After an error, tryResume calls
-// it again. If the journal has failed too, the next gateway waits for the server's restart
-// anyway.
+// recordFailedSend stores the send's identity in the journal, so that the next gateway recognizes its
+// messages. It ignores an error, because tryResume calls it again. If the server cannot write the journal
+// either, the next gateway has to wait for the server's restart anyway.
 func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSend) {
 	key := s.Partition.Key(metastore.KeyFailedSend)
 	if _, ok := s.Partition.Meta.Get(key); !ok {
@@ -65,11 +66,18 @@ func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
 		zap.Int64("offset", int64(from)))
 	s.Bounds.FreezeEndAt(from)
 	s.Guard.Suspend(s.Partition.ID)
-	if s.Partition.Deleted() || s.Partition.Refused() != nil { // close may have run before Suspend
+	// Closing a partition ends its suspension. If that happened before Suspend, nobody else would end this one.
+	if s.Partition.Deleted() || s.Partition.Refused() != nil {
 		s.Guard.Resume(s.Partition.ID)
 	}
 	s.Tasks.Go(func(ctx context.Context) {
-		tasks.Every(ctx, diskguard.CheckInterval, func() bool { return !s.Partition.Deleted() && !s.tryResume(ctx, known) })
+		tasks.Every(ctx, diskguard.CheckInterval, func() (again bool) {
+			if s.Partition.Deleted() {
+				return false
+			}
+			resumed := s.tryResume(ctx, known)
+			return !resumed
+		})
 	})
 }
 
@@ -82,8 +90,9 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 	if unsaved || err != nil {
 		return false
 	}
-	// The key must go first, because a retry of the batch has the same message ids.
-	if s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil) != nil {
+	// The journal must forget the send before writes resume. A retry of the batch has the same message
+	// IDs, so the next gateway would take its messages for the unsaved ones.
+	if err := s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil); err != nil {
 		return false
 	}
 	s.Bounds.FreezeEnd(false)
@@ -120,7 +129,8 @@ func encodeFailedSend(f driver.FailedSend) []byte {
 // decodeFailedSend returns the zero value for bytes that it does not recognize.
 func decodeFailedSend(b []byte) (f driver.FailedSend) {
 	if len(b) == len(f.Last)+8 {
-		f.End = binary.BigEndian.Uint64(b[copy(f.Last[:], b):])
+		n := copy(f.Last[:], b)
+		f.End = binary.BigEndian.Uint64(b[n:])
 	}
 	return f
 }

@@ -86,14 +86,16 @@ func (t *tornWrites) CheckLastMessage(ctx context.Context, last message.Position
 // unreadable, or has deleted it.
 func (t *tornWrites) findsLastMessage(ctx context.Context, last message.Position) (bool, error) {
 	polled, err := t.s.Stored.PollAt(ctx, last, 1)
-	if driver.Withheld(err) || err == nil && len(polled.Messages) > 0 {
+	switch {
+	case driver.Withheld(err):
+		return true, nil
+	case err != nil:
+		return false, err
+	case len(polled.Messages) > 0:
 		return true, nil
 	}
-	if err != nil {
-		return false, err
-	}
-	b, err := t.s.Stored.Probe(ctx)
-	return err == nil && b.Start > last, err
+	log, err := t.s.Stored.Probe(ctx)
+	return err == nil && log.Start > last, err
 }
 
 // markMisindexed rejects all further writes, because nobody could read them.
@@ -120,7 +122,7 @@ func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, e
 		})
 		unanswered := driver.AsUnanswered(err)
 		if unanswered != nil {
-			connection = 0
+			connection = 0 // the server may have restarted, so this send verifies no connection
 		} else if err != nil {
 			return Placement{}, s.sendError(err)
 		}
@@ -129,10 +131,12 @@ func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, e
 			return Placement{}, err
 		}
 		if found.count == len(v.messages) {
-			s.verified, s.denied = connection, false
+			s.verified = connection
+			s.denied = false
 			return Placement{found.base, found.end}, nil
 		}
-		if err := v.undo(ctx, found, connection, unanswered == nil); err != nil {
+		acknowledged := unanswered == nil
+		if err := v.undo(ctx, found, connection, acknowledged); err != nil {
 			return Placement{}, err
 		}
 		if !r.Awaited() {
@@ -158,13 +162,17 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 		if err != nil || !found.omitted || unanswered != nil {
 			return err
 		}
-		b, err := v.s.Stored.Probe(ctx)
-		switch {
-		case err != nil:
+		// The server has acknowledged the batch, but its responses leave messages out.
+		log, err := v.s.Stored.Probe(ctx)
+		if err != nil {
 			return err
-		case b.Start > v.from: // retention was faster
+		}
+		if log.Start > v.from { // retention has already deleted the batch
 			found.base, found.count = v.from, len(v.messages)
-		case !misses.Add(time.Now(), missLimit):
+			return nil
+		}
+		limitReached := misses.Add(time.Now(), missLimit)
+		if !limitReached { // the server may only be slow, so resolve tries again
 			return fmt.Errorf("%w: a message cannot be read back yet", backend.ErrUnavailable)
 		}
 		return nil
@@ -175,17 +183,24 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 // undo discards the stored part of a batch that is not readable as a whole. connection is 0
 // if the send was unanswered.
 func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint64, acknowledged bool) error {
-	s, count := v.s, len(v.messages)
-	parts := found.parts(acknowledged, count)
-	switch {
-	case acknowledged && len(parts) > 0 && connection == v.torn, acknowledged && len(parts) == 0 && found.omitted:
-		return v.markMisindexed(v.from)
-	case acknowledged && len(parts) == 0:
-		return s.reportVanished()
-	case len(parts) == 0:
-		return nil // the send was never executed
+	s := v.s
+	parts := found.parts(acknowledged, len(v.messages))
+	if len(parts) == 0 {
+		switch {
+		case !acknowledged:
+			return nil // the send was never executed
+		case found.omitted:
+			return v.markMisindexed(v.from)
+		default:
+			return s.reportVanished()
+		}
 	}
-	v.torn, v.from = connection, parts[len(parts)-1].Next
+	// Only the first write after a restart can be torn, so a second one on the same connection has another cause.
+	if acknowledged && connection == v.torn {
+		return v.markMisindexed(v.from)
+	}
+	v.torn = connection
+	v.from = parts[len(parts)-1].Next
 	s.Resent.Add(1)
 	s.Partition.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
 		zap.Int64("first", int64(parts[0].First)), zap.Int64("last", int64(v.from-1)))
