@@ -30,24 +30,24 @@ type appendCall struct {
 // pending is a batch that is queued or in flight.
 type pending struct {
 	call     *appendCall
-	index    int  // in the call
-	resolved bool // guarded by call.mu
+	index    int  // among the batches of the call
+	resolved bool // it has its result; guarded by call.mu
 	queue    *queue
 	// batch is a copy, because the caller may leave before the server responds, and readers get the
-	// batch afterwards. If none is expected, its Bytes are only the header.
+	// batch afterwards. If no reader is expected, its Bytes are only the header.
 	batch     record.Batch
-	buffer    *batchcache.Buffer
-	run       *driver.Run // the batch in Iggy's wire format
-	envelopes int         // among its messages
-	reserved  int64       // bytes of the queue's capacity
-	stamped   bool        // it has its log append time
-	created   int64       // its largest timestamp, as its producer set it
+	buffer    *batchcache.Buffer // holds batch.Bytes
+	run       *driver.Run        // the batch in Iggy's wire format
+	envelopes int                // how many of its messages are envelopes; see Envelopes
+	reserved  int64              // bytes of the queue's capacity
+	stamped   bool               // it has its log append time
+	created   int64              // its largest timestamp, as its producer set it
 	verdict   verdict
 	guard     backend.Guard
 	follows   bool            // see backend.Append
 	marker    *backend.Marker // set if the batch is a transaction marker
 	imported  *importing      // set if it has its offsets already
-	displaced int             // how many of its sends were
+	displaced int             // how many of its sends got recovery.ErrDisplaced
 	// expectedEnd is set if the batch may be stored only at that offset.
 	expectedEnd *int64
 }
@@ -75,18 +75,18 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 		}
 		m := w.Txns.Resolve(markers[b.index])
 		b.marker = &m
-		return w.enqueue(ctx, b, &backend.Append{Partition: m.Partition, Batch: record.Marker{
-			ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
-		}.Batch(ms)})
+		marker := record.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit}
+		return w.enqueue(ctx, b, &backend.Append{Partition: m.Partition, Batch: marker.Batch(ms)})
 	})
 }
 
 // Fill appends a message of at least size bytes that takes no offset. The partition must have the
 // batch format.
 func (w *Writer) Fill(ctx context.Context, size int) error {
-	return appendAll(ctx, 1, func(b *pending) error {
+	results := appendAll(ctx, 1, func(b *pending) error {
 		return w.enqueue(ctx, b, &backend.Append{Batch: message.NewFiller(size)})
-	})[0].Err
+	})
+	return results[0].Err
 }
 
 // appendAll calls enqueue for each of n batches, and waits for their results.
@@ -116,50 +116,66 @@ func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backe
 
 // enqueue converts a batch to messages and queues it, once there is capacity.
 func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) error {
-	t := w.Partition.Topic()
-	if t == nil {
+	topic := w.Partition.Topic()
+	if topic == nil {
 		return backend.ErrUnknownTopic
 	}
-	q := w.queue
-	if err := q.rejection(); err != nil {
+	if err := w.queue.rejection(); err != nil {
 		return err
 	}
-	b.queue, b.batch, b.created, b.guard, b.follows = q, a.Batch, a.Batch.MaxTimestamp, a.Guard, a.Follows
-	cfg := &t.Info.Config
-	verbatim := b.imported != nil || message.IsFiller(&b.batch)
+	b.queue = w.queue
+	b.batch = a.Batch
+	b.created = a.Batch.MaxTimestamp
+	b.guard, b.follows = a.Guard, a.Follows
+	cfg := &topic.Info.Config
+	verbatim := b.imported != nil || message.IsFiller(&b.batch) // the topic's settings do not change it
 	if cfg.Recompress && !verbatim {
 		if err := w.recompress(ctx, b, cfg); err != nil {
 			return err
 		}
 	}
-	all := b.batch.Bytes
-	kept := all
+	original := b.batch.Bytes
+	w.copyForReaders(b)
+	if cfg.LogAppendTime && !verbatim {
+		b.batch.SetLogAppendTime(w.Now().UnixMilli())
+	}
+	whole := b.batch
+	whole.Bytes = original
+	if err := w.convert(ctx, b, whole, cfg.MaxDecompressedBytes); err != nil {
+		return err
+	}
+	err := w.reserve(ctx, b, whole, cfg.MaxDecompressedBytes)
+	if err == nil {
+		err = w.queue.push(b)
+	}
+	if err != nil {
+		w.queue.release(b)
+	}
+	return err
+}
+
+// copyForReaders replaces the caller's bytes of a batch with a copy. It copies only the header if
+// no consumer is waiting, and the cache does not want the batch.
+func (w *Writer) copyForReaders(b *pending) {
+	kept := b.batch.Bytes
 	if w.Watchers.Len() == 0 && !w.Cache.Wants(len(kept)) {
 		kept = kept[:record.HeaderSize]
 	}
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
-	if cfg.LogAppendTime && !verbatim {
-		b.batch.SetLogAppendTime(w.Now().UnixMilli())
+}
+
+// reserve takes the queue's capacity for a converted batch. If it has to wait, it drops the messages
+// and converts the batch again afterwards, because no limit would cover their memory meanwhile.
+func (w *Writer) reserve(ctx context.Context, b *pending, whole record.Batch, maxRecordBytes int32) error {
+	size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost()
+	if w.queue.tryReserve(b, size) {
+		return nil
 	}
-	whole, limit := b.batch, cfg.MaxDecompressedBytes
-	whole.Bytes = all
-	err := w.convert(ctx, b, whole, limit)
-	if err != nil {
+	b.dropRun()
+	if err := w.queue.reserve(ctx, b, size); err != nil {
 		return err
 	}
-	if size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost(); !q.tryReserve(b, size) {
-		b.dropRun() // while it waits, nothing would account for that memory
-		if err = q.reserve(ctx, b, size); err == nil {
-			err = w.convert(ctx, b, whole, limit)
-		}
-	}
-	if err == nil {
-		err = q.push(b)
-	}
-	if err != nil {
-		q.release(b)
-	}
-	return err
+	return w.convert(ctx, b, whole, maxRecordBytes)
 }
 
 // recompress applies the topic's compression.type.
@@ -178,8 +194,9 @@ func (w *Writer) convert(ctx context.Context, b *pending, whole record.Batch, ma
 		return err
 	}
 	defer w.converting.Release(1)
-	if b.run, b.envelopes, err = w.Format.Encode(ctx, whole, maxRecordBytes); errors.Is(err, message.ErrTooLarge) {
-		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
+	b.run, b.envelopes, err = w.Format.Encode(ctx, whole, maxRecordBytes)
+	if errors.Is(err, message.ErrTooLarge) {
+		return fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}
 	return err
 }
@@ -190,6 +207,8 @@ func (b *pending) dropRun() {
 		b.run = nil
 	}
 }
+
+func (b *pending) idempotent() bool { return b.batch.ProducerID >= 0 }
 
 func (b *pending) transactional() bool { return b.batch.Transactional() }
 
@@ -205,7 +224,8 @@ func (b *pending) resolve(result backend.Appended) {
 	}
 	b.resolved = true
 	c.results[b.index] = result
-	if c.left--; c.left == 0 {
+	c.left--
+	if c.left == 0 {
 		close(c.done)
 	}
 }
@@ -234,11 +254,13 @@ func (b *pending) awaited() bool {
 // withdrawn. A batch in flight may or may not be stored.
 func abandon(batches []pending, cause error) {
 	for i := range batches {
-		switch b := &batches[i]; {
-		case !b.awaited():
-		case b.queue.withdraw(b):
+		b := &batches[i]
+		if !b.awaited() {
+			continue
+		}
+		if b.queue.withdraw(b) {
 			b.fail(cause)
-		default:
+		} else {
 			b.fail(fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, cause))
 		}
 	}
@@ -268,7 +290,9 @@ func (e *Envelopes) add(p *part.Identity, running *tasks.Group, n int) {
 	if n == 0 {
 		return
 	}
-	if e.Count.Add(int64(n)); e.marked.Swap(true) {
+	e.Count.Add(int64(n))
+	alreadyMarked := e.marked.Swap(true)
+	if alreadyMarked {
 		return
 	}
 	key := metastore.TopicKey(metastore.KeyEnvelopes, p.ID.Topic)

@@ -15,8 +15,9 @@ func (w *Writer) AppendAt(ctx context.Context, a storage.ConditionalAppend) erro
 	if !w.Format.Conditional() {
 		return fmt.Errorf("%w: a conditional append needs the batch format", errors.ErrUnsupported)
 	}
-	return appendAll(ctx, 1, func(b *pending) error {
+	results := appendAll(ctx, 1, func(b *pending) error {
 		b.expectedEnd = &a.End
 		return w.enqueue(ctx, b, &backend.Append{Batch: a.Batch})
-	})[0].Err
+	})
+	return results[0].Err
 }

@@ -19,9 +19,9 @@ type importing struct {
 // Import appends batches that have their offsets, as backend.Mirrors describes. It ignores
 // in.LogStart. The partition must have the batch format.
 //
-// Each attempt checks the topic's source and the log end offset anew. Without batches, Import waits
-// for the send in flight and then makes the same checks. Unless that fails with another error than
-// backend.ErrNotMirror or backend.ErrOffsetOutOfRange, no earlier send can still count.
+// Each attempt checks the topic's source and the log end offset again. Without batches, Import waits
+// for the send in flight and then makes the same checks. If the result is nil, backend.ErrNotMirror or
+// backend.ErrOffsetOutOfRange, the caller knows that no earlier send can still add records.
 func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported {
 	var err error
 	switch {
@@ -44,7 +44,8 @@ func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported
 func (w *Writer) importBatches(ctx context.Context, in *backend.Import) error {
 	shared := &importing{source: in.Source}
 	results := appendAll(ctx, len(in.Batches), func(b *pending) error {
-		b.imported, b.stamped = shared, true
+		b.imported = shared
+		b.stamped = true // it keeps the source's log append time
 		return w.enqueue(ctx, b, &backend.Append{Batch: in.Batches[b.index]})
 	})
 	for _, result := range results {
@@ -74,11 +75,12 @@ var errImportBroken = fmt.Errorf("%w: an earlier batch of the import was not sto
 
 // admitImported returns why an imported batch cannot be the next one of a request.
 func (w *Writer) admitImported(r *request, b *pending) error {
-	follows := b.imported.stored == b.index
+	// The import continues after its stored batches, or after its last batch in this request.
+	expected := b.imported.stored
 	if n := len(r.batches); n > 0 && r.batches[n-1].imported == b.imported {
-		follows = r.batches[n-1].index+1 == b.index
+		expected = r.batches[n-1].index + 1
 	}
-	if !follows {
+	if b.index != expected {
 		return errImportBroken
 	}
 	return w.checkImport(b.imported.source, b.batch.BaseOffset, r.next.Offset)

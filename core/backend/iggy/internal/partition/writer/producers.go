@@ -29,8 +29,8 @@ var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a 
 // appendState is the writer's view of the log: where the next batch goes, and what its
 // producers have stored. It belongs to the writer's goroutine.
 //
-// Invariant: table covers every batch before the position recovered, except those that tail has
-// not read yet. A batch is judged only when that suffices for its verdict.
+// Invariant: table reflects every batch before the position recovered, except those that tail has
+// not read yet. The writer judges a batch only when the unread ones cannot change the result.
 type appendState struct {
 	*Shared
 	bounds        Bounds
@@ -40,7 +40,7 @@ type appendState struct {
 	scanner       *stored.Scanner
 	format        format.Format
 	bases         *base.Store
-	issued        ProducerIDs
+	producerIDs   ProducerIDs
 	checkLast     func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
 	admitImported func(*request, *pending) error
 
@@ -48,8 +48,8 @@ type appendState struct {
 	// request since it was read.
 	next   message.Mark
 	synced bool
-	// used is true once next has been synced.
-	used bool
+	// everSynced stays true after Resync and Reset.
+	everSynced bool
 	// foreign is true if another client has written since our messages were last read back.
 	foreign bool
 
@@ -60,25 +60,32 @@ type appendState struct {
 	expiredAt time.Time
 	// truncations is the number of accepted truncations that table reflects.
 	truncations int
-	// inherited is true while the log cannot have a producer id that this gateway has issued.
+	// inherited is true while the log is as earlier gateways left it, and so has no producer ID that this one has issued.
 	inherited bool
 }
 
-// sync takes over an end of the log, which was read after the given number of truncations.
+// sync moves next to the end of the log, which the caller has read after the given number of
+// truncations. It forgets the producers if their state may no longer match the log.
 func (s *appendState) sync(end message.Mark, truncations int) {
 	// Lost records take their producers' state with them, even if native clients have refilled the log.
 	if end.Position < s.recovered || truncations != s.truncations {
 		s.forgetProducers()
 		s.truncations = truncations
 	}
-	if s.tail.holeBefore > 0 {
-		if h, ok := s.scanner.Hidden.Holes.At(s.tail.hole.First); !ok || h.Accepted {
-			s.forgetProducers() // the tail has to be read again
+	if s.tail.metHole() {
+		hole, exists := s.scanner.Hidden.Holes.At(s.tail.hole.First)
+		if !exists || hole.Accepted { // its records are back or given up, so the tail has to be read again
+			s.forgetProducers()
 		}
 	}
-	s.foreign = s.foreign || end.Position > s.next.Position
-	if !s.synced || s.format.Conditional() && end.Offset != s.next.Offset {
-		s.synced, s.used, s.next = true, true, end
+	if end.Position > s.next.Position {
+		s.foreign = true
+	}
+	// In the batch format, native messages take no offsets. So a new offset means a batch that table lacks.
+	unknownBatches := s.format.Conditional() && end.Offset != s.next.Offset
+	if !s.synced || unknownBatches {
+		s.synced, s.everSynced = true, true
+		s.next = end // recovered stays behind, and coverEnd reads what lies between them
 	}
 	s.advance(end) // only native clients, which have no producer state, can have written
 }
@@ -102,85 +109,101 @@ func (s *appendState) Reset() {
 
 func (s *appendState) forgetProducers() {
 	s.table = producerstate.Table{Pinned: s.txns.InTransaction, Changed: s.noteUnsaved, Forgot: s.unsaved.forget}
-	s.recovered, s.tail = -1, tailReader{}
+	s.recovered = -1
+	s.tail = tailReader{}
 }
 
-// plan judges batches in order, each as if the earlier ones were stored.
-// A verdict that depends on none of them is delivered at once.
+// plan builds the request for some batches. It judges them in order, each as if the earlier ones were
+// stored, and leaves out duplicates and invalid batches. Those get their result at once, unless it
+// depends on an earlier batch of the request.
 func (s *appendState) plan(batches []*pending) *request {
 	now := s.Now()
 	r := &request{
 		Request: recovery.Request{Base: s.next.Position, Foreign: s.foreign, Conditional: s.format.Conditional()},
-		first:   s.next, next: s.next, draft: s.table.Draft(s.next.Offset), batches: make([]*pending, 0, len(batches)),
+		first:   s.next,
+		next:    s.next,
+		draft:   s.table.Draft(s.next.Offset),
+		batches: make([]*pending, 0, len(batches)),
 	}
-	ms, expiration := now.UnixMilli(), s.ProducerExpiration.Milliseconds()
+	nowMs := now.UnixMilli()
+	expiration := s.ProducerExpiration.Milliseconds()
 	if now.Sub(s.expiredAt) > expiryInterval {
 		s.expiredAt = now
-		s.table.Expire(ms, expiration)
+		s.table.Expire(nowMs, expiration)
 	}
 	history := s.history.Get()
 	for i, b := range batches {
-		b.verdict = verdict{position: i}
-		if offset, duplicate, drafted, err := s.judge(r, b, ms, expiration); duplicate || err != nil {
-			b.verdict.offset, b.verdict.err = offset, err
-			if drafted {
+		b.verdict = s.judge(r, b, nowMs, expiration)
+		b.verdict.index = i
+		if b.verdict.duplicate || b.verdict.err != nil {
+			if b.verdict.dependent {
 				r.dependent = append(r.dependent, b)
 			} else {
 				b.resolve(b.verdict.result(s.bounds.Visible().Start))
 			}
 			continue
 		}
-		b.stamp(ms)
+		b.stamp(nowMs)
 		b.batch.SetBaseOffset(r.next.Offset)
 		b.batch.SetLeaderEpoch(history.At(b.batch.LastOffset()))
-		if b.batch.ProducerID >= 0 {
-			r.draft.Add(&b.batch, ms, expiration)
+		if b.idempotent() {
+			r.draft.Add(&b.batch, nowMs, expiration)
 		}
 		b.run, r.next = s.format.Place(b.run, &b.batch, r.next)
-		r.batches, r.Runs = append(r.batches, b), append(r.Runs, b.run)
+		r.batches = append(r.batches, b)
+		r.Runs = append(r.Runs, b.run)
 	}
-	r.End, r.Awaited = r.next.Position, func() bool { return r.batches[0].awaited() }
+	r.End = r.next.Position
+	r.Awaited = func() bool { return r.batches[0].awaited() }
 	return r
 }
 
-// judge applies the rules for idempotent and transactional producers to the next batch of a
-// request. For a duplicate it returns the offset of the original. drafted is true if the
-// result depends on the request's earlier batches.
-func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
-	if r.next.Offset >= math.MaxInt64-int64(max(b.batch.LastOffsetDelta, 0)) {
-		return 0, false, len(r.batches) > 0, errNoOffsets
+// judge decides whether a batch can be the next one of a request.
+func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdict {
+	// The first checks concern the batch's offset, which depends on all batches before it.
+	dependent := len(r.batches) > 0
+	switch {
+	case r.next.Offset >= math.MaxInt64-int64(max(b.batch.LastOffsetDelta, 0)):
+		return verdict{dependent: dependent, err: errNoOffsets}
+	case b.imported != nil:
+		return verdict{dependent: dependent, err: s.admitImported(r, b)}
+	case b.expectedEnd != nil:
+		return verdict{dependent: dependent, err: storage.CheckEnd(*b.expectedEnd, r.next.Offset)}
+	case !b.idempotent() && !b.transactional() && !b.batch.Control():
+		return verdict{}
 	}
-	if b.imported != nil {
-		return 0, false, len(r.batches) > 0, s.admitImported(r, b)
+	var v verdict
+	var producerKnown bool
+	if b.idempotent() && b.marker == nil {
+		v, producerKnown = s.checkSequence(r, b, now, expiration)
 	}
-	if b.expectedEnd != nil {
-		return 0, false, len(r.batches) > 0, storage.CheckEnd(*b.expectedEnd, r.next.Offset)
+	fenced, err := s.txns.Admit(&b.batch, b.marker, b.guard, producerKnown, v.duplicate, v.err, now)
+	if fenced { // whatever becomes of the other batches
+		return verdict{err: err}
 	}
-	id := b.batch.ProducerID
-	if id < 0 && !b.transactional() && !b.batch.Control() {
-		return 0, false, false, nil
-	}
-	var sequenced bool
-	if id >= 0 && b.marker == nil {
-		offset, duplicate, drafted, err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
-		if sequenced = drafted || s.table.Knows(id, now, expiration); b.follows && !sequenced {
-			err = backend.ErrOutOfOrderSequence // it would overtake the batch that failed before it
-		}
-		if !duplicate && (!sequenced || errors.Is(err, backend.ErrOutOfOrderSequence)) && s.mayBeInHole(b) {
-			err = s.scanner.Stored.HoleError(s.tail.hole)
-		}
-	}
-	fenced, err := s.txns.Admit(&b.batch, b.marker, b.guard, sequenced, duplicate, err, now)
-	if fenced {
-		return 0, false, false, err
-	}
-	return offset, duplicate, drafted, err
+	v.err = err
+	return v
 }
 
-// storedPart returns the messages of a batch that have the sequences of its producer's last
-// stored batch, and the offset of that one. It returns none unless they are a proper part.
+// checkSequence judges a batch of an idempotent producer by its sequence number.
+func (s *appendState) checkSequence(r *request, b *pending, now, expiration int64) (v verdict, producerKnown bool) {
+	v.offset, v.duplicate, v.dependent, v.err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
+	producerKnown = v.dependent || s.table.Knows(b.batch.ProducerID, now, expiration)
+	if b.follows && !producerKnown {
+		v.err = backend.ErrOutOfOrderSequence // it would overtake the batch that failed before it
+	}
+	// A hole may hide this batch's original, or the batch that it follows.
+	unexplained := !producerKnown || errors.Is(v.err, backend.ErrOutOfOrderSequence)
+	if !v.duplicate && unexplained && s.mayBeInHole(b) {
+		v.err = s.scanner.Stored.HoleError(s.tail.hole)
+	}
+	return v, producerKnown
+}
+
+// storedPart checks whether the producer's last stored batch has some of b's sequence numbers, but not
+// all. If so, it returns b's messages with those numbers, and the position of the stored batch.
 func (s *appendState) storedPart(b *pending) (messages []message.Message, base message.Position) {
-	if b.batch.ProducerID < 0 {
+	if !b.idempotent() {
 		return nil, 0
 	}
 	producer := s.table.Get(b.batch.ProducerID)
@@ -189,13 +212,18 @@ func (s *appendState) storedPart(b *pending) (messages []message.Message, base m
 	}
 	sent := producer.Sent()
 	last := sent[len(sent)-1]
-	first := (int64(last.First) - int64(b.batch.BaseSequence)) & math.MaxInt32
-	next := first + (int64(last.Last)-int64(last.First))&math.MaxInt32 + 1
-	if count := int64(len(b.run.Entries)); next > count || next-first == count {
+	first := sequenceDistance(b.batch.BaseSequence, last.First)
+	count := sequenceDistance(last.First, last.Last) + 1
+	total := int64(len(b.run.Entries))
+	if first+count > total || count == total {
 		return nil, 0
 	}
-	return b.run.Messages()[first:next], message.Position(last.Offset) // only the record format stores parts
+	// Only the record format stores parts of batches, and there an offset is a position.
+	return b.run.Messages()[first : first+count], message.Position(last.Offset)
 }
+
+// sequenceDistance returns how far one sequence number is behind another. They wrap around after math.MaxInt32.
+func sequenceDistance(from, to int32) int64 { return (int64(to) - int64(from)) & math.MaxInt32 }
 
 // request is one send, and the batches whose results depend on it.
 type request struct {
@@ -206,18 +234,28 @@ type request struct {
 	draft       *producerstate.Draft
 }
 
+// size returns the bytes of the request's messages.
+func (r *request) size() (bytes int64) {
+	for _, run := range r.Runs {
+		bytes += int64(len(run.Bytes))
+	}
+	return bytes
+}
+
 // unresolved returns the batches that have no result yet, in the order of their arrival.
 func (r *request) unresolved() []*pending {
 	all := slices.Concat(r.batches, r.dependent)
-	slices.SortStableFunc(all, func(a, b *pending) int { return a.verdict.position - b.verdict.position })
+	slices.SortStableFunc(all, func(a, b *pending) int { return a.verdict.index - b.verdict.index })
 	return all
 }
 
-// verdict is the result of a batch that is not stored: a rejection, or a duplicate.
+// verdict says why a batch is left out of a send. If it has no error and is no duplicate, the batch is sent.
 type verdict struct {
-	position int // among the batches of the attempt
-	err      error
-	offset   int64 // of the duplicate's original
+	index     int // among the batches of the attempt
+	err       error
+	offset    int64 // of the duplicate's original
+	duplicate bool
+	dependent bool // the verdict holds only if the request's earlier batches get stored
 }
 
 // shifted returns the verdict for a request that was stored at base instead of expected.
@@ -235,20 +273,23 @@ func (v verdict) result(logStart int64) backend.Appended {
 	return backend.Appended{BaseOffset: v.offset, LogStart: logStart, AppendTime: -1, Duplicate: true}
 }
 
-// independent returns how many of the first batches can share a request. The index judges
-// each as if the others were not there. That is right only while a producer's entries are
-// batches of one kind and epoch.
+// independent returns how many of the first batches can share a request. The transaction index judges
+// each batch as if the others were not there. That is right only if no batch of a producer changes the
+// rules for its next one, as a marker, a new epoch or the start of a transaction does.
 func independent(batches []*pending) int {
 	if len(batches) == 1 || !slices.ContainsFunc(batches, (*pending).transactional) {
 		return len(batches)
 	}
-	firsts := make(map[int64]*record.Batch, len(batches))
+	firsts := make(map[int64]*record.Batch, len(batches)) // by producer ID
 	for i, next := range batches {
 		b := &next.batch
-		switch first := firsts[b.ProducerID]; {
-		case first == nil:
+		first := firsts[b.ProducerID]
+		if first == nil {
 			firsts[b.ProducerID] = b
-		case first.Control() || b.Control() || first.Transactional() != b.Transactional() || first.ProducerEpoch != b.ProducerEpoch:
+			continue
+		}
+		hasMarker := first.Control() || b.Control()
+		if hasMarker || first.Transactional() != b.Transactional() || first.ProducerEpoch != b.ProducerEpoch {
 			return i
 		}
 	}

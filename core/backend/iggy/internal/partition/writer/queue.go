@@ -19,9 +19,9 @@ const (
 	// maxSendMessages and maxSendBatches limit one request, whatever its size.
 	maxSendMessages = 20_000
 	maxSendBatches  = 1_000
-	// After a send of at least minGatherSend, the writer gathers batches for 1/gatherShare of its
-	// duration, up to maxGather, or until gatherBytes are queued. Several batches, with one of
-	// bulkBytes, show a producer with a backlog, which gets the whole duration.
+	// After a send that took at least minGatherSend, the writer gathers batches for 1/gatherShare of
+	// that time, but for at most maxGather, and only until gatherBytes are queued. If the send had
+	// several batches, and one had bulkBytes, its producer has a backlog and gets the whole time.
 	minGatherSend = time.Millisecond
 	gatherShare   = 4
 	maxGather     = 10 * time.Millisecond
@@ -40,8 +40,8 @@ type queue struct {
 	mu      sync.Mutex
 	batches []*pending
 	queries []*query
-	taken   int64 // batches that have ever left the queue for a request
-	running bool
+	taken   int64         // batches that have ever left the queue for a request
+	running bool          // the writer's goroutine exists, and will call take again
 	pushed  chan struct{} // signals a new batch to gather; it has capacity 1
 	// rejecting is set while the outcome of a request is unknown. Nothing can be decided
 	// about later batches until then.
@@ -62,7 +62,10 @@ type queryResult struct {
 
 func newQueue(sendBytes int64, all *semaphore.Weighted, start func() bool) *queue {
 	capacity := max(2*queuedSends*sendBytes, 1) // a batch is held in both formats
-	return &queue{start: start, sendBytes: sendBytes, capacity: capacity, own: semaphore.NewWeighted(capacity), all: all, pushed: make(chan struct{}, 1)}
+	return &queue{
+		start: start, sendBytes: sendBytes, capacity: capacity,
+		own: semaphore.NewWeighted(capacity), all: all, pushed: make(chan struct{}, 1),
+	}
 }
 
 // tryReserve reserves n bytes for a batch, if they are free now. A batch that exceeds the
@@ -99,7 +102,8 @@ func (q *queue) release(b *pending) {
 		q.all.Release(min(b.reserved, MaxQueuedBytes))
 	}
 	b.dropRun()
-	b.reserved, b.batch.Bytes = 0, nil
+	b.reserved = 0
+	b.batch.Bytes = nil
 }
 
 // push adds a batch. Its error matches backend.ErrUnavailable.
@@ -128,12 +132,16 @@ func (q *queue) pushQuery(asked *query) error {
 	return nil
 }
 
-// admit makes sure that the writer will handle what is about to be added; mu is held.
+// admit returns an error if the queue accepts no work. Otherwise it makes sure that the writer's
+// goroutine is running. The caller holds mu.
 func (q *queue) admit() error {
 	if q.rejecting != nil {
 		return q.rejecting
 	}
-	if q.running = q.running || q.start(); !q.running {
+	if !q.running {
+		q.running = q.start()
+	}
+	if !q.running { // the store is closed
 		return backend.ErrUnavailable
 	}
 	return nil
@@ -143,14 +151,14 @@ func (q *queue) admit() error {
 func (q *queue) withdraw(b *pending) bool {
 	q.mu.Lock()
 	i := slices.Index(q.batches, b)
-	if i >= 0 {
-		q.batches = slices.Delete(q.batches, i, i+1)
+	if i < 0 {
+		q.mu.Unlock()
+		return false
 	}
+	q.batches = slices.Delete(q.batches, i, i+1)
 	q.mu.Unlock()
-	if i >= 0 {
-		q.release(b)
-	}
-	return i >= 0
+	q.release(b)
+	return true
 }
 
 // withdrawQuery removes a query, if it is still waiting.
@@ -163,21 +171,24 @@ func (q *queue) withdrawQuery(asked *query) {
 // gather waits briefly for the successors of the batches that a send has just answered. A producer
 // with several requests in flight sends them at once. If the next send left without them, they
 // would wait for all of it, and each send would carry only half of that producer's requests.
-func (q *queue) gather(answered int, bulk bool, took time.Duration) {
+func (q *queue) gather(answered int, backlog bool, sendTime time.Duration) {
 	queued, bytes := q.size()
 	expected := answered + queued
-	if expected < 2 || took < minGatherSend {
+	if expected < 2 || sendTime < minGatherSend {
 		return
 	}
-	if !bulk {
-		took /= gatherShare
+	wait := sendTime
+	if !backlog {
+		wait /= gatherShare
 	}
-	for limit := time.After(min(took, maxGather)); queued < expected && bytes < gatherBytes; queued, bytes = q.size() {
+	timeout := time.After(min(wait, maxGather))
+	for queued < expected && bytes < gatherBytes {
 		select {
 		case <-q.pushed:
-		case <-limit:
+		case <-timeout:
 			return
 		}
+		queued, bytes = q.size()
 	}
 }
 
@@ -190,23 +201,17 @@ func (q *queue) size() (batches, bytes int) {
 	return len(q.batches), bytes
 }
 
-// take removes the batches of the next request, and all queries. If there are none of
-// either, the writer's goroutine has to end.
+// take removes and returns the batches of the next send, and all queries. If there are none of
+// either, the writer's goroutine must return, because the next push starts another.
 func (q *queue) take() (batches []*pending, queries []*query) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	queries, q.queries = q.queries, nil
-	n, bytes, messages := 0, int64(0), 0
-	for _, b := range q.batches {
-		bytes += int64(len(b.run.Bytes))
-		messages += len(b.run.Entries)
-		if n > 0 && (bytes > q.sendBytes || messages > maxSendMessages || n == maxSendBatches) {
-			break
-		}
-		n++
-	}
+	queries = q.queries
+	q.queries = nil
+	n := q.nextSendLen()
 	if n == 0 {
-		q.running, q.batches = len(queries) > 0, nil
+		q.running = len(queries) > 0
+		q.batches = nil
 		return nil, queries
 	}
 	batches = slices.Clone(q.batches[:n])
@@ -215,11 +220,28 @@ func (q *queue) take() (batches []*pending, queries []*query) {
 	return batches, queries
 }
 
-// Reject fails everything that is queued, and everything that arrives until accept.
+// nextSendLen returns how many of the first batches fit in one send. The first always does. The
+// caller holds mu.
+func (q *queue) nextSendLen() int {
+	var bytes int64
+	var messages int
+	for i, b := range q.batches {
+		bytes += int64(len(b.run.Bytes))
+		messages += len(b.run.Entries)
+		full := bytes > q.sendBytes || messages > maxSendMessages || i == maxSendBatches
+		if full && i > 0 {
+			return i
+		}
+	}
+	return len(q.batches)
+}
+
+// Reject fails everything that is queued, and everything that arrives until Accept.
 func (q *queue) Reject(cause error) {
 	q.mu.Lock()
 	batches, queries := q.batches, q.queries
-	if q.batches, q.queries = nil, nil; !q.closed {
+	q.batches, q.queries = nil, nil
+	if !q.closed {
 		q.rejecting = cause
 	}
 	q.mu.Unlock()
@@ -232,6 +254,7 @@ func (q *queue) Reject(cause error) {
 	}
 }
 
+// Accept ends the rejection that Reject began, unless the queue is closed.
 func (q *queue) Accept() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -240,7 +263,7 @@ func (q *queue) Accept() {
 	}
 }
 
-// close is reject for good.
+// close is like Reject, but Accept cannot undo it.
 func (q *queue) close(cause error) {
 	q.mu.Lock()
 	q.rejecting, q.closed = cause, true

@@ -23,12 +23,14 @@ import (
 // at hand. A producer that was writing a moment ago is therefore served after one poll, however
 // long the log is. A later batch that needs more continues the read.
 //
-// The read goes around holes. A producer that it finds only before one is stale. A batch that may
-// be a retry of one in a pending hole has to wait, and its timestamp tells that it is none.
+// The writer reads around holes. If it finds a producer only before a hole, that producer is stale,
+// because the hole may have its later batches. Until the hole is readable or its loss is accepted, the
+// writer rejects a batch whose original may be in it. A batch that was created after the hole's
+// messages were appended is no such retry, and passes.
 
 const (
 	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
-	// its producers. The batch at the limit is read whole, unless that doubles them.
+	// its producers. The batch at the limit is read to its start, but only up to twice these limits.
 	RebuildBytes    = 32 << 20
 	rebuildMessages = 200_000
 	// MaxRebuilds is the number of logs that are read for that at a time.
@@ -49,12 +51,14 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 			return part.NotSent(err)
 		}
 		for _, b := range batches {
-			if b.batch.BaseOffset < s.scanner.Hidden.Compacted.Load().Base().Cut { // the base also has those that the log has lost
+			// Below the cut, addSaved takes the producers from the base, which also has those that the log has lost.
+			cut := s.scanner.Hidden.Compacted.Load().Base().Cut
+			if b.batch.BaseOffset < cut {
 				s.tail.done = true
 				break
 			}
 			s.addEarlier(b)
-			s.noteUnsaved(b.batch.ProducerID) // the last gateway may have been killed
+			s.noteUnsaved(b.batch.ProducerID) // the previous gateway may have crashed before it saved this producer
 		}
 	}
 	if s.tail.done && !s.tail.savedAdded && needed() {
@@ -75,13 +79,17 @@ func (s *appendState) addEarlier(b foundBatch) {
 	}
 }
 
-// mayBeInHole reports whether a pending hole in the tail may have a copy of a batch.
+// mayBeInHole reports whether a hole in the tail may have an earlier copy of a batch.
 func (s *appendState) mayBeInHole(b *pending) bool {
-	return s.tail.holeBefore > 0 && b.created <= s.tail.holeBefore+s.skew.Get() && !s.isNew(b.batch.ProducerID)
+	if !s.tail.metHole() {
+		return false
+	}
+	latestTimestamp := s.tail.holeBefore + s.skew.Get() // that a record in the hole can have
+	return b.created <= latestTimestamp && !s.isNew(b.batch.ProducerID)
 }
 
 // isNew reports whether the tail certainly has no batch of a producer.
-func (s *appendState) isNew(id int64) bool { return s.tail.inherited && s.issued.Issued(id) }
+func (s *appendState) isNew(id int64) bool { return s.tail.inherited && s.producerIDs.Issued(id) }
 
 // coverEnd adds the batches that the log has gained without the writer's knowledge. If there is
 // no producer state yet, they become the tail instead.
@@ -90,16 +98,19 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 	if s.recovered == end {
 		return nil
 	}
-	from, expiration := max(s.bounds.Stored().Start, s.recovered), s.ProducerExpiration
+	from := max(s.bounds.Stored().Start, s.recovered)
 	if end > from {
 		if err := s.checkLast(ctx, end-1); err != nil {
 			return err
 		}
 	}
-	t := tailReader{from: from, to: end, format: s.format, oldest: s.Now().Add(-expiration), clock: s.Clock, done: from >= end}
+	oldest := s.Now().Add(-s.ProducerExpiration)
+	t := tailReader{from: from, to: end, format: s.format, oldest: oldest, clock: s.Clock, done: from >= end}
 	if s.recovered < 0 {
-		t.inherited, s.inherited = s.inherited, false
-		s.tail, s.recovered = t, end
+		t.inherited = s.inherited
+		s.inherited = false // a later tail may have this writer's own batches
+		s.tail = t
+		s.recovered = end
 		return nil
 	}
 	var found []foundBatch
@@ -110,12 +121,12 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 		}
 		found = append(found, batches...)
 	}
-	if t.holeBefore > 0 { // any producer in the table may be stale
+	if t.metHole() { // any producer in the table may be stale, so the rebuild starts over
 		s.forgetProducers()
 		return s.coverEnd(ctx)
 	}
 	for _, b := range slices.Backward(found) {
-		s.table.Add(&b.batch, b.storedAt, expiration.Milliseconds())
+		s.table.Add(&b.batch, b.storedAt, s.ProducerExpiration.Milliseconds())
 	}
 	s.recovered = end
 	return nil
@@ -123,7 +134,8 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 
 // needsTail reports whether the unread part of the tail could change a batch's verdict.
 func (s *appendState) needsTail(batches []*pending) bool {
-	// After an eviction, the tail would bring the producer back with an outdated sequence.
+	// A full table evicts producers. If the tail were read after that, it would bring them back with
+	// outdated sequence numbers.
 	if s.table.Len()+len(batches) > producerstate.Max {
 		return true
 	}
@@ -149,12 +161,13 @@ type foundBatch struct {
 // extend adds the next part of the same batch. It returns false for another batch.
 func (b *foundBatch) extend(next *foundBatch) bool {
 	delta := next.batch.BaseOffset - b.batch.BaseOffset
-	same := !next.hasFirst && delta <= math.MaxInt32 && b.batch.ProducerID == next.batch.ProducerID && b.batch.ProducerEpoch == next.batch.ProducerEpoch &&
-		int64(next.batch.BaseSequence) == (int64(b.batch.BaseSequence)+delta)&math.MaxInt32
-	if same {
-		b.batch.LastOffsetDelta = int32(delta) + next.batch.LastOffsetDelta
+	sameProducer := b.batch.ProducerID == next.batch.ProducerID && b.batch.ProducerEpoch == next.batch.ProducerEpoch
+	expectedSequence := (int64(b.batch.BaseSequence) + delta) & math.MaxInt32
+	if next.hasFirst || delta > math.MaxInt32 || !sameProducer || int64(next.batch.BaseSequence) != expectedSequence {
+		return false
 	}
-	return same
+	b.batch.LastOffsetDelta = int32(delta) + next.batch.LastOffsetDelta
+	return true
 }
 
 // tailReader reads batches backwards from the end of a log, a chunk at a time.
@@ -163,21 +176,23 @@ type tailReader struct {
 	format   format.Decoder
 	oldest   time.Time // the producers of earlier messages have expired
 	clock    *clock.Clock
-	// inherited is true if no message can have a producer id that this gateway has issued.
+	// inherited is true if no message can have a producer ID that this gateway has issued.
 	inherited bool
 
 	partial []foundBatch // the oldest batch so far, if its first record has not been read
-	bytes   int64
-	count   int64
-	expired bool // it has reached a message from before oldest
+	bytes   int64        // read so far
+	count   int64        // messages read so far
+	expired bool         // it has reached a message from before oldest
 	done    bool
 	// savedAdded is true once the table has the producers of the journal too.
 	savedAdded bool
-	// hole is the last pending one. Its messages were appended by holeBefore, in ms by the server's
-	// clock, which is 0 if the reader has met none.
+	// hole is the latest hole whose loss is not accepted. All its messages were appended before
+	// holeBefore, which is in ms by the server's clock.
 	hole       bounds.Hole
 	holeBefore int64
 }
+
+func (t *tailReader) metHole() bool { return t.holeBefore > 0 }
 
 // next reads a chunk and returns its batches, newest first. Chunks double up to the size of a
 // scan's. After an error, the reader is unchanged.
@@ -186,25 +201,46 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 		return nil, err
 	}
 	defer limit.Release(1)
-	after, to, size := *t, s.Hidden.Gaps.Before(t.to), s.Sizes.ChunkSize()
-	after.from = max(t.from, s.Stored.Bounds.Stored().Start)
-	after.to = max(after.from, to-message.Position(min(max(t.count, size/firstChunkDivisor, 1), size)))
-	batches, err := after.readChunk(ctx, s, after.to, to)
+	chunkEnd := s.Hidden.Gaps.Before(t.to)
+	scanSize := s.Sizes.ChunkSize()
+	chunkSize := min(max(t.count, scanSize/firstChunkDivisor, 1), scanSize)
+
+	advanced := *t // replaces t if the read succeeds
+	advanced.from = max(t.from, s.Stored.Bounds.Stored().Start)
+	advanced.to = max(advanced.from, chunkEnd-message.Position(chunkSize))
+	batches, err := advanced.readChunk(ctx, s, advanced.to, chunkEnd)
 	if err != nil {
 		return nil, err
 	}
-	completing := t.over(1) // only the batch at the limit was still wanted
-	*t = after
-	if n := len(batches); len(t.partial) > 0 && (n == 0 || !batches[n-1].extend(&t.partial[0])) {
-		batches = append(batches, t.partial[0])
+	wasAtLimit := t.over(1) // this chunk was read only to complete the batch at the limit
+	*t = advanced
+
+	batches = t.joinPartial(batches)
+	t.done = t.to == t.from || t.expired || t.over(2)
+	if !t.done && len(batches) > 0 && !batches[0].hasFirst { // it begins in the next chunk
+		t.partial = []foundBatch{batches[0]}
+		batches = batches[1:]
 	}
-	t.done, t.partial = t.to == t.from || t.expired || t.over(2), nil
-	if !t.done && len(batches) > 0 && !batches[0].hasFirst {
-		t.partial, batches = []foundBatch{batches[0]}, batches[1:]
+	endsBetweenBatches := t.over(1) && t.partial == nil
+	completedLastBatch := wasAtLimit && len(batches) > 0
+	if endsBetweenBatches || completedLastBatch {
+		t.done = true
 	}
-	t.done = t.done || t.over(1) && t.partial == nil || completing && len(batches) > 0
 	slices.Reverse(batches)
 	return batches, nil
+}
+
+// joinPartial adds the partial batch of the previous chunk to the batches that precede it in the log.
+func (t *tailReader) joinPartial(batches []foundBatch) []foundBatch {
+	if len(t.partial) == 0 {
+		return batches
+	}
+	partial := t.partial[0]
+	t.partial = nil
+	if n := len(batches); n > 0 && batches[n-1].extend(&partial) {
+		return batches
+	}
+	return append(batches, partial)
 }
 
 // over reports whether a multiple of the limits has been read.
@@ -214,34 +250,60 @@ func (t *tailReader) over(factor int64) bool {
 
 // readChunk returns the batches in a range, oldest first.
 func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to message.Position) (batches []foundBatch, err error) {
-	var hole bounds.Hole
-	err = s.ScanAround(ctx, from, to, func(m *message.Message) bool {
-		if first, next, ok := t.format.Offsets(m); !ok || first < next { // filler must not hide the producers before it
-			t.bytes += message.Size(m)
-		}
-		t.count++
-		if at := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew()); at.Before(t.oldest) {
-			t.expired = true
-		} else if b, hasFirst, ok := t.format.Producer(m); ok {
-			found := foundBatch{batch: b, hasFirst: hasFirst, storedAt: at.UnixMilli(), position: message.PositionOf(m)}
-			if n := len(batches); n == 0 || !batches[n-1].extend(&found) {
-				batches = append(batches, found)
-			}
-		}
+	onMessage := func(m *message.Message) bool {
+		batches = t.addMessage(batches, m)
 		return true
-	}, func(h bounds.Hole) {
-		hole, t.count = h, t.count+int64(min(h.Next, to)-max(h.First, from))
-	})
-	for i := range batches {
-		_, batches[i].stale = s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.First > batches[i].position })
 	}
-	if err != nil || hole.Next == 0 || t.holeBefore > 0 {
+	var lastHole bounds.Hole
+	onHole := func(h bounds.Hole) {
+		lastHole = h
+		t.count += int64(min(h.Next, to) - max(h.First, from))
+	}
+	err = s.ScanAround(ctx, from, to, onMessage, onHole)
+	for i := range batches {
+		_, holeFollows := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.First > batches[i].position })
+		batches[i].stale = holeFollows
+	}
+	if err != nil || lastHole.Next == 0 || t.metHole() {
 		return batches, err
 	}
-	t.hole, t.holeBefore = hole, time.Now().Add(t.clock.Skew()).UnixMilli()
-	next, err := s.FirstMessage(ctx, hole.Next, s.Stored.Bounds.Stored().End)
-	if next != nil {
-		t.holeBefore = max(int64(next.Header.Timestamp/1000), 1)
+	return batches, t.noteHole(ctx, s, lastHole)
+}
+
+// addMessage counts a message against the limits. If it is from an idempotent producer that has not
+// expired, addMessage extends the last of the batches with it, or appends a new one.
+func (t *tailReader) addMessage(batches []foundBatch, m *message.Message) []foundBatch {
+	// Filler has no offsets. It does not use up the limit, which would hide the producers before it.
+	first, next, ok := t.format.Offsets(m)
+	filler := ok && first >= next
+	if !filler {
+		t.bytes += message.Size(m)
 	}
-	return batches, err
+	t.count++
+	storedAt := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew())
+	if storedAt.Before(t.oldest) {
+		t.expired = true
+		return batches
+	}
+	batch, hasFirst, ok := t.format.Producer(m)
+	if !ok {
+		return batches
+	}
+	found := foundBatch{batch: batch, hasFirst: hasFirst, storedAt: storedAt.UnixMilli(), position: message.PositionOf(m)}
+	if n := len(batches); n > 0 && batches[n-1].extend(&found) {
+		return batches
+	}
+	return append(batches, found)
+}
+
+// noteHole records a hole, and dates it by the first message after it. If there is none, the hole's
+// messages may have been appended until now.
+func (t *tailReader) noteHole(ctx context.Context, s *stored.Scanner, hole bounds.Hole) error {
+	t.hole = hole
+	t.holeBefore = time.Now().Add(t.clock.Skew()).UnixMilli()
+	following, err := s.FirstMessage(ctx, hole.Next, s.Stored.Bounds.Stored().End)
+	if following != nil {
+		t.holeBefore = max(int64(following.Header.Timestamp/1000), 1)
+	}
+	return err
 }

@@ -18,26 +18,29 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Retention can delete a producer's last batches before the producer expires. The journal then has
-// to stand in for the log. To save every producer would cost a write for each batch of a slow one, so
-// a producer is saved only when its last batch is near its deletion, and when the gateway gives up a
-// partition with such a retention. It may have written since, so it comes back stale.
+// Retention can delete a producer's last batches before the producer expires. The next gateway could
+// then not recognize a retry from the log, so the writer saves such producers in the journal.
+//
+// Saving every producer would cost a journal write for each batch of a slow one. So a producer is saved
+// only when its last batch is about to be deleted, or when the gateway gives up a partition with a short
+// retention. The producer may write again after that, so the next gateway loads it as stale.
 
 // unsavedProducers has copies of the producers that the journal lacks. It is safe for concurrent use.
 type unsavedProducers struct {
 	mu          sync.Mutex
 	byID        map[int64]producerstate.Producer
-	truncations int // that they have followed
+	truncations int // appendState.truncations when the copies were made
 	expiredAt   time.Time
 }
 
-// noteUnsaved copies a producer of the table.
+// noteUnsaved copies a producer that has changed in the table. It drops the copies from before a truncation.
 func (s *appendState) noteUnsaved(id int64) {
 	u := &s.unsaved
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.byID == nil || u.truncations != s.truncations {
-		u.byID, u.truncations = map[int64]producerstate.Producer{}, s.truncations
+		u.byID = map[int64]producerstate.Producer{}
+		u.truncations = s.truncations
 	}
 	if p := s.table.Get(id); p != nil {
 		u.byID[id] = *p
@@ -50,101 +53,136 @@ func (u *unsavedProducers) forget(id int64) {
 	delete(u.byID, id)
 }
 
-// ProducerChanges returns the changes that save up to limit producers, and that delete the expired
-// ones. The caller calls confirm after their commit, and keeps truncations from overlapping all that.
+// ProducerChanges returns the journal changes that save up to limit producers, and that delete the
+// expired ones. leaving is true if the gateway is giving the partition up. The caller commits the
+// changes and then calls confirm. It must allow no truncation from this call until then.
 func (w *Writer) ProducerChanges(leaving bool, limit int) (changes []journal.Change, confirm func()) {
-	t, u, now := w.Partition.Topic(), &w.state.unsaved, w.Now()
+	topic := w.Partition.Topic()
+	now := w.Now()
+	u := &w.state.unsaved
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	expired := func(p *producerstate.Producer) bool { return now.Sub(time.UnixMilli(p.Seen)) > w.ProducerExpiration }
 	if now.Sub(u.expiredAt) > expiryInterval {
 		u.expiredAt = now
-		maps.DeleteFunc(u.byID, func(_ int64, p producerstate.Producer) bool { return expired(&p) })
-		for _, p := range metastore.LoadProducers(w.Partition.Meta, w.Partition.ID) {
-			if expired(p) {
-				changes = append(changes, journal.Change{Key: metastore.ProducerKey(w.Partition.ID, p.ID)})
-			}
-		}
+		changes = w.expireProducers(now)
 	}
 	var due []producerstate.Producer
-	if t != nil && len(u.byID) > 0 && u.truncations == w.Bounds.TruncationCount() {
-		start, seenBefore := w.Bounds.Visible().Start, w.dueBefore(t, leaving)
+	if topic != nil && len(u.byID) > 0 && u.truncations == w.Bounds.TruncationCount() {
+		logStart := w.Bounds.Visible().Start
+		idleBefore := w.dueBefore(topic, leaving)
 		for _, p := range u.byID {
-			if last := p.Sent()[len(p.Sent())-1]; len(due) < limit && (last.Offset < start || p.Seen < seenBefore) {
-				due, changes = append(due, p), append(changes, metastore.SetProducer(w.Partition.ID, &p))
+			deleted := lastOffset(&p) < logStart
+			if len(due) < limit && (deleted || p.Seen < idleBefore) {
+				due = append(due, p)
+				changes = append(changes, metastore.SetProducer(w.Partition.ID, &p))
 			}
 		}
 	}
-	return changes, func() {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		for _, p := range due {
-			if u.byID[p.ID] == p {
-				delete(u.byID, p.ID)
-			}
+	return changes, func() { u.markSaved(due) }
+}
+
+// markSaved drops the copies of saved producers, except of those that have written again meanwhile.
+func (u *unsavedProducers) markSaved(saved []producerstate.Producer) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, p := range saved {
+		if u.byID[p.ID] == p {
+			delete(u.byID, p.ID)
 		}
 	}
+}
+
+// expireProducers drops the expired producers that are unsaved, and returns the changes that delete
+// the saved ones. The caller holds unsavedProducers.mu.
+func (w *Writer) expireProducers(now time.Time) (deletions []journal.Change) {
+	expired := func(p *producerstate.Producer) bool { return now.Sub(time.UnixMilli(p.Seen)) > w.ProducerExpiration }
+	maps.DeleteFunc(w.state.unsaved.byID, func(_ int64, p producerstate.Producer) bool { return expired(&p) })
+	for _, p := range metastore.LoadProducers(w.Partition.Meta, w.Partition.ID) {
+		if expired(p) {
+			deletions = append(deletions, journal.Change{Key: metastore.ProducerKey(w.Partition.ID, p.ID)})
+		}
+	}
+	return deletions
+}
+
+// lastOffset returns the base offset of a producer's last batch, or 0 if it has none.
+func lastOffset(p *producerstate.Producer) int64 {
+	sent := p.Sent()
+	if len(sent) == 0 {
+		return 0
+	}
+	return sent[len(sent)-1].Offset
 }
 
 // dueBefore returns a time in ms. A producer that has not written since is due to be saved.
 func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
-	ms := catalog.RetentionMs(t.Retention)
-	short := 0 <= ms && ms < w.ProducerExpiration.Milliseconds()
+	retentionMs := catalog.RetentionMs(t.Retention)
+	shortRetention := 0 <= retentionMs && retentionMs < w.ProducerExpiration.Milliseconds()
+	limitedSize := catalog.RetentionBytes(t.Retention, 1) >= 0
 	switch {
-	case leaving && (short || catalog.RetentionBytes(t.Retention, 1) >= 0):
+	case leaving && (shortRetention || limitedSize):
 		return math.MaxInt64
-	case short:
-		return w.Now().UnixMilli() - ms/4
+	case shortRetention:
+		return w.Now().UnixMilli() - retentionMs/4
 	}
 	return 0
 }
 
-// addSaved adds the batches that the log no longer has, from the journal and from the base, after the
-// tail has been read.
+// addSaved adds the batches that the log no longer has to the table. It is called after the tail has
+// been read, because they precede the tail's batches.
 func (s *appendState) addSaved(ctx context.Context) error {
-	who := s.scanner.Partition
-	saved := metastore.LoadProducers(who.Meta, who.ID)
-	for _, p := range saved {
-		p.Stale = true
+	saved, cut, err := s.loadSaved(ctx)
+	if err != nil || len(saved) == 0 {
+		return err
 	}
-	state := s.scanner.Hidden.Compacted.Load()
-	if state.Base().Exists() {
-		view, err := s.bases.View(ctx, state)
-		if err != nil {
-			return fmt.Errorf("%w: %v", backend.ErrUnavailable, err) // a rewrite may just have replaced it
-		}
-		unread := s.tail.over(1) || len(s.scanner.Hidden.Holes.All()) > 0 // the log may have later batches
-		based := view.Producers()
-		for _, p := range based {
-			p.Stale = p.Stale || unread
-		}
-		saved = append(based, saved...)
-	}
-	if len(saved) == 0 {
-		return nil
-	}
-	// A later offset may have got another record since, in a loss that the gateway has not seen.
-	stored, err := s.format.OffsetAt(ctx, s.bounds.Stored().Start)
+	// From this offset on, only the log is trusted. If it has lost records unnoticed, other records may
+	// have got the offsets of saved batches.
+	logStart, err := s.format.OffsetAt(ctx, s.bounds.Stored().Start)
 	if err != nil {
 		return err
 	}
-	stored = max(stored, state.Base().Cut)
-	latest := func(p *producerstate.Producer) (offset int64) {
-		for _, sent := range p.Sent() {
-			offset = sent.Offset
-		}
-		return offset
-	}
-	slices.SortStableFunc(saved, func(a, b *producerstate.Producer) int { return cmp.Compare(latest(b), latest(a)) })
+	logStart = max(logStart, cut)
+	newestFirst := func(a, b *producerstate.Producer) int { return cmp.Compare(lastOffset(b), lastOffset(a)) }
+	slices.SortStableFunc(saved, newestFirst)
 	for _, p := range saved {
 		for _, sent := range slices.Backward(p.Sent()) {
-			if known := s.table.Get(p.ID); sent.Offset < stored && (known == nil || sent.Offset < known.Sent()[0].Offset) {
-				s.addEarlier(foundBatch{stale: p.Stale, storedAt: p.Seen, batch: record.Batch{
-					ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseOffset: sent.Offset,
-					BaseSequence: sent.First, LastOffsetDelta: (sent.Last - sent.First) & math.MaxInt32,
-				}})
+			if sent.Offset >= logStart {
+				continue
 			}
+			if known := s.table.Get(p.ID); known != nil && sent.Offset >= known.Sent()[0].Offset {
+				continue // the table already reaches back to this batch
+			}
+			batch := record.Batch{
+				ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseOffset: sent.Offset,
+				BaseSequence: sent.First, LastOffsetDelta: (sent.Last - sent.First) & math.MaxInt32,
+			}
+			s.addEarlier(foundBatch{batch: batch, storedAt: p.Seen, stale: p.Stale})
 		}
 	}
 	return nil
+}
+
+// loadSaved returns the producers of the base and those of the journal, and the base's cut.
+func (s *appendState) loadSaved(ctx context.Context) (saved []*producerstate.Producer, cut int64, err error) {
+	partition := s.scanner.Partition
+	fromJournal := metastore.LoadProducers(partition.Meta, partition.ID)
+	for _, p := range fromJournal {
+		p.Stale = true
+	}
+	state := s.scanner.Hidden.Compacted.Load()
+	cut = state.Base().Cut
+	if !state.Base().Exists() {
+		return fromJournal, cut, nil
+	}
+	view, err := s.bases.View(ctx, state)
+	if err != nil {
+		return nil, 0, fmt.Errorf("%w: %v", backend.ErrUnavailable, err) // a rewrite may just have replaced the base
+	}
+	// If the writer has not read all of the log, the rest may have later batches of these producers.
+	logUnread := s.tail.over(1) || len(s.scanner.Hidden.Holes.All()) > 0
+	fromBase := view.Producers()
+	for _, p := range fromBase {
+		p.Stale = p.Stale || logUnread
+	}
+	return append(fromBase, fromJournal...), cut, nil
 }

@@ -34,11 +34,11 @@ const (
 	// endRefreshAge is the age at which a send refreshes the log end offset first. If native
 	// clients write too, the batch is searched for from that offset.
 	endRefreshAge = time.Second
-	// MaxDisplacements is how often the sends of a batch may be displaced before its producer gets an
-	// error. Each leaves a copy in Iggy that does not count.
+	// MaxDisplacements is how often the sends of a batch may get recovery.ErrDisplaced before its
+	// producer gets an error. Each of them leaves a copy in Iggy that readers skip.
 	MaxDisplacements = 4
-	// After promptResends, a writer pauses before each further one. Each may store a fence, so a server
-	// that fails every send would otherwise get a flood of writes to the journal.
+	// After promptResends resends, a writer pauses before each further one. A resend may store a fence,
+	// so a server that fails every send would otherwise get a flood of writes to the journal.
 	promptResends = 10
 	resendPause   = 250 * time.Millisecond
 )
@@ -56,8 +56,11 @@ type Shared struct {
 // NewShared returns the shared state of writers.
 func NewShared(cfg part.Config, now func() time.Time) *Shared {
 	return &Shared{
-		Config: cfg, Now: now, queued: semaphore.NewWeighted(MaxQueuedBytes),
-		converting: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))), rebuilding: semaphore.NewWeighted(MaxRebuilds),
+		Config:     cfg,
+		Now:        now,
+		queued:     semaphore.NewWeighted(MaxQueuedBytes),
+		converting: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		rebuilding: semaphore.NewWeighted(MaxRebuilds),
 	}
 }
 
@@ -99,7 +102,8 @@ type ProducerIDs interface {
 	Issued(id int64) bool
 }
 
-// SharedProducerIDs are those of a gateway whose producers may have written through another one.
+// SharedProducerIDs is for one of several active gateways. Any producer may have written through
+// another gateway, so the writer can never skip the search for its batches.
 type SharedProducerIDs struct{}
 
 func (SharedProducerIDs) Unused() bool      { return false }
@@ -113,7 +117,8 @@ type Writer struct {
 	Deps
 	// Appends has the positions and times of the writer's sends.
 	Appends clock.Appends
-	// SendFailed is true if the latest send has failed, other than in a poll, which the next attempt repeats before it sends.
+	// SendFailed is true if the latest send has failed. A rejected poll does not count, because the
+	// next attempt repeats that poll before it sends.
 	SendFailed atomic.Bool
 	// Resends counts the sends since the last success that the log has shown not to be stored.
 	Resends atomic.Int64
@@ -126,12 +131,13 @@ type Writer struct {
 // New returns a writer with an empty queue.
 func New(d Deps) *Writer {
 	w := &Writer{Deps: d, state: &appendState{
-		Shared: d.Shared, bounds: d.Bounds, history: d.History, skew: d.Skew, txns: d.Txns, scanner: d.Scanner, format: d.Format,
-		bases: d.Bases, issued: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
+		Shared: d.Shared, bounds: d.Bounds, history: d.History, skew: d.Skew, txns: d.Txns, scanner: d.Scanner,
+		format: d.Format, bases: d.Bases, producerIDs: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
 	}}
 	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
 	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)
-	w.state.checkLast, w.state.admitImported = w.sender.CheckLastMessage, w.admitImported
+	w.state.checkLast = w.sender.CheckLastMessage
+	w.state.admitImported = w.admitImported
 	w.state.forgetProducers()
 	return w
 }
@@ -139,7 +145,7 @@ func New(d Deps) *Writer {
 // Close fails the queued batches and all later ones.
 func (w *Writer) Close(cause error) { w.queue.close(cause) }
 
-// run works through the queue.
+// run is the writer's goroutine. It returns when the queue is empty.
 func (w *Writer) run(ctx context.Context) {
 	ctx = driver.WithCause(ctx, driver.CauseWrite)
 	for {
@@ -148,31 +154,40 @@ func (w *Writer) run(ctx context.Context) {
 			return
 		}
 		w.answer(ctx, queries)
-		began, bulk := time.Now(), len(batches) > 1 && slices.ContainsFunc(batches, (*pending).bulk)
-		// Each element is attempted as one request.
-		for todo, resends := [][]*pending{batches}, 0; len(todo) > 0; {
-			locked := w.Gate.Attempt.Lock(ctx) == nil
-			retry := w.attempt(ctx, todo[0])
-			if locked {
-				w.Gate.Attempt.Unlock()
-			}
-			if len(retry) > 0 && w.SendFailed.Load() {
-				if resends++; resends > promptResends {
-					_ = backoff.Sleep(ctx, resendPause) // after a shutdown, the next attempt fails the batches
-				}
-			}
-			todo = append(retry, todo[1:]...)
-		}
+		began := time.Now()
+		backlog := len(batches) > 1 && slices.ContainsFunc(batches, (*pending).bulk)
+		w.storeAll(ctx, batches)
 		for _, b := range batches {
 			w.queue.release(b)
 		}
 		w.sender.FinishFence(ctx)
-		w.queue.gather(len(batches), bulk, time.Since(began))
+		w.queue.gather(len(batches), backlog, time.Since(began))
 	}
 }
 
-// attempt tries to store batches with one request. It returns the groups to attempt next.
-// All other batches have their result.
+// storeAll makes attempts until every batch has its result.
+func (w *Writer) storeAll(ctx context.Context, batches []*pending) {
+	groups := [][]*pending{batches} // each group gets an attempt of its own, in this order
+	resends := 0
+	for len(groups) > 0 {
+		// Lock fails only at a shutdown. The attempt is still made, because it fails the batches.
+		lockErr := w.Gate.Attempt.Lock(ctx)
+		retry := w.attempt(ctx, groups[0])
+		if lockErr == nil {
+			w.Gate.Attempt.Unlock()
+		}
+		if len(retry) > 0 && w.SendFailed.Load() {
+			resends++
+			if resends > promptResends {
+				_ = backoff.Sleep(ctx, resendPause) // after a shutdown, the next attempt fails the batches
+			}
+		}
+		groups = append(retry, groups[1:]...)
+	}
+}
+
+// attempt tries to store batches with one send. It returns the batches that need another attempt,
+// in one group for each. All other batches have their result.
 func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pending) {
 	batches = slices.DeleteFunc(slices.Clone(batches), func(b *pending) bool { return !b.awaited() })
 	if len(batches) == 0 {
@@ -185,13 +200,15 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 		failAll(batches, err)
 		return nil
 	}
-	switch discarded, err := w.discardPartial(ctx, batches); {
-	case err != nil:
+	discarded, err := w.discardPartial(ctx, batches)
+	if err != nil {
 		failAll(batches, err)
 		return nil
-	case discarded:
+	}
+	if discarded { // the producer state has to be rebuilt without the discarded messages
 		return [][]*pending{batches}
-	case w.sender.MustVerify() && len(batches) > 1:
+	}
+	if w.sender.MustVerify() && len(batches) > 1 {
 		return [][]*pending{batches[:1], batches[1:]}
 	}
 	r := w.state.plan(batches)
@@ -203,15 +220,15 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 		failAll(batches, part.NotSent(err))
 		return nil
 	}
+	return w.send(ctx, r)
+}
+
+// send sends a planned request, and acts on its outcome. Its result is that of attempt.
+func (w *Writer) send(ctx context.Context, r *request) (retry [][]*pending) {
 	w.Bounds.BeginSend(r.first.Offset)
 	defer w.Bounds.EndSend()
 	at, err := w.sender.Store(ctx, &r.Request)
-	_, unread := errors.AsType[stored.RejectedPoll](err)
-	if w.SendFailed.Store(err != nil && !unread); err == nil {
-		w.Resends.Store(0)
-	} else if errors.Is(err, recovery.ErrResend) {
-		w.Resends.Add(1)
-	}
+	w.recordOutcome(err)
 	switch {
 	case errors.Is(err, recovery.ErrResend):
 		return [][]*pending{r.unresolved()}
@@ -220,13 +237,25 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 		return [][]*pending{r.unresolved()}
 	case errors.Is(err, recovery.ErrResendEach):
 		return slices.Collect(slices.Chunk(r.unresolved(), 1))
-	case err == nil:
-		err = w.complete(ctx, r, at)
+	case err != nil:
+		failAll(r.unresolved(), err)
+		return nil
 	}
-	if err != nil {
+	if err := w.complete(ctx, r, at); err != nil {
 		failAll(r.unresolved(), err)
 	}
 	return nil
+}
+
+// recordOutcome updates SendFailed and Resends after a send.
+func (w *Writer) recordOutcome(err error) {
+	_, pollRejected := errors.AsType[stored.RejectedPoll](err)
+	w.SendFailed.Store(err != nil && !pollRejected)
+	if err == nil {
+		w.Resends.Store(0)
+	} else if errors.Is(err, recovery.ErrResend) {
+		w.Resends.Add(1)
+	}
 }
 
 // prepare makes sure that the partition exists, that its end is known, and that the
@@ -237,13 +266,14 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 // there. The end of its log reveals that, and the result is backend.ErrOutcomeUnknown or
 // backend.ErrStorage.
 func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
-	switch refusal := w.Partition.NotServed(); {
-	case refusal != nil:
-		return refusal
-	case ctx.Err() != nil:
+	if err := w.Partition.NotServed(); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
 		return backend.ErrUnavailable
-	case w.sender.Misindexed() != nil && len(batches) > 0:
-		return w.sender.Misindexed()
+	}
+	if err := w.sender.Misindexed(); err != nil && len(batches) > 0 {
+		return err
 	}
 	if err := w.sender.Prepare(ctx); err != nil {
 		return err
@@ -257,7 +287,7 @@ func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 	if err := w.Txns.CatchUp(ctx, w.Scanner, w.Format); err != nil {
 		return part.NotSent(err)
 	}
-	if slices.ContainsFunc(batches, func(b *pending) bool { return b.batch.ProducerID >= 0 }) {
+	if slices.ContainsFunc(batches, (*pending).idempotent) {
 		return w.state.recoverProducers(ctx, func() bool { return w.state.needsTail(batches) })
 	}
 	return nil
@@ -271,13 +301,15 @@ func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 // whole batch arrives again, the part is discarded and the batch is stored.
 func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discarded bool, err error) {
 	for _, b := range batches {
-		if messages, base := w.state.storedPart(b); len(messages) > 0 {
-			done, err := w.sender.DiscardPartial(ctx, base, messages)
-			if err != nil {
-				return false, err
-			}
-			discarded = discarded || done
+		messages, base := w.state.storedPart(b)
+		if len(messages) == 0 {
+			continue
 		}
+		done, err := w.sender.DiscardPartial(ctx, base, messages)
+		if err != nil {
+			return false, err
+		}
+		discarded = discarded || done
 	}
 	if discarded {
 		w.state.Reset()
@@ -287,9 +319,13 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 
 // currentEnd returns an end of the log that is recent enough for a send.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
-	switch s := w.Bounds.Snapshot(); {
-	case !s.Known(), !w.state.synced && (w.state.used || s.End > 0), // a log that has always been empty has nothing to lose
-		!w.SoleWriter && s.End == 1: // a poll for the end does not show the loss of the only message
+	known := w.Bounds.Snapshot()
+	// A writer that is out of sync looks for lost records, unless the log has always been empty.
+	mayHaveLost := !w.state.synced && (w.state.everSynced || known.End > 0)
+	// RefreshEnd would not show that a native client has removed the log's only message.
+	mayBeEmptied := !w.SoleWriter && known.End == 1
+	switch {
+	case !known.Known(), mayHaveLost, mayBeEmptied:
 		_, err = w.Stored.Probe(ctx)
 	case !w.SoleWriter && !w.Bounds.EndWithin(ctx, endRefreshAge):
 		_, err = w.Stored.RefreshEnd(ctx)
@@ -302,13 +338,15 @@ func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 
 // beforeSend stores what readers must know about the records, and confirms the lease.
 func (w *Writer) beforeSend(ctx context.Context, r *request) error {
-	if err := w.Txns.BeginRequest(ctx, r.first.Offset, slices.ContainsFunc(r.batches, (*pending).transactional)); err != nil {
+	transactional := slices.ContainsFunc(r.batches, (*pending).transactional)
+	if err := w.Txns.BeginRequest(ctx, r.first.Offset, transactional); err != nil {
 		return err
 	}
 	if err := w.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
 		return err
 	}
-	appendTime, skew := w.Now().UnixMilli()-w.Clock.BehindMs(), int64(0)
+	appendTime := w.Now().UnixMilli() - w.Clock.BehindMs()
+	var skew int64 // how far the records' timestamps are ahead of the server's clock
 	for _, b := range r.batches {
 		skew = max(skew, b.batch.MaxTimestamp-appendTime)
 	}
@@ -328,54 +366,64 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	}
 	// Only an unconditional request can be elsewhere than planned, and its offsets move with it.
 	shift := at.Base - r.Base
-	first, next := moved(r.first, shift), moved(r.next, shift)
+	first := moved(r.first, shift)
+	next := moved(r.next, shift)
+
 	r.draft.Commit(first.Offset)
 	w.state.foreign = at.End > next.Position
 	w.state.advance(moved(next, at.End-next.Position))
 	w.Bounds.ObserveDurable(at.End)
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
-	start := int64(-1)
+	logStart := int64(-1)
 	if w.Stored.StoredStart(ctx) >= 0 {
-		start = w.Bounds.Visible().Start
+		logStart = w.Bounds.Visible().Start
 	}
-	sent := bounds.Span{First: first.Position, Next: next.Position}
-	for _, run := range r.Runs {
-		sent.Bytes += int64(len(run.Bytes))
-	}
+	sent := bounds.Span{First: first.Position, Next: next.Position, Bytes: r.size()}
 	w.Sizes.Profile.Add(sent, w.Bounds.Stored().Start)
-	batches, buffers := make([]record.Batch, len(r.batches)), make([]*batchcache.Buffer, len(r.batches))
+
+	batches := make([]record.Batch, len(r.batches))
+	buffers := make([]*batchcache.Buffer, len(r.batches))
 	for i, b := range r.batches {
 		b.batch.SetBaseOffset(b.batch.BaseOffset + int64(shift))
 		b.batch.SetLeaderEpoch(w.History.Get().At(b.batch.LastOffset()))
-		batches[i], buffers[i] = b.batch, b.buffer
+		batches[i] = b.batch
+		buffers[i] = b.buffer
 	}
 	w.Txns.ApplyRequest(batches)
-	w.Bounds.ConfirmEnd(at.End) // first, so that no reader gets a record past the end
+	w.Bounds.ConfirmEnd(at.End) // before Publish, so that no reader gets a record past the end
 	w.Format.Appended(w.state.truncations, first, next, sent.Bytes)
 	w.Publish(batches, buffers...)
 	earliest, latest := r.Landmarks(at.Base)
 	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false)
+
 	for i, b := range r.batches {
-		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}
-		if batches[i].LogAppendTime() {
-			result.AppendTime = batches[i].MaxTimestamp
-		}
-		if b.imported != nil {
-			b.imported.stored++
-		}
-		w.Envelopes.add(w.Partition, w.Tasks, b.envelopes)
-		b.buffer.Release() // only readers use it from now on
-		b.resolve(result)
+		w.acknowledge(b, &batches[i], logStart)
 	}
 	for _, b := range r.dependent {
-		b.resolve(b.verdict.shifted(r.first.Offset, first.Offset).result(start))
+		verdict := b.verdict.shifted(r.first.Offset, first.Offset)
+		b.resolve(verdict.result(logStart))
 	}
 	return nil
 }
 
+// acknowledge returns the offset of a published batch to its caller.
+func (w *Writer) acknowledge(b *pending, published *record.Batch, logStart int64) {
+	result := backend.Appended{BaseOffset: published.BaseOffset, LogStart: logStart, AppendTime: -1}
+	if published.LogAppendTime() {
+		result.AppendTime = published.MaxTimestamp
+	}
+	if b.imported != nil {
+		b.imported.stored++
+	}
+	w.Envelopes.add(w.Partition, w.Tasks, b.envelopes)
+	b.buffer.Release() // only readers use it from now on
+	b.resolve(result)
+}
+
 // moved returns a mark after n more messages of one record each.
 func moved(m message.Mark, n message.Position) message.Mark {
-	m.Position, m.Offset = m.Position+n, m.Offset+int64(n)
+	m.Position += n
+	m.Offset += int64(n)
 	return m
 }
 
@@ -383,7 +431,8 @@ func moved(m message.Mark, n message.Position) message.Mark {
 // offset covers them. The cache takes its own references to the buffers.
 func (w *Writer) Publish(batches []record.Batch, buffers ...*batchcache.Buffer) {
 	w.Cache.AddBatches(batches, buffers)
-	if !w.Bounds.EndSend() {
+	wasSending := w.Bounds.EndSend() // if so, that has woken the readers
+	if !wasSending {
 		w.Watchers.Wake()
 	}
 }
@@ -405,7 +454,8 @@ func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, e
 	_, err := w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
 		err := w.state.recoverProducers(ctx, func() bool { return true })
 		for _, described := range w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()) {
-			all = append(all, new(*w.state.table.Get(described.ID)))
+			copied := *w.state.table.Get(described.ID)
+			all = append(all, &copied)
 		}
 		return nil, err
 	})
@@ -430,7 +480,7 @@ func (w *Writer) ask(ctx context.Context, answer func(context.Context) ([]backen
 	}
 }
 
-// answer answers queries.
+// answer brings the writer's state up to date, and then runs the queries that ask has queued.
 func (w *Writer) answer(ctx context.Context, queries []*query) {
 	if len(queries) == 0 {
 		return
