@@ -53,7 +53,7 @@ func (s *jsonSchema) validate(payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := schema.Validate(value); err != nil {
+	if err := schema.ValidateExceptFormats(value); err != nil {
 		return jsondoc.Describe(err)
 	}
 	return nil
@@ -87,7 +87,7 @@ func (s *jsonSchema) encoder(string) (encodeFunc, error) {
 		}
 		value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 		if err == nil {
-			err = schema.Validate(value)
+			err = schema.ValidateExceptFormats(value)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%.500s", oneLine(err))

@@ -128,6 +128,7 @@ func TestUnusualSchemas(t *testing.T) {
 		{sr.Schema{Type: sr.TypeProtobuf, Schema: `edition = "2023"; import "google/protobuf/struct.proto"; message M { google.protobuf.Struct s = 1; }`}, `{"s":{"a":[1,null]}}`},
 		{sr.Schema{Type: sr.TypeJSON, Schema: `{"$id":"https://example.com/a/b.json","items":{"$ref":"../money.json"}}`, References: money("../money.json")}, `[1]`},
 		{sr.Schema{Type: sr.TypeJSON, Schema: `{"items":{"$ref":"https://example.com/m"}}`, References: money("https://example.com/m")}, `[1]`},
+		{sr.Schema{Type: sr.TypeJSON, Schema: `{"type":"string","format":"date-time"}`}, `"2026-05-01T12:00:00"`},
 	} {
 		fake.SeedSchema("unusual", i+1, 100+i, c.schema)
 		encoder, err := r.Encoder(t.Context(), "unusual", i+1, "")

@@ -260,3 +260,16 @@ func TestUnknownRouteIsNoMissingSubject(t *testing.T) {
 		require.Equal(t, want, missing)
 	}
 }
+
+func TestFormatsOfGeneratedSchemasRejectNothing(t *testing.T) {
+	fake := schemastest.Registry(t)
+	r := open(t, Settings{URL: fake.URL()})
+	for i, draft := range []string{``, `"$schema":"http://json-schema.org/draft-04/schema#",`} {
+		fake.SeedSchema("times-value", i+1, 100+i, sr.Schema{Type: sr.TypeJSON, Schema: `{` + draft + `"type":"string","format":"date-time"}`})
+		check := func(value string) error {
+			return validate(t, r, Origin{Topic: "times"}, framed(uint32(100+i), []byte(value)...), nil, TopicName)
+		}
+		require.NoError(t, check(`"2026-05-01T12:00:00"`))
+		require.ErrorContains(t, check(`7`), "want string")
+	}
+}

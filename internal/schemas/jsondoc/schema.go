@@ -47,6 +47,8 @@ type instance struct {
 	schema      *jsonschema.Schema
 	budget      budget
 	unsupported map[string]error
+	// deferFormats moves the check of each format behind the other keywords of its schema (format.go).
+	deferFormats bool
 }
 
 // compilePattern notes the schema's unsupported patterns. Those that come later are from documents.
@@ -68,7 +70,7 @@ func Compile(url string, loader jsonschema.URLLoader, configure func(*jsonschema
 		compiler.UseLoader(documents)
 		compiler.UseRegexpEngine(in.compilePattern)
 		if in.schema, err = compiler.Compile(url); err == nil {
-			in.budget.attach(reflect.ValueOf(in.schema), map[*jsonschema.Schema]bool{})
+			in.attach(reflect.ValueOf(in.schema), map[*jsonschema.Schema]bool{})
 		}
 		return in, err
 	}}
@@ -83,7 +85,9 @@ func Compile(url string, loader jsonschema.URLLoader, configure func(*jsonschema
 
 // Validate returns a *jsonschema.ValidationError if the document does not match. It returns
 // ErrTooComplex, or an error that matches ErrInvalidSchema, if it cannot tell.
-func (s *Schema) Validate(doc any) (err error) {
+func (s *Schema) Validate(doc any) error { return s.validate(doc, false) }
+
+func (s *Schema) validate(doc any, deferFormats bool) (err error) {
 	in := s.first.Swap(nil)
 	if in == nil {
 		in, _ = s.others.Get().(*instance)
@@ -111,6 +115,7 @@ func (s *Schema) Validate(doc any) (err error) {
 	values := 0
 	_ = checkLimits(doc, 0, &values) // only to count them
 	in.budget = budget{recheckAt: time.Now().Add(unmetered), steps: baseSteps + stepsPerValue*values}
+	in.deferFormats = deferFormats
 	return in.schema.Validate(doc)
 }
 
@@ -142,26 +147,27 @@ func (b *budget) checkTime() time.Duration {
 
 // attach makes every schema that v leads to charge the budget. It uses the format check, which
 // the library calls before it descends.
-func (b *budget) attach(v reflect.Value, seen map[*jsonschema.Schema]bool) {
+func (in *instance) attach(v reflect.Value, seen map[*jsonschema.Schema]bool) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if s, ok := reflect.TypeAssert[*jsonschema.Schema](v); ok && s != nil {
 			if seen[s] {
 				return
 			}
-			seen[s], s.Format = true, b.charging(s.Format)
+			seen[s] = true
+			s.Format = in.budget.charging(in.deferrable(s))
 			v = reflect.ValueOf(s)
 		}
-		b.attach(v.Elem(), seen)
+		in.attach(v.Elem(), seen)
 	case reflect.Struct:
 		for field, value := range v.Fields() {
 			if field.IsExported() {
-				b.attach(value, seen)
+				in.attach(value, seen)
 			}
 		}
 	case reflect.Slice, reflect.Map:
 		for _, element := range v.Seq2() {
-			b.attach(element, seen)
+			in.attach(element, seen)
 		}
 	}
 }
