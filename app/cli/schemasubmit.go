@@ -126,8 +126,22 @@ func warnOfOlderVersion(ctx context.Context, notes io.Writer, registry *schemas.
 	if err != nil || v.Version == 0 || latest.Version <= v.Version {
 		return
 	}
-	fmt.Fprintf(notes, "kafka-gateway: warning: the subject has this schema as version %d, so version %d is still the latest; "+
-		"to return to it, soft-delete version %[1]d with \"schemas delete\", and create it again\n", v.Version, latest.Version)
+	fmt.Fprintf(notes, "kafka-gateway: warning: the subject has this schema as version %d, so version %d is still the latest; %s\n",
+		v.Version, latest.Version, adviseReturn(ctx, registry, v))
+}
+
+// adviseReturn says how to make an older version the latest. Nothing undoes a deletion, and the version's
+// applications cannot start if the registry then refuses their schema, so it checks that first.
+func adviseReturn(ctx context.Context, registry *schemas.Registry, v schemas.Version) string {
+	keep := fmt.Sprintf("so keep version %d, which its applications need; "+
+		"to return to it, soft-delete the later versions once no application uses them", v.Version)
+	switch conflicts, err := registry.Conflicts(ctx, v); {
+	case err != nil:
+		return fmt.Sprintf("its compatibility could not be checked (%v), %s", err, keep)
+	case conflicts != nil:
+		return "it fails \"schemas check\" and could not be registered again, " + keep
+	}
+	return fmt.Sprintf("it passes \"schemas check\", so to return to it, soft-delete version %d with \"schemas delete\", and create it again at once", v.Version)
 }
 
 type schemaVerdict struct {

@@ -167,6 +167,28 @@ func TestCreateWarnsOfAnEditThatIsNotStored(t *testing.T) {
 	require.NotContains(t, create(`"int"`), "warning")
 }
 
+func TestAdviceOnAnEarlierSchemaKeepsItsApplicationRunning(t *testing.T) {
+	g := start(t)
+	create := func(subject, text string) string {
+		var out strings.Builder
+		args := []string{"schemas", "create", subject, "-b", g.addr, g.save("s.avsc", text)}
+		require.NoError(t, cli.Run(t.Context(), args, []string{"HOME=" + g.dir}, &out, &out))
+		return out.String()
+	}
+	const earlier = `{"type":"enum","name":"State","symbols":["NEW"]}`
+	for _, c := range []struct{ subject, later, advice, deleted, latest string }{
+		{"compatible", `{"type":"enum","name":"State","symbols":["NEW"],"doc":"d"}`, `passes "schemas check".* soft-delete version 1 `, "1", "3"},
+		{"incompatible", `{"type":"enum","name":"State","symbols":["NEW","HELD"]}`, `fails "schemas check".* keep version 1,.* soft-delete the later versions`, "2", "1"},
+	} {
+		create(c.subject, earlier)
+		create(c.subject, c.later)
+		require.Regexp(t, c.advice, create(c.subject, earlier))
+		require.Contains(t, g.run("schemas delete "+c.subject+" --version "+c.deleted+" -b $ADDR"), "deleted")
+		require.NotContains(t, create(c.subject, earlier), "warning")
+		require.Contains(t, g.must("GET", "/subjects/"+c.subject+"/versions/latest", ""), `"version":`+c.latest+`,"id":1,`)
+	}
+}
+
 func TestCopyKeepsIDs(t *testing.T) {
 	source, target := start(t), start(t)
 	source.save("money.proto", `syntax = "proto3"; message Money {}`)
