@@ -47,11 +47,12 @@ type acquirer struct {
 
 	lessDurable map[uint64]bool // generations that are less durable than a new one
 	claimed     *topicLog       // the last log that may have our claim
+	witness     witness
 }
 
 // acquire makes this gateway the owner of the journal, and returns the current generation.
 func acquire(ctx context.Context, s *stream, h *holder, opts Options) (*topicLog, error) {
-	a := &acquirer{opts: opts, stream: s, holder: h}
+	a := &acquirer{opts: opts, stream: s, holder: h, witness: witness{log: opts.Log}}
 	if err := a.run(ctx); err != nil {
 		a.releaseClaim(context.WithoutCancel(ctx))
 		return nil, err
@@ -64,6 +65,9 @@ func (a *acquirer) run(ctx context.Context) error {
 	moves, stuck := 0, rate.Sometimes{Interval: time.Minute}
 	for attempt := 0; ; attempt++ {
 		err := a.attempt(ctx)
+		if errors.Is(err, errShort) {
+			a.witness.report(err)
+		}
 		owned := new(OwnedError)
 		switch {
 		case err == nil:
@@ -95,6 +99,8 @@ func (a *acquirer) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.witness.compare(l)
+	defer a.witness.remember(l)
 	if n := l.state.lost; n > 0 && !a.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; %s", backend.ErrStorage, l.at.Name, n, lossRemedy)
 	}

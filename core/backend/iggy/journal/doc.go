@@ -35,8 +35,8 @@
 //
 //  1. [Open] has an acquirer replay the newest authoritative generation, wait until its owner has
 //     released the journal or may be replaced, and append a claim (acquire.go). A standby keeps
-//     reading the log while it waits (standby.go). The holder writes the claim, and later the
-//     renewals (holder.go).
+//     reading the log while it waits (standby.go), and reports it if the log shrinks (witness.go). The
+//     holder writes the claim, and later the renewals (holder.go).
 //  2. [Journal.Commit] puts its changes into the commitQueue (queue.go). [Journal.Amend] queues a
 //     function instead, which the loop calls, so that no other commit can come between its reads and
 //     its write.

@@ -125,7 +125,7 @@ func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 		case err == nil:
 			polled = time.Now()
 		case errors.Is(err, errStale) && time.Since(polled) > a.opts.LeaseTime, !driver.IsUnreachable(err):
-			return fmt.Errorf("%w: %v", errResync, err)
+			return fmt.Errorf("%w: %w", errResync, err)
 		}
 		if s.last != before && !s.released {
 			if err := a.admit(s, s.owner); err != nil {
