@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 const nothingLost = "has no loss to accept; nothing was changed"
@@ -43,13 +45,17 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 		lossDescription, err := resolveLoss(ctx, admin, args[0], partition, execute)
 		var report changeReport
 		name := fmt.Sprintf("%s/%d", args[0], partition)
+		outcome := "served again"
+		if problem.IsLostStart(lossDescription) { // the rest of the partition has always been served
+			outcome = "cleared of its reported loss"
+		}
 		switch {
 		case lossDescription == "":
 			report.add(name, nothingLost, err)
 		case execute:
-			report.add(name, afterAccepting(ctx, admin, args[0], partition)+": "+lossDescription, nil)
+			report.add(name, afterAccepting(ctx, admin, args[0], partition, outcome)+": "+lossDescription, nil)
 		default:
-			report.add(name, "would be served again: "+lossDescription, nil)
+			report.add(name, "would be "+outcome+": "+lossDescription, nil)
 			return resultWithNote{report, "nothing was changed; add --execute to accept the loss"}, nil
 		}
 		return report.resultAndErrors()
@@ -60,14 +66,14 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 }
 
 // afterAccepting returns the state of a partition in which one loss was accepted. It may have others.
-func afterAccepting(ctx context.Context, admin adminClient, topic string, partition int32) string {
+func afterAccepting(ctx context.Context, admin adminClient, topic string, partition int32, outcome string) string {
 	switch more, err := resolveLoss(ctx, admin, topic, partition, false); {
 	case err != nil:
 		return fmt.Sprintf("could not be checked for a further loss (%v), but this one is accepted", err)
 	case more != "":
 		return "has a further loss, so repeat the command; this one is accepted"
 	}
-	return "is served again"
+	return "is " + outcome
 }
 
 // resolveLoss returns a description of the records that a partition has lost, or "" if there is no

@@ -19,7 +19,9 @@ import (
 var _ backend.LossRecovery = (*Store)(nil)
 
 var lostStart = problem.Cause{
-	Kind: problem.LostRecords, Message: "has lost its first records: their segment files are missing or empty, although nothing has deleted them",
+	Kind: problem.LostRecords,
+	Message: "has lost its first records: their segment files are missing or empty, although nothing has deleted them; " +
+		"a power failure without storage.sync can cause that",
 	Remedy: "stop the gateway and restore the files, or " + problem.AcceptLostStart,
 }
 

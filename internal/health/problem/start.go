@@ -2,6 +2,7 @@ package problem
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -12,6 +13,12 @@ import (
 // AcceptLostStart ends the remedy for a log that has lost its first records.
 const AcceptLostStart = "save a replica's copy of the records and give them up with topics accept-loss"
 
+// lostStartNote begins the note of a LostStart.
+const lostStartNote = "replicas delete their copies once the loss is accepted"
+
+// IsLostStart reports whether the description of a loss, which is all that a client gets, is that of a LostStart.
+func IsLostStart(description string) bool { return strings.Contains(description, lostStartNote) }
+
 // LostStart returns the loss of a log's first offsets, from one up to another. The rest of the log is served.
 func LostStart(from, to int64) backend.Loss {
 	if from >= to {
@@ -19,8 +26,7 @@ func LostStart(from, to int64) backend.Loss {
 	}
 	return backend.Loss{
 		From: from, To: to, Unreadable: true,
-		Note: fmt.Sprintf("replicas delete their copies once the loss is accepted, so save those first, "+
-			"by running consume TOPIC -p PARTITION -o :%d --json against a replica", to),
+		Note: fmt.Sprintf("%s, so save those first, by running consume TOPIC -p PARTITION -o :%d --json against a replica", lostStartNote, to),
 	}
 }
 

@@ -88,10 +88,11 @@ func (s *scene) requireOnlyCopyIsKept() {
 	require.Regexp(t, "orders +resume", plan)
 
 	warning := strings.Join(strings.Fields(s.must(s.source, "topics accept-loss orders -p 0")), " ")
+	require.Contains(t, warning, "would be cleared of its reported loss")
 	require.Contains(t, warning, "replicas delete their copies")
 	require.Contains(t, warning, "consume TOPIC -p PARTITION -o :2 --json")
 	require.Equal(t, 2, strings.Count(s.must(s.replica, "consume orders -p 0 -o :2 --json"), "\n"))
-	s.must(s.source, "topics accept-loss orders -p 0 --execute")
+	require.Contains(t, s.must(s.source, "topics accept-loss orders -p 0 --execute"), "is cleared of its reported loss")
 	s.awaitStart(0, 2)
 	require.Empty(t, s.awaitCopied(s.replica).Problems)
 }

@@ -70,7 +70,8 @@ func (r *recovery) judgeStart() {
 			"go on without them; the gateway reports that until their files are back, or you run topics accept-loss")
 	}
 	if r.lostStart.Any() {
-		r.logger().Error("a partition has lost its first records, although nothing has deleted them; restore their files, or see topics accept-loss",
+		r.logger().Error("a partition has lost its first records, although nothing has deleted them; a power failure without storage.sync can cause that; "+
+			"restore their files, or see topics accept-loss",
 			zap.Int64("first", r.lostStart.From), zap.Int64("last", r.lostStart.To-1), zap.String("directory", r.p.Topic.Dir))
 	}
 }
