@@ -86,6 +86,7 @@ func TestManualFromInstallationToRestore(t *testing.T) {
 	t.Log("Back up the running gateway.")
 	backUp := steps(t, "tasks/back-up.md", "Back up the embedded store")
 	first.follow(backUp[1])
+	first.run("sudo test ! -e /var/lib/kafka-gateway/links")
 	check, _, _ := strings.Cut(backUp[2], "\n") // its output follows
 	require.Contains(t, first.follow(check), "No problems found.")
 	first.produce(1001, 2000)

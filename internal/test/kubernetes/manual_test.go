@@ -93,6 +93,7 @@ func TestBackupRepairAndReplica(t *testing.T) {
 	saved := o.run("seq 1000")
 	o.run("seq 1000 | " + produce)
 	require.Contains(t, o.follow("kubectl debug"), "No problems found.")
+	o.run("kubectl exec kafka-0 -c $backup -- test ! -e /proc/1/root/var/lib/kafka-gateway/links")
 	o.run("echo later | " + produce)
 
 	o.follow("maintenance.yaml")
