@@ -108,7 +108,8 @@ func (h *Host) reportEarlyExpiry(e *entry) {
 // A Flink job that is restored repeats the last commits of its checkpoint. Kafka confirms them for
 // seven days, but at transactions.max_ids their IDs may have expired much earlier. Nothing is left of
 // such an ID, so the commit cannot be confirmed. Flink fails on InvalidProducerIDMapping, restores
-// the same checkpoint and fails again, whereas it logs ProducerFenced and continues.
+// the same checkpoint and fails again, whereas it logs ProducerFenced and continues. An ID that the
+// storage has lost together with its records looks the same, so the warning names both causes.
 //
 // The ID may also exist again with a new producer ID, if the job reuses its IDs and is restored from
 // that checkpoint a second time. Kafka would have kept the producer ID, and fenced the old epoch.
@@ -117,7 +118,8 @@ func (h *Host) refuseUnknownProducer(e *entry, commit bool) transaction.Code {
 		return transaction.InvalidProducerIDMapping
 	}
 	h.log.Warn("cannot confirm a commit, because its transactional ID may have expired early at transactions.max_ids; "+
-		"the producer gets PRODUCER_FENCED, which a restored Flink job logs and accepts", zap.String("transactional_id", e.id))
+		"the producer gets PRODUCER_FENCED, which a restored Flink job logs and accepts, but its records may be lost, "+
+		"as after a restore of the storage or a failover to a replica; in that case, start the job from an older savepoint", zap.String("transactional_id", e.id))
 	return transaction.ProducerFenced
 }
 

@@ -159,6 +159,7 @@ func TestOnlyACommitOfAnUnknownIDIsFencedAtTheLimit(t *testing.T) {
 		commit := f.expireCommitted()
 		require.Equal(f, transaction.ProducerFenced, f.repeat(commit))
 		require.Equal(f, 1, logs.FilterMessageSnippet("cannot confirm a commit").FilterMessageSnippet("transactions.max_ids").Len())
+		require.Equal(f, 1, logs.FilterMessageSnippet("its records may be lost").Len())
 		f.crash()
 		require.Equal(f, transaction.ProducerFenced, f.repeat(commit))
 		require.Equal(f, []string{"other"}, f.ids())
