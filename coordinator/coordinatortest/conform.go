@@ -266,6 +266,10 @@ func (s *suite) listedGroups() []string {
 	return out
 }
 
+// listsExpiredGroups reports whether a group is still listed when all its sessions have expired. That is so
+// if it is kept as Empty, or if no timer has removed its members yet.
+func (s *suite) listsExpiredGroups() bool { return s.traits.Keeps || !s.traits.OnTime }
+
 // reportedClientID returns the client ID that DescribeGroups should report for a client.
 func (s *suite) reportedClientID(client string) string {
 	if s.traits.RetainsIdentity {

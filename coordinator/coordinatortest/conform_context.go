@@ -115,7 +115,9 @@ func disconnectRules() rules {
 				require.Len(s, s.describe("g").Members, 5)
 			}
 			s.advanceTo(sessionEnd)
-			require.Len(s, s.listedGroups(), 1)
+			if s.listsExpiredGroups() {
+				require.Len(s, s.listedGroups(), 1)
+			}
 			s.requireNoMembers("g")
 		},
 	}

@@ -95,7 +95,9 @@ func limitRules() rules {
 				s.requireJoined(s.join("a", inGroup(string(rune('a'+i)))))
 			}
 			s.advanceTo(10 * time.Second)
-			require.Len(s, s.List(s.Context(), coordinator.Filter{}), 100)
+			if s.listsExpiredGroups() {
+				require.Len(s, s.List(s.Context(), coordinator.Filter{}), 100)
+			}
 			s.requireJoined(s.join("b"))
 			if s.traits.Keeps { // groups outlive their members, and "g" is one of the 100
 				require.Len(s, s.listedGroups(), 100, "the join must reuse the empty group g")
