@@ -28,7 +28,9 @@ func (l *loaded) applyDevDefaults(modules []fx.Option) error {
 		return nil
 	}
 	defaults := l.devDefaults()
-	_ = inspect(modules, func(in devmode.Defaults) { defaults = append(defaults, in.All...) }) // startup reports the error
+	if len(modules) > 0 { // otherwise every gateway in a test would build a second graph in vain
+		_ = inspect(modules, func(in devmode.Defaults) { defaults = append(defaults, in.All...) }) // startup reports the error
+	}
 	keys := l.keyTree().Keys()
 	for _, d := range defaults {
 		i := slices.IndexFunc(keys, func(k config.Key) bool { return k.Name == d.Key })

@@ -9,6 +9,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("alterclientquotas", fx.Provide(func(quotas optional.Dep[security.QuotaList]) handler.Out {
+var Module = fx.Provide(func(quotas optional.Dep[security.QuotaList]) handler.Out {
 	return handler.Out{Handler: New(quotas.Value)}
-}))
+})

@@ -9,6 +9,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("alterpartitionassignments", fx.Provide(func(b backend.Backend, node *settings.Node) handler.Out {
+var Module = fx.Provide(func(b backend.Backend, node *settings.Node) handler.Out {
 	return handler.Out{Handler: New(b, node)}
-}))
+})

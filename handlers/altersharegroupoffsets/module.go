@@ -12,7 +12,7 @@ import (
 )
 
 // Module adds the handler to the gateway. The API is not advertised if share groups are off.
-var Module = fx.Module("altersharegroupoffsets", fx.Provide(
+var Module = fx.Provide(
 	func(service optional.Dep[*share.Service], b backend.Backend, c coordinator.Coordinator) handler.Out {
 		return handler.Out{Handler: newHandler(shareapi.NewOffsets(service.Value, c, b))}
-	}))
+	})

@@ -9,6 +9,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("alteruserscramcredentials", fx.Provide(func(users optional.Dep[security.ScramCredentials]) handler.Out {
+var Module = fx.Provide(func(users optional.Dep[security.ScramCredentials]) handler.Out {
 	return handler.Out{Handler: New(users.Value)}
-}))
+})

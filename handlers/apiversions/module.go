@@ -14,9 +14,9 @@ import (
 
 // Module serves ApiVersions. The parameter imports reports whether the gateway serves
 // ImportRecords, its private API for migrating topics.
-var Module = fx.Module("apiversions", fx.Provide(func(
+var Module = fx.Provide(func(
 	b backend.Backend, node *settings.Node, in feature.In, imports optional.Dep[mirror.Served],
 ) (handler.Out, error) {
 	features, err := feature.List(in.Features)
 	return handler.Out{Handler: NewHandler(Params{Cluster: cluster.New(b, node), Features: features, imports: imports.Value})}, err
-}))
+})

@@ -8,7 +8,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("consumergroupdescribe", fx.Provide(func(c coordinator.Coordinator) handler.Out {
+var Module = fx.Provide(func(c coordinator.Coordinator) handler.Out {
 	groups, _ := coordinator.As[coordinator.ConsumerGroups](c)
 	return handler.Out{Handler: New(groups)}
-}))
+})

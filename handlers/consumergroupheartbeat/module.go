@@ -10,7 +10,7 @@ import (
 )
 
 // Module adds the handler to the gateway, and declares the feature group.version.
-var Module = fx.Module("consumergroupheartbeat", fx.Provide(
+var Module = fx.Provide(
 	func(c coordinator.Coordinator, store backend.Backend) (handler.Out, feature.Out) {
 		var features feature.Out
 		groups, ok := coordinator.As[coordinator.ConsumerGroups](c)
@@ -18,4 +18,4 @@ var Module = fx.Module("consumergroupheartbeat", fx.Provide(
 			features.Features = []feature.Feature{{Name: "group.version", Max: 1, Level: 1}}
 		}
 		return handler.Out{Handler: New(groups, store)}, features
-	}))
+	})

@@ -9,7 +9,7 @@ import (
 )
 
 // Module serves CreatePartitions.
-var Module = fx.Module("createpartitions", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, node *settings.Node, cfg settings.Topics) handler.Out {
 		return handler.Out{Handler: New(b, node, cfg)}
-	}))
+	})

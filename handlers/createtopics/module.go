@@ -10,7 +10,7 @@ import (
 )
 
 // Module serves CreateTopics.
-var Module = fx.Module("createtopics", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Out {
 		return handler.Out{Handler: New(b, catalog, node, cfg)}
-	}))
+	})

@@ -11,7 +11,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("deletegroups", fx.Provide(
+var Module = fx.Provide(
 	func(groups coordinator.Coordinator, b backend.Backend, shares optional.Dep[coordinator.SharePartitions], txns optional.Dep[transaction.Coordinator]) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Groups: groups, Offsets: b, Shares: shares.Value, Transactions: txns.Value})}
-	}))
+	})

@@ -12,7 +12,7 @@ import (
 )
 
 // Module adds the handler to the gateway. ApiVersions omits the API if share groups are off.
-var Module = fx.Module("deletesharegroupoffsets", fx.Provide(
+var Module = fx.Provide(
 	func(service optional.Dep[*share.Service], b backend.Backend, c coordinator.Coordinator) handler.Out {
 		return handler.Out{Handler: newHandler(shareapi.NewOffsets(service.Value, c, b))}
-	}))
+	})

@@ -9,6 +9,6 @@ import (
 )
 
 // Module serves DeleteTopics.
-var Module = fx.Module("deletetopics", fx.Provide(func(b backend.Backend, cfg settings.Topics) handler.Out {
+var Module = fx.Provide(func(b backend.Backend, cfg settings.Topics) handler.Out {
 	return handler.Out{Handler: New(b, cfg)}
-}))
+})

@@ -9,6 +9,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("describeacls", fx.Provide(func(acls optional.Dep[security.ACLs]) handler.Out {
+var Module = fx.Provide(func(acls optional.Dep[security.ACLs]) handler.Out {
 	return handler.Out{Handler: New(acls.Value)}
-}))
+})

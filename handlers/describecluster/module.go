@@ -13,9 +13,9 @@ import (
 )
 
 // Module serves DescribeCluster.
-var Module = fx.Module("describecluster", fx.Provide(func(p params) handler.Out {
+var Module = fx.Provide(func(p params) handler.Out {
 	return handler.Out{Handler: describer{cluster.New(p.Backend, p.Node), p.Replica, problem.Of(p.Backend), p.Registry}.handler()}
-}))
+})
 
 type params struct {
 	fx.In

@@ -12,7 +12,7 @@ import (
 )
 
 // Module serves DescribeConfigs.
-var Module = fx.Module("describeconfigs", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, stored optional.Dep[topicadmin.StoredConfigs]) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Broker: broker, Stored: stored.Value})}
-	}))
+	})

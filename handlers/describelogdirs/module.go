@@ -8,6 +8,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("describelogdirs", fx.Provide(func(b backend.Backend) handler.Out {
+var Module = fx.Provide(func(b backend.Backend) handler.Out {
 	return handler.Out{Handler: New(b)}
-}))
+})

@@ -11,6 +11,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("describequorum", fx.Provide(func(node *settings.Node, b optional.Dep[backend.Backend]) handler.Out {
+var Module = fx.Provide(func(node *settings.Node, b optional.Dep[backend.Backend]) handler.Out {
 	return handler.Out{Handler: NewHandler(Params{Node: node, Gateways: topology.GatewaysOf(b.Value)})}
-}))
+})

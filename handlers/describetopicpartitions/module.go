@@ -9,7 +9,7 @@ import (
 )
 
 // Module serves DescribeTopicPartitions.
-var Module = fx.Module("describetopicpartitions", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, node *settings.Node, cfg settings.Describe) handler.Out {
 		return handler.Out{Handler: New(b, node, cfg)}
-	}))
+	})

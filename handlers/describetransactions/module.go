@@ -10,7 +10,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("describetransactions", fx.Provide(
+var Module = fx.Provide(
 	func(txns optional.Dep[transaction.Coordinator], b optional.Dep[backend.Backend]) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Transactions: txns.Value, Topics: b.Value})}
-	}))
+	})

@@ -17,7 +17,7 @@ type params struct {
 }
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("describeuserscramcredentials", fx.Provide(func(p params) handler.Out {
+var Module = fx.Provide(func(p params) handler.Out {
 	audit, _ := p.Audit.(exportAudit)
 	return handler.Out{Handler: describer{p.Users, exporter{p.Policy, audit, p.Visits}}.handler()}
-}))
+})

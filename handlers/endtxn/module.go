@@ -11,9 +11,9 @@ import (
 
 // Module adds the handler to the gateway, and declares Kafka's feature transaction.version if
 // there is a transaction coordinator.
-var Module = fx.Module("endtxn", fx.Provide(features, func(txns optional.Dep[transaction.Coordinator]) handler.Out {
+var Module = fx.Provide(features, func(txns optional.Dep[transaction.Coordinator]) handler.Out {
 	return handler.Out{Handler: New(txns.Value)}
-}))
+})
 
 func features(txns optional.Dep[transaction.Coordinator]) feature.Out {
 	if txns.Value == nil {

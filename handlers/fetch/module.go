@@ -18,7 +18,7 @@ import (
 // Module also provides share.BuiltinFetch, which share groups require. So share groups
 // are off if a plugin replaces this module. Otherwise, ShareFetch would let clients bypass the
 // rules that the plugin applies to Fetch.
-var Module = fx.Module("fetch", fx.Provide(provide))
+var Module = fx.Provide(provide)
 
 type params struct {
 	fx.In

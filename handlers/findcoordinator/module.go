@@ -12,7 +12,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("findcoordinator", fx.Provide(
+var Module = fx.Provide(
 	func(txns optional.Dep[transaction.Coordinator], b optional.Dep[backend.Backend], node *settings.Node) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Node: node, Transactions: txns.Value, Gateways: topology.GatewaysOf(b.Value)})}
-	}))
+	})

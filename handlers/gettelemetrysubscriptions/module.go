@@ -8,6 +8,6 @@ import (
 )
 
 // Module adds the handler to the gateway. It needs telemetry.Module.
-var Module = fx.Module("gettelemetrysubscriptions", fx.Provide(func(store *telemetry.Store) handler.Out {
+var Module = fx.Provide(func(store *telemetry.Store) handler.Out {
 	return handler.Out{Handler: New(store)}
-}))
+})

@@ -12,7 +12,7 @@ import (
 )
 
 // Module serves IncrementalAlterConfigs.
-var Module = fx.Module("incrementalalterconfigs", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, stored optional.Dep[topicadmin.StoredConfigs]) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Stored: stored.Value})}
-	}))
+	})

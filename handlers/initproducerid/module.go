@@ -10,6 +10,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("initproducerid", fx.Provide(func(txns optional.Dep[transaction.Coordinator], b backend.Backend) handler.Out {
+var Module = fx.Provide(func(txns optional.Dep[transaction.Coordinator], b backend.Backend) handler.Out {
 	return handler.Out{Handler: NewHandler(Params{Producers: b, Transactions: txns.Value})}
-}))
+})

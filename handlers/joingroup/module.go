@@ -8,6 +8,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("joingroup", fx.Provide(func(groups coordinator.Coordinator) handler.Out {
+var Module = fx.Provide(func(groups coordinator.Coordinator) handler.Out {
 	return handler.Out{Handler: New(groups)}
-}))
+})

@@ -11,7 +11,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("listconfigresources", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, node *settings.Node, stored optional.Dep[topicadmin.StoredConfigs]) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Topics: b, Node: node, Stored: stored.Value})}
-	}))
+	})

@@ -9,6 +9,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("listgroups", fx.Provide(func(groups coordinator.Coordinator, shares optional.Dep[coordinator.SharePartitions]) handler.Out {
+var Module = fx.Provide(func(groups coordinator.Coordinator, shares optional.Dep[coordinator.SharePartitions]) handler.Out {
 	return handler.Out{Handler: lister{groups, shares.Value}.handler()}
-}))
+})

@@ -7,6 +7,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("listpartitionreassignments", fx.Provide(func() handler.Out {
+var Module = fx.Provide(func() handler.Out {
 	return handler.Out{Handler: New()}
-}))
+})

@@ -9,6 +9,6 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("listtransactions", fx.Provide(func(txns optional.Dep[transaction.Coordinator]) handler.Out {
+var Module = fx.Provide(func(txns optional.Dep[transaction.Coordinator]) handler.Out {
 	return handler.Out{Handler: NewHandler(Params{Transactions: txns.Value})}
-}))
+})

@@ -15,12 +15,12 @@ import (
 )
 
 // Module serves Metadata.
-var Module = fx.Module("metadata", fx.Provide(func(p params) handler.Out {
+var Module = fx.Provide(func(p params) handler.Out {
 	background := tasks.New()
 	p.Lifecycle.Append(fx.StopHook(background.Stop))
 	creator := newCreator(p.Backend, background, cmp.Or(p.Log, zap.NewNop()))
 	return handler.Out{Handler: newHandler(p.Backend, cluster.New(p.Backend, p.Node), p.Settings, p.Pending, creator)}
-}))
+})
 
 type params struct {
 	fx.In

@@ -10,7 +10,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("offsetcommit", fx.Provide(
+var Module = fx.Provide(
 	func(groups coordinator.Coordinator, store backend.Backend, limits settings.Offsets) handler.Out {
 		return handler.Out{Handler: New(groups, store, limits)}
-	}))
+	})

@@ -11,7 +11,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("offsetdelete", fx.Provide(
+var Module = fx.Provide(
 	func(groups coordinator.Coordinator, b backend.Backend, txns optional.Dep[transaction.Coordinator]) handler.Out {
 		return handler.Out{Handler: NewHandler(Params{Groups: groups, Store: b, Transactions: txns.Value})}
-	}))
+	})

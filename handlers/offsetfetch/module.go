@@ -11,8 +11,8 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("offsetfetch", fx.Provide(
+var Module = fx.Provide(
 	func(b backend.Backend, c optional.Dep[coordinator.Coordinator], txns optional.Dep[transaction.Coordinator]) handler.Out {
 		groups, _ := coordinator.As[coordinator.ConsumerGroups](c.Value)
 		return handler.Out{Handler: NewHandler(Params{Store: b, Groups: groups, Transactions: txns.Value})}
-	}))
+	})

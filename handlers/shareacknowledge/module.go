@@ -10,6 +10,6 @@ import (
 )
 
 // Module adds the handler to the gateway. ApiVersions omits the API if share groups are off.
-var Module = fx.Module("shareacknowledge", fx.Provide(func(service optional.Dep[*share.Service], b backend.Backend) handler.Out {
+var Module = fx.Provide(func(service optional.Dep[*share.Service], b backend.Backend) handler.Out {
 	return handler.Out{Handler: newHandler(service.Value, b)}
-}))
+})

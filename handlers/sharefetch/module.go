@@ -10,9 +10,9 @@ import (
 )
 
 // Module adds the handler to the gateway. ApiVersions omits the API if share groups are off.
-var Module = fx.Module("sharefetch", fx.Provide(func(p params) handler.Out {
+var Module = fx.Provide(func(p params) handler.Out {
 	return handler.Out{Handler: newHandler(p.Service, p.Backend, p.Limits)}
-}))
+})
 
 type params struct {
 	fx.In

@@ -10,8 +10,8 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("sharegroupdescribe", fx.Provide(
+var Module = fx.Provide(
 	func(groups coordinator.Coordinator, partitions optional.Dep[coordinator.SharePartitions]) handler.Out {
 		// groupview.ShareGroupsOf returns nil if share groups are off.
 		return handler.Out{Handler: New(groupview.ShareGroupsOf(groups, partitions.Value), partitions.Value)}
-	}))
+	})

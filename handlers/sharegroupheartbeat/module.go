@@ -13,7 +13,7 @@ import (
 
 // Module adds the handler to the gateway. If share groups are enabled, it also declares the Kafka
 // feature share.version (KIP-584).
-var Module = fx.Module("sharegroupheartbeat", fx.Provide(
+var Module = fx.Provide(
 	func(c coordinator.Coordinator, b backend.Backend, partitions optional.Dep[coordinator.SharePartitions]) (handler.Out, feature.Out) {
 		var features feature.Out
 		groups := groupview.ShareGroupsOf(c, partitions.Value) // nil if share groups are off
@@ -21,4 +21,4 @@ var Module = fx.Module("sharegroupheartbeat", fx.Provide(
 			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // level 2 adds dead-letter topics
 		}
 		return handler.Out{Handler: New(groups, b)}, features
-	}))
+	})

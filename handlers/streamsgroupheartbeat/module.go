@@ -13,7 +13,7 @@ import (
 
 // Module adds the handler to the gateway. If the coordinator supports streams groups, it also
 // declares the Kafka feature streams.version (KIP-584).
-var Module = fx.Module("streamsgroupheartbeat", fx.Provide(
+var Module = fx.Provide(
 	func(c coordinator.Coordinator, store backend.Backend, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) (handler.Out, feature.Out) {
 		var features feature.Out
 		groups, ok := coordinator.As[coordinator.StreamsGroups](c)
@@ -21,4 +21,4 @@ var Module = fx.Module("streamsgroupheartbeat", fx.Provide(
 			features.Features = []feature.Feature{{Name: "streams.version", Max: 1, Level: 1}}
 		}
 		return handler.Out{Handler: New(groups, store, configs, node, cfg)}, features
-	}))
+	})

@@ -12,7 +12,7 @@ import (
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("txnoffsetcommit", fx.Provide(
+var Module = fx.Provide(
 	func(txns optional.Dep[transaction.Coordinator], groups coordinator.Coordinator, b backend.Backend, limits settings.Offsets) handler.Out {
 		return handler.Out{Handler: New(txns.Value, groups, b, limits)}
-	}))
+	})
