@@ -26,6 +26,18 @@
 // A backend may return batches exactly as their producers sent them, still compressed, or
 // it may encode the same records again. Callers must not rely on identical bytes.
 //
+// # Retention and compaction
+//
+// The backend itself deletes and compacts records, as each topic's [Topic.Config] says. Nothing
+// else in the gateway does, so a backend that ignores those configs keeps every record for ever.
+// If it cannot compact, it must refuse cleanup.policy=compact with a [ConfigError].
+//
+// # The schema registry
+//
+// The built-in registry stores schemas with a conditional append that only the built-in backends
+// have. On any other backend it is read-only, and warns of that at startup. On a built-in one, its
+// appends go straight to the store, and so bypass the Append of decorators.
+//
 // # Optional capabilities
 //
 // A backend may implement interfaces beyond [Backend], such as [Health], [LeaderEpochs] and

@@ -152,6 +152,10 @@ func attach(p params) error {
 	}
 	l := p.Listener
 	l.stranded = p.Stranded
+	if !topic.ReadOnly && !store.CanWriteTo(p.Backend) {
+		l.log.Warn("the schema registry is read-only, because it can write only to a built-in storage backend that gateway.Backend() provides; " +
+			"use such a backend, or set registry.read_only")
+	}
 	state := store.New(topic, topic, l.log)
 	api := rest.New(state, l.log)
 	access.outdated = state.Closed

@@ -62,13 +62,19 @@ func readOnly(reason string) error {
 	return catalog.Errorf(catalog.NotPermitted, "The registry is read-only, because %s.", reason)
 }
 
+// CanWriteTo reports whether a backend has what the registry needs for a change: the conditional
+// append of the built-in backends, and a [Guard]. A wrapper without Unwrap hides both.
+func CanWriteTo(b backend.Backend) bool {
+	_, guarded := backend.As[*guard](b)
+	return guarded && storage.ConditionalAppenderOf(b) != nil
+}
+
 // checkGateway is the part of Check that does not depend on the topic.
 func (t Topic) checkGateway() error {
-	_, guarded := backend.As[*guard](t.Backend)
 	switch {
 	case t.ReadOnly:
 		return readOnly("registry.read_only is set")
-	case storage.ConditionalAppenderOf(t.Backend) == nil || !guarded:
+	case !CanWriteTo(t.Backend):
 		return readOnly("this program's storage backend does not support it")
 	}
 	return nil
