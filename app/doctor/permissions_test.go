@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/test/dirtest"
 )
 
 func TestPermissions(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	require.NoError(t, os.Chmod(filepath.Dir(folder), 0o755))
-	require.NoError(t, os.Chmod(folder, 0o755))
+	folder := dirtest.Public(t)
 	file := func(name string, mode os.FileMode, secret bool) File {
 		path := filepath.Join(folder, name)
 		require.NoError(t, os.WriteFile(path, nil, 0o600))

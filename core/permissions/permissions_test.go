@@ -11,17 +11,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/permissions"
+	"github.com/iggykafka/gateway/internal/test/dirtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// shared returns a folder that others can get to.
-func shared(t *testing.T) string {
-	folder := t.TempDir()
-	require.NoError(t, os.Chmod(filepath.Dir(folder), 0o755))
-	require.NoError(t, os.Chmod(folder, 0o755))
-	return folder
-}
 
 func TestOthers(t *testing.T) {
 	t.Parallel()
@@ -41,7 +34,7 @@ func TestOthers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			outer := filepath.Join(shared(t), "outer")
+			outer := filepath.Join(dirtest.Public(t), "outer")
 			folder := filepath.Join(outer, "folder")
 			file := filepath.Join(folder, "file")
 			require.NoError(t, os.MkdirAll(folder, 0o700))
@@ -64,7 +57,7 @@ func TestOthers(t *testing.T) {
 // What is in a folder can be read by whoever may enter it, also without its list.
 func TestOthersOfFolders(t *testing.T) {
 	t.Parallel()
-	folder := shared(t)
+	folder := dirtest.Public(t)
 	for mode, want := range map[os.FileMode]bool{0o700: false, 0o750: false, 0o755: true, 0o711: true, 0o704: true} {
 		require.NoError(t, os.Chmod(folder, mode))
 		read, change := permissions.WorldAccess(folder)

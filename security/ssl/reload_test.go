@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/test/dirtest"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
@@ -237,7 +238,7 @@ func TestWarnings(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)
 	ca := ssltest.NewAuthority(t)
-	folder := shared(t)
+	folder := dirtest.Public(t)
 	f := ca.Issue(t, ssltest.Client("x"), ssltest.Until(time.Now().Add(time.Hour))).Write(t, folder)
 	require.NoError(t, os.Chmod(f.Key, 0o644))
 	cfg := DefaultConfig()
@@ -278,15 +279,6 @@ func TestExpiredAuthority(t *testing.T) {
 	require.Regexp(t, "^"+cfg.ClientCA+": 1 of 1 client CA certificates have expired \\(first: CN=old, at .*\\); client certificates that they issued are rejected$", lines.All()[0].Message)
 }
 
-// shared returns a directory that every local user can access.
-func shared(t *testing.T) string {
-	t.Helper()
-	folder := t.TempDir()
-	require.NoError(t, os.Chmod(filepath.Dir(folder), 0o755))
-	require.NoError(t, os.Chmod(folder, 0o755))
-	return folder
-}
-
 // World-accessible files cause a warning, if their directory is accessible too.
 func TestFilesOfOthers(t *testing.T) {
 	t.Parallel()
@@ -310,7 +302,7 @@ func TestFilesOfOthers(t *testing.T) {
 			t.Parallel()
 			log, lines := watched(t)
 			s := newSite(t, "requested")
-			folder := shared(t)
+			folder := dirtest.Public(t)
 			f := s.ca.Issue(t, ssltest.Server()).Write(t, folder)
 			s.cfg.Certificate, s.cfg.Key, s.cfg.ClientCA = f.Certificate, f.Key, s.ca.Write(t, folder)
 			require.NoError(t, os.Chmod(f.Key, test.key))

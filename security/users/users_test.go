@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/test/dirtest"
 	"github.com/iggykafka/gateway/security/securitytest"
 	"github.com/iggykafka/gateway/security/users"
 )
@@ -458,9 +459,7 @@ func TestTypicalShapeOfTheFile(t *testing.T) {
 func TestFileOfOthers(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o644: "world-readable", 0o666: "world-writable"} {
-		folder := t.TempDir()
-		require.NoError(t, os.Chmod(filepath.Dir(folder), 0o755))
-		require.NoError(t, os.Chmod(folder, 0o755))
+		folder := dirtest.Public(t)
 		path := filepath.Join(folder, "users")
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
 		require.NoError(t, os.Chmod(path, mode))

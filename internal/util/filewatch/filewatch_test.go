@@ -14,6 +14,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/internal/test/dirtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -65,7 +67,7 @@ func swap(t *testing.T, target, link string) {
 
 func TestChanges(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "file")
+	path := filepath.Join(dirtest.Resolved(t), "file")
 	write(t, path, "one")
 	r := watch(t, path)
 	write(t, path, "two")
@@ -81,7 +83,7 @@ func TestChanges(t *testing.T) {
 // that was behind it.
 func TestSecretOfKubernetes(t *testing.T) {
 	t.Parallel()
-	root := t.TempDir()
+	root := dirtest.Resolved(t)
 	mount, path := filepath.Join(root, "mount"), filepath.Join(root, "configured")
 	write(t, filepath.Join(mount, "..1", "file"), "..1")
 	swap(t, "..1", filepath.Join(mount, "..data"))
@@ -101,7 +103,7 @@ func TestSecretOfKubernetes(t *testing.T) {
 // The folder that a link leads to is watched from when the link leads there.
 func TestBehindANewLink(t *testing.T) {
 	t.Parallel()
-	root := t.TempDir()
+	root := dirtest.Resolved(t)
 	one, two, path := filepath.Join(root, "one", "file"), filepath.Join(root, "two", "file"), filepath.Join(root, "etc", "file")
 	write(t, one, "one")
 	write(t, two, "two")
@@ -117,7 +119,7 @@ func TestBehindANewLink(t *testing.T) {
 // A folder may be put in the place of the one that was watched.
 func TestAnotherFolder(t *testing.T) {
 	t.Parallel()
-	folder := filepath.Join(t.TempDir(), "etc")
+	folder := filepath.Join(dirtest.Resolved(t), "etc")
 	path := filepath.Join(folder, "file")
 	write(t, path, "one")
 	r := watch(t, path)
@@ -132,7 +134,7 @@ func TestAnotherFolder(t *testing.T) {
 // Folders that the files have left are not watched any more.
 func TestFoldersThatWereLeft(t *testing.T) {
 	t.Parallel()
-	root := t.TempDir()
+	root := dirtest.Resolved(t)
 	path := filepath.Join(root, "file")
 	for _, name := range []string{"one", "two"} {
 		write(t, filepath.Join(root, name, "file"), name)
@@ -149,7 +151,7 @@ func TestFoldersThatWereLeft(t *testing.T) {
 // What happens before the start of the looks is looked at after it.
 func TestChangeBeforeTheStart(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "file")
+	path := filepath.Join(dirtest.Resolved(t), "file")
 	write(t, path, "one")
 	w := New(path)
 	defer w.Stop()
@@ -171,7 +173,7 @@ func TestChangeBeforeTheStart(t *testing.T) {
 // Links in a circle end.
 func TestLinksInACircle(t *testing.T) {
 	t.Parallel()
-	root := t.TempDir()
+	root := dirtest.Resolved(t)
 	swap(t, "b", filepath.Join(root, "a"))
 	swap(t, "a", filepath.Join(root, "b"))
 	require.Equal(t, []string{root}, folders([]string{filepath.Join(root, "a")}))
@@ -180,7 +182,7 @@ func TestLinksInACircle(t *testing.T) {
 // What cannot be watched is told of and polled.
 func TestNoFolder(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "none", "file")
+	path := filepath.Join(dirtest.Resolved(t), "none", "file")
 	w := New(path)
 	defer w.Stop()
 	core, lines := observer.New(zapcore.InfoLevel)
