@@ -1,6 +1,8 @@
 package app
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -89,4 +91,26 @@ func TestCredentialsRejectBadArguments(t *testing.T) {
 		require.Error(t, err, arguments)
 		require.Contains(t, output, want, arguments)
 	}
+}
+
+// libreSSL gives OpenSSL the defaults of macOS's openssl.
+const libreSSL = `openssl() {
+	case "$*" in
+	*ec_param_enc* | *-sha256*) command openssl "$@" ;;
+	genpkey*) command openssl "$@" -pkeyopt ec_param_enc:explicit ;;
+	"x509 -req"*) command openssl "$@" -sha1 ;;
+	*) command openssl "$@" ;;
+	esac
+}
+`
+
+func TestCredentialsFromMacOSAreUsable(t *testing.T) {
+	t.Parallel()
+	output, err := shell(t)(libreSSL + "set -- kafka.test; . ./credentials.sh; cat kafka.test/tls.crt kafka.test/tls.key")
+	require.NoError(t, err, output)
+	pair, err := tls.X509KeyPair([]byte(output), []byte(output))
+	require.NoError(t, err)
+	ca, err := x509.ParseCertificate(pair.Certificate[1])
+	require.NoError(t, err)
+	require.NoError(t, pair.Leaf.CheckSignatureFrom(ca))
 }

@@ -26,13 +26,14 @@ done
 umask 077
 
 # sign KEY NAME EXTENSIONS OPTION... prints a certificate for a key, which it creates if it is missing.
-# EXTENSIONS are separated by spaces.
+# EXTENSIONS are separated by spaces. LibreSSL, the openssl of macOS, needs the curve's encoding and the
+# digest spelled out, because Go rejects its defaults.
 sign() {
-	[ -s "$1" ] || openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1"
-	openssl req -new -key "$1" -subj "/CN=$2" -out tls.csr
+	[ -s "$1" ] || openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve -out "$1"
+	openssl req -new -sha256 -key "$1" -subj "/CN=$2" -out tls.csr
 	printf '%s\n' subjectKeyIdentifier=hash $3 >tls.ext
 	shift 3
-	openssl x509 -req -in tls.csr -extfile tls.ext "$@"
+	openssl x509 -req -sha256 -in tls.csr -extfile tls.ext "$@"
 	rm tls.ext tls.csr
 }
 
