@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -153,6 +154,30 @@ func TestVerifyCreatesNothing(t *testing.T) {
 	b.open()
 	_, err = embedded.Verify(t.Context(), b.cfg, b.opts)
 	require.ErrorContains(t, err, "in use by another gateway")
+}
+
+func TestDesktopFilesAreNoDamage(t *testing.T) {
+	t.Parallel()
+	b := boxIn(t, t.TempDir())
+	fill(b)
+	b.close()
+	require.NoError(t, filepath.WalkDir(b.cfg.Dir, func(path string, entry os.DirEntry, err error) error {
+		if err != nil || strings.HasPrefix(entry.Name(), "._") {
+			return err
+		}
+		names := []string{filepath.Join(filepath.Dir(path), "._"+entry.Name())}
+		if entry.IsDir() {
+			names = append(names, path+"/.DS_Store", path+"/Thumbs.db", path+"/desktop.ini", path+"/.directory")
+		}
+		for _, name := range names {
+			require.NoError(t, os.WriteFile(name, []byte("left by a desktop"), 0o600))
+		}
+		return nil
+	}))
+	report, err := embedded.Verify(t.Context(), b.cfg, b.opts)
+	require.NoError(t, err)
+	require.Empty(t, report.Problems)
+	b.open()
 }
 
 const serviceUser = 65534
