@@ -3,11 +3,12 @@
 # each Linux platform, and their checksums.
 #
 #   VERSION    the version to build; default: what `git describe` prints, or the latest release and the commit
-#   PLATFORMS  default: linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+#   PLATFORMS  default: linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 #   DIST       the directory for the files; default: dist
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
+export COPYFILE_DISABLE=1 # or the tar of macOS adds a file of attributes for each file
 
 latest=$(sed -n 's/^const Latest = "\(.*\)"$/\1/p' internal/program/release/release.go)
 version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo "$latest+g$(git describe --always --dirty --exclude '*')")}
@@ -35,14 +36,21 @@ chmod -R u+w,go=u-w "$manual"
 find "$manual" -name '*.md' -exec perl -MFile::Basename -0777 -pi -e '
 	s{```.*?```|`[^`]*`|\[((?:`[^`]*`|[^][`])*)\]\(([^)#:]+)(?:#[^)]*)?\)}{defined $2 && !-e dirname($ARGV) . "/$2" ? $1 : $&}gse' {} +
 
+# put MODE DIRECTORY FILE... is install -D -t, which only GNU has.
+put() {
+	mkdir -p "$2"
+	install -m "$1" "${@:3}" "$2"
+}
+
 # debian DIRECTORY ARCH builds a Debian package from an archive's directory.
 debian() {
 	local root=$work/deb-$2
-	install -D -m 755 "$1/kafka-gateway" "$root/usr/bin/kafka-gateway"
-	install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/debian/*.service
-	install -D -m 755 -t "$root/usr/lib/kafka-gateway" deploy/debian/service
-	install -D -m 755 deploy/debian/generator "$root/usr/lib/systemd/system-generators/kafka-gateway-generator"
-	install -D -m 640 deploy/debian/config.yaml "$root/etc/kafka-gateway/config.yaml"
+	put 755 "$root/usr/bin" "$1/kafka-gateway"
+	put 644 "$root/usr/lib/systemd/system" deploy/debian/*.service
+	put 755 "$root/usr/lib/kafka-gateway" deploy/debian/service
+	put 755 "$root/usr/lib/systemd/system-generators" deploy/debian/generator
+	mv "$root"/usr/lib/systemd/system-generators/{,kafka-gateway-}generator
+	put 640 "$root/etc/kafka-gateway" deploy/debian/config.yaml
 	# Minimal systems do not unpack /usr/share/doc, so the files that are run or copied are elsewhere.
 	mkdir -p "$root/usr/share/doc" "$root/usr/share/kafka-gateway"
 	cp -R "$manual" "$root/usr/share/doc/kafka-gateway"
@@ -50,7 +58,7 @@ debian() {
 	ln -s ../../kafka-gateway/{deploy,scripts} "$root/usr/share/doc/kafka-gateway"
 	# Minimal systems do keep a file with this name.
 	cat LICENSE "$1/THIRD-PARTY-LICENSES" >"$root/usr/share/doc/kafka-gateway/copyright"
-	install -D -m 755 -t "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}
+	put 755 "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}
 	echo /etc/kafka-gateway/config.yaml >"$root/DEBIAN/conffiles"
 	# Debian sorts 1.2.3~rc.1 before 1.2.3, and 1.2.3+4.gabcdef (four commits later) after it.
 	local debian_version
@@ -59,15 +67,28 @@ debian() {
 	dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/kafka-gateway_${version}_$2.deb" >/dev/null
 }
 
-for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
+# zip_directory NAME prints a ZIP archive of a directory in $work. It uses Perl, because many systems lack zip.
+zip_directory() (
+	cd "$work"
+	find "$1" -type f | sort | perl -MIO::Compress::Zip=zip,\$ZipError -e 'chomp(@files = <STDIN>); zip(\@files => "archive.zip") or die $ZipError'
+	cat archive.zip
+)
+
+for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}; do
 	os=${platform%/*} arch=${platform#*/}
 	name=kafka-gateway_${version}_${os}_$arch
+	program=kafka-gateway
+	[ "$os" != windows ] || program+=.exe
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath -tags grpcnotrace \
 		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$version" \
-		-o "$work/$name/kafka-gateway" ./app/kafka-gateway
+		-o "$work/$name/$program" ./app/kafka-gateway
 	cp -R "$manual/." "$work/$name"
 	GOOS=$os GOARCH=$arch scripts/third-party-licenses.sh >"$work/$name/THIRD-PARTY-LICENSES"
-	tar -C "$work" -czf "$dist/$name.tar.gz" "$name"
+	if [ "$os" = windows ]; then
+		zip_directory "$name" >"$dist/$name.zip"
+	else
+		tar -C "$work" -czf "$dist/$name.tar.gz" "$name"
+	fi
 	if [ "$os" != linux ]; then
 		continue
 	elif command -v dpkg-deb >/dev/null; then

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/util/oserr"
 )
 
 // Unreachable is the error for a failed connection to a cluster, with advice on how to fix it.
@@ -83,7 +85,7 @@ func advice(err error, tlsAlert bool, attempt *connectionAttempt) string {
 		return mechanismAdvice(nil)
 	case errors.Is(err, kerr.IllegalSaslState):
 		return "the listener does not use SASL: omit the credentials, or name another listener in --bootstrap"
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case oserr.Is(err, syscall.ECONNRESET), oserr.Is(err, syscall.EPIPE):
 		return adviceLimits
 	case errors.Is(err, errClosed):
 		return attempt.closedAdvice()

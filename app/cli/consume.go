@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
+	"github.com/iggykafka/gateway/internal/util/oserr"
 )
 
 // consumer holds the flags and state of one run of the "consume" command.
@@ -108,7 +109,7 @@ func (cons *consumer) run(c *cobra.Command, topics []string) error {
 		progress.Records.Add(int64(len(records)))
 		return out.Flush()
 	})
-	if c.Context().Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and "| head" are normal ways to stop
+	if c.Context().Err() != nil || oserr.Is(err, syscall.EPIPE) { // Ctrl-C and "| head" are normal ways to stop
 		err = nil
 	}
 	if err = errors.Join(err, decoder.err()); cons.group == "" {

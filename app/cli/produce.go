@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -90,7 +91,7 @@ func (p *producer) run(c *cobra.Command) error {
 	}
 	status := c.ErrOrStderr()
 	if terminal.Is(c.InOrStdin()) {
-		fmt.Fprintln(status, "Type one record on each line. Ctrl-D ends the input.")
+		fmt.Fprintln(status, "Type one record on each line.", terminal.EndOfInput(runtime.GOOS), "ends the input.")
 		status = io.Discard
 	}
 	progress := terminal.StartProgress(status, "producing")

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/util/oserr"
 )
 
 // Reasons for the server to close a connection.
@@ -67,7 +68,7 @@ func (c *conn) gone(err error) bool {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		errors.Is(err, net.ErrClosed), errors.Is(err, errShutdown), errors.Is(err, errHTTPAnswered),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		oserr.Is(err, syscall.ECONNRESET), oserr.Is(err, syscall.EPIPE):
 		return true
 	case errors.Is(err, context.Canceled):
 		return c.ctx.Err() != nil

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"archive/zip"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -23,7 +24,7 @@ func TestPackagesHaveTheManualAndTheLicenses(t *testing.T) {
 	dir := t.TempDir()
 	run := func(t *testing.T, args ...string) {
 		command := exec.CommandContext(t.Context(), args[0], args[1:]...) // #nosec G204 -- the test's own commands
-		command.Env = append(os.Environ(), "GO="+dir+"/go", "DIST="+dir, "VERSION=1.2.3", "PLATFORMS=linux/amd64")
+		command.Env = append(os.Environ(), "GO="+dir+"/go", "DIST="+dir, "VERSION=1.2.3", "PLATFORMS=linux/amd64 windows/amd64")
 		output, err := command.CombinedOutput()
 		require.NoError(t, err, "%s", output)
 	}
@@ -34,6 +35,17 @@ func TestPackagesHaveTheManualAndTheLicenses(t *testing.T) {
 		run(t, "tar", "-C", dir, "-xzf", dir+"/kafka-gateway_1.2.3_linux_amd64.tar.gz")
 		checkManual(t, dir+"/kafka-gateway_1.2.3_linux_amd64")
 		checkLicenses(t, dir+"/kafka-gateway_1.2.3_linux_amd64/THIRD-PARTY-LICENSES")
+	})
+	t.Run("Windows", func(t *testing.T) {
+		const name = "kafka-gateway_1.2.3_windows_amd64"
+		archive, err := zip.OpenReader(dir + "/" + name + ".zip")
+		require.NoError(t, err)
+		defer archive.Close()
+		require.NoError(t, os.CopyFS(dir, archive))
+		require.FileExists(t, dir+"/"+name+"/kafka-gateway.exe")
+		require.FileExists(t, dir+"/"+name+"/docs/tasks/install.md")
+		checkLicenses(t, dir+"/"+name+"/THIRD-PARTY-LICENSES")
+		require.Contains(t, Read(t, dir+"/SHA256SUMS"), name+".zip")
 	})
 	t.Run("Debian", func(t *testing.T) {
 		if _, err := exec.LookPath("dpkg-deb"); err != nil {

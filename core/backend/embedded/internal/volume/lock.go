@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
+	"github.com/iggykafka/gateway/internal/util/oserr"
 )
 
 // This file takes possession of the data directory, and notices its loss.
@@ -98,7 +99,7 @@ func (d *Dir) takeLock() error {
 	var errno syscall.Errno
 	// EAGAIN and EACCES mean that another process has the lock. An error without an errno means
 	// that this process has it.
-	alreadyLocked := !errors.As(err, &errno) || errno == syscall.EAGAIN || errno == syscall.EACCES
+	alreadyLocked := !errors.As(err, &errno) || oserr.Is(errno, syscall.EAGAIN) || errno == syscall.EACCES
 	if errors.As(err, new(*fs.PathError)) || !alreadyLocked {
 		return d.Unusable(err)
 	}
