@@ -75,6 +75,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			fx.Annotate(l.embeddedOptions, fx.ParamTags("", `optional:"true"`)),
 			l.iggyOptions,
 			strandedStore,
+			fx.Annotate(func() bool { return c.Iggy.Standby }, fx.ResultTags(`name:"gateway.standby"`)),
 		),
 		l.watchExpiries(),
 		replica.Options(c.Replica.settings(), c.ScaleOut.Enabled),

@@ -19,7 +19,8 @@ type Config struct {
 	// Listen is the address to listen on, as host:port (default 127.0.0.1:9092). Port
 	// 0 picks a free port. The keys listen, advertise, protocol and mechanisms define
 	// the listener named "default". Set listen to "" to use only the listeners in the
-	// listeners section.
+	// listeners section. The default address and localhost also accept on [::1],
+	// except with an authorizer, a trusted proxy or iggy.standby.
 	Listen string `koanf:"listen"`
 	// Advertise is the address that clients are told to connect to, as host or
 	// host:port (default "": the address that the listener is bound to). It is

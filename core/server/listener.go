@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,6 +35,7 @@ type listener struct {
 	protocol  Protocol
 	transport Transport // nil: plaintext
 	ln        net.Listener
+	ipv6      net.Listener         // usually nil; see localhost.go
 	at        handler.Listener     // as configured; see address
 	learned   *learnedAddress      // nil unless the listener learns its address
 	rate      *rate.Limiter        // nil: unlimited
@@ -157,11 +159,21 @@ func (l *listener) shown() settings.Listener {
 	return shown
 }
 
-// close closes what open opened.
-func (l *listener) close() {
-	if l.ln != nil {
-		l.ln.Close()
+// sockets returns the listener's open sockets.
+func (l *listener) sockets() []net.Listener {
+	return slices.DeleteFunc([]net.Listener{l.ln, l.ipv6}, func(socket net.Listener) bool { return socket == nil })
+}
+
+// stopAccepting closes the listener's sockets.
+func (l *listener) stopAccepting() {
+	for _, socket := range l.sockets() {
+		socket.Close()
 	}
+}
+
+// close closes the sockets and the transport.
+func (l *listener) close() {
+	l.stopAccepting()
 	if l.transport == nil {
 		return
 	}
@@ -177,15 +189,15 @@ const (
 	burstInterval = time.Millisecond
 )
 
-// accept accepts connections until the listener is closed.
-func (l *listener) accept() {
+// accept accepts connections until the socket is closed.
+func (l *listener) accept(socket net.Listener) {
 	defer l.s.running.Done()
 	retries := backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
 	var failures int
 	var taken int // since began
 	var began time.Time
 	for {
-		nc, err := l.ln.Accept()
+		nc, err := socket.Accept()
 		switch {
 		case err == nil:
 			failures = 0

@@ -43,6 +43,8 @@ type in struct {
 	Relay      *relay.Relay               `optional:"true"`
 	Observer   problem.ConnectionObserver `optional:"true"`
 	Stranded   problem.Stranded           `optional:"true"`
+	Authorizer security.Authorizer        `optional:"true"`
+	Standby    bool                       `name:"gateway.standby" optional:"true"`
 	Limiter    *security.CPULimiter
 	// Before only orders the start hooks: those of its providers run before the server listens.
 	Before []struct{} `group:"gateway.before_listening"`
@@ -61,10 +63,13 @@ var Module = fx.Module("server",
 			return dispatch.Limits{MaxFrame: c.MaxFrameSize, RequestMemory: c.RequestMemory}
 		},
 		func(i in) (*Server, error) {
+			// A client on ::1 would pass an ACL that denies 127.0.0.1, and a standby relays only the configured addresses.
+			ipv6Loopback := i.Authorizer == nil && !i.Standby
 			s, err := New(i.Config, i.Dispatcher, i.Budget, i.Node, i.Log, i.Metrics,
 				WithProtocols(i.Listed.Protocols...), WithLogins(i.Logins), WithAudit(i.Audit), WithQuotas(i.Quotas), WithCPULimiter(i.Limiter),
 				func(w *collaborators) { w.network = i.Network }, func(w *collaborators) { w.observer = i.Observer },
-				func(w *collaborators) { w.stranded = i.Stranded }, func(w *collaborators) { w.relay = i.Relay })
+				func(w *collaborators) { w.stranded = i.Stranded }, func(w *collaborators) { w.relay = i.Relay },
+				func(w *collaborators) { w.ipv6Loopback = ipv6Loopback })
 			if err != nil {
 				return nil, err
 			}

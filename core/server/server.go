@@ -82,6 +82,8 @@ type collaborators struct {
 	relay     *relay.Relay
 	observer  problem.ConnectionObserver
 	stranded  problem.Stranded
+	// ipv6Loopback lets a listener on localhost accept on ::1 too.
+	ipv6Loopback bool
 }
 
 // Option sets an optional dependency of a server.
@@ -164,6 +166,7 @@ func (s *Server) Start(ctx context.Context) error {
 	}
 	for _, l := range s.listeners {
 		s.node.Bind(l.at.Name, l.ln.Addr().String())
+		l.openIPv6Loopback(ctx)
 	}
 	s.publishListeners()
 	if s.with.stranded != nil {
@@ -185,13 +188,15 @@ func (s *Server) publishListeners() {
 	s.node.Listen(open)
 }
 
-// serve starts a listener's accept loop.
+// serve starts a listener's accept loops.
 func (s *Server) serve(l *listener) {
 	if certificates, ok := l.transport.(problem.Certificates); ok {
 		s.with.observer.WatchCertificates(l.cfg.Name, certificates)
 	}
-	s.running.Add(1)
-	go l.accept()
+	for _, socket := range l.sockets() {
+		s.running.Add(1)
+		go l.accept(socket)
+	}
 }
 
 // Addr returns the first listener's bound address, or nil before Start.
@@ -238,7 +243,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	defer s.closeListeners()
 	s.each((*conn).closeIdle)
 	for _, l := range s.listeners {
-		l.ln.Close()
+		l.stopAccepting()
 	}
 	s.beginDrain()
 

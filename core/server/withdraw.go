@@ -22,11 +22,18 @@ const withdrawInterval = time.Second
 func (s *Server) watchForStranding() {
 	var sockets []*pausableListener
 	for _, l := range s.listeners {
-		socket := newPausableListener(l.ln, func(address string) (net.Listener, error) {
+		listenAgain := func(address string) (net.Listener, error) {
 			return listen(s.drain, s.with.network, l.cfg.Section+"listen", address)
-		})
+		}
+		socket := newPausableListener(l.ln, listenAgain)
 		l.ln = socket
 		sockets = append(sockets, socket)
+		if l.ipv6 != nil {
+			second := newPausableListener(l.ipv6, listenAgain)
+			second.optional = true
+			l.ipv6 = second
+			sockets = append(sockets, second)
+		}
 	}
 	s.running.Go(func() { s.withdrawWhileStranded(sockets) })
 }
@@ -58,7 +65,7 @@ func (s *Server) withdraw(sockets []*pausableListener, cause error) {
 
 func (s *Server) resume(sockets []*pausableListener) {
 	for _, socket := range sockets {
-		if err := socket.resume(); err != nil {
+		if err := socket.resume(); err != nil && !socket.optional {
 			s.toldNoResume.Do(func() { s.log.Error("cannot listen again; will retry", zap.Error(err)) })
 			return
 		}
@@ -71,6 +78,8 @@ func (s *Server) resume(sockets []*pausableListener) {
 type pausableListener struct {
 	addr   net.Addr
 	listen func(address string) (net.Listener, error)
+	// optional is set if the server can do without the socket.
+	optional bool
 
 	mu      sync.Mutex
 	changed sync.Cond
