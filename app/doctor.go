@@ -138,7 +138,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 		// Warn about settings that have no effect: keys of a backend that is not selected or of a
 		// missing module, and environment variables meant for Apache Iggy's own gateway or for Kafka.
 		// Then check the secret files, and the external servers that plugins and the web console use.
-		report = slices.Concat(l.otherBackendSettings(), l.settingsWithoutModules(p.modules), l.environmentWarnings(p.environ))
+		report = slices.Concat(l.onlyDefaults(), l.otherBackendSettings(), l.settingsWithoutModules(p.modules), l.environmentWarnings(p.environ))
 		report = slices.Concat(report, trailingBlanks(setup.Files), l.diagnoseDependencies(ctx), l.diagnoseExpiries(ctx))
 		// tableOf builds the gateway without starting it, which finds the errors that would prevent
 		// a start. Its result, the table of APIs, is not needed.
@@ -156,6 +156,18 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 	}
 	progress.Stop()
 	return p.printReport(report, json)
+}
+
+// onlyDefaults notes that doctor has no configuration. A running gateway does not tell doctor its own.
+func (l loaded) onlyDefaults() []doctor.Finding {
+	if len(l.origin) > 0 {
+		return nil
+	}
+	return []doctor.Finding{{
+		Check: "configuration", Status: doctor.Note,
+		Text:   "doctor was given no settings, so its advice is about the defaults, and not about those of the running gateway",
+		Remedy: "give doctor the same flags or --config file as the gateway",
+	}}
 }
 
 // trailingBlanks checks the files that hold one secret, such as a password or token. It warns if

@@ -40,3 +40,17 @@ func TestDoctorUsesTheBootstrapVariable(t *testing.T) {
 	require.NotContains(t, configured.out, named)
 	require.Contains(t, configured.err, "checking the configured gateway")
 }
+
+func TestDoctorSaysWhenItJudgesTheDefaults(t *testing.T) {
+	t.Parallel()
+	const note = "its advice is about the defaults"
+	environ, address := []string{"HOME=" + t.TempDir()}, porttest.Address(t)
+	var out strings.Builder
+	defaults := loaded{Config: DefaultConfig()}
+	defaults.Server.Listen, defaults.Admin.Listen = address, "" // the default ports may be another program's
+	err := program{out: &out, err: &out}.examine(t.Context(), defaults, defaults.setup(nil), false, false)
+	require.ErrorIs(t, err, errReported, "no gateway runs")
+	require.Contains(t, out.String(), note)
+	require.NotContains(t, executeWith(environ, "doctor", "--admin.listen=", "--listen", address).out, note)
+	require.NotContains(t, executeWith(environ, "doctor", "-b", address).out, note)
+}
