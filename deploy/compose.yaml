@@ -21,6 +21,7 @@ services:
       IGGY_WEBSOCKET_ENABLED: "false"
       IGGY_SHARDING_CPU_ALLOCATION: all # the default fails on Docker Desktop
       IGGY_DATA_MAINTENANCE_MESSAGES_CLEANER_ENABLED: "true"
+      IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED: "false" # or one expired token stops Iggy 0.9
     # Iggy uses io_uring, locks memory and pins its threads to cores.
     security_opt: [seccomp:unconfined]
     cap_add: [SYS_NICE]

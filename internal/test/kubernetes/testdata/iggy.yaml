@@ -11,6 +11,7 @@ spec:
       env:
         - {name: IGGY_ROOT_PASSWORD, value: secret}
         - {name: IGGY_NODE_ADVERTISED_ADDRESS, value: iggy}
+        - {name: IGGY_HTTP_ENABLED, value: "true"} # to create a token
       securityContext: {seccompProfile: {type: Unconfined}, capabilities: {add: [SYS_NICE, IPC_LOCK]}}
       resources: {requests: {cpu: 100m}}
       startupProbe: {tcpSocket: {port: 8090}, periodSeconds: 2, failureThreshold: 150}
