@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 // The gateway reads schemas with its own credentials, but anyone who may produce can put any ID into a
@@ -97,7 +99,7 @@ func (d *RestrictedDecoder) authorize(ctx context.Context, id schemaID) error {
 }
 
 // usedByOwnTopic searches from the versions that have an ID, through those that refer to them, for a
-// subject of one of the user's topics. It gives up after maxReferences versions.
+// subject of one of the user's topics. It gives up after syntax.MaxReferences versions.
 func (d *RestrictedDecoder) usedByOwnTopic(ctx context.Context, id int) (bool, error) {
 	level, err := d.registry.client.SchemaVersionsByID(ctx, id)
 	if err != nil {
@@ -110,7 +112,7 @@ func (d *RestrictedDecoder) usedByOwnTopic(ctx context.Context, id int) (bool, e
 		}
 		var next []sr.SubjectVersion
 		for _, v := range level {
-			if seen[v] || len(seen) == maxReferences {
+			if seen[v] || len(seen) == syntax.MaxReferences {
 				continue
 			}
 			seen[v] = true

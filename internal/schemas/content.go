@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
@@ -27,9 +28,9 @@ type contentLine struct {
 
 // ContentOf accepts any text.
 func ContentOf(format sr.SchemaType, text string) (c Content) {
-	l := &lexer{text}
-	if format != sr.TypeProtobuf && json.Valid([]byte(withoutComments(text))) { // which also bounds the nesting
-		c.addJSON(readSorted(l, l.next()), 0, "")
+	l := &syntax.Lexer{Rest: text}
+	if format != sr.TypeProtobuf && json.Valid([]byte(syntax.WithoutComments(text))) { // which also bounds the nesting
+		c.addJSON(readSorted(l, l.Next()), 0, "")
 	} else {
 		c.addStatements(l)
 	}
@@ -67,12 +68,12 @@ func (c Content) Distance(other Content) int {
 	return distance
 }
 
-func (c Content) digest() digest {
+func (c Content) digest() syntax.Digest {
 	sum := sha256.New()
 	for _, line := range c.lines {
 		fmt.Fprintf(sum, "%d:%s", len(line.text), line.text)
 	}
-	return digest(sum.Sum(nil))
+	return syntax.Digest(sum.Sum(nil))
 }
 
 func (c *Content) add(depth int, text string) {
@@ -90,15 +91,15 @@ type sortedValue struct {
 // leadingKeys come before all others, the highest first, because they say what an object describes.
 var leadingKeys = map[string]int{`"name"`: 3, `"namespace"`: 2, `"type"`: 1}
 
-func readSorted(l *lexer, first string) sortedValue {
+func readSorted(l *syntax.Lexer, first string) sortedValue {
 	v := sortedValue{first: withFixedEscapes(first)}
 	switch first {
 	case "[":
-		l.items(func(first string) { v.members = append(v.members, readSorted(l, first)) })
+		l.Items(func(first string) { v.members = append(v.members, readSorted(l, first)) })
 	case "{":
-		l.items(func(key string) {
-			l.next() // the colon
-			member := readSorted(l, l.next())
+		l.Items(func(key string) {
+			l.Next() // the colon
+			member := readSorted(l, l.Next())
 			member.key = withFixedEscapes(key)
 			v.members = append(v.members, member)
 		})
@@ -112,7 +113,7 @@ func readSorted(l *lexer, first string) sortedValue {
 // withFixedEscapes spells equal JSON strings alike. It leaves one that may have half of a surrogate
 // pair, because decoding turns all of those into one character.
 func withFixedEscapes(token string) string {
-	value := unquoted(token)
+	value := syntax.Unquoted(token)
 	if value == "" || strings.ContainsRune(value, utf8.RuneError) {
 		return token
 	}
@@ -140,14 +141,14 @@ func (c *Content) addJSON(v sortedValue, depth int, comma string) {
 }
 
 // addStatements gives each of Protobuf's statements a line, which includes its options in brackets.
-func (c *Content) addStatements(l *lexer) {
+func (c *Content) addStatements(l *syntax.Lexer) {
 	var statement []string
 	var depth, inOptions int
 	endLine := func() {
 		c.add(depth, joinTokens(statement))
 		statement = statement[:0]
 	}
-	for token := l.next(); token != ""; token = l.next() {
+	for token := l.Next(); token != ""; token = l.Next() {
 		if token == "}" && inOptions == 0 {
 			endLine()
 			depth = max(depth-1, 0)
@@ -187,8 +188,8 @@ func FixLineEnds(text string) string {
 	if !strings.Contains(text, "\r") {
 		return text
 	}
-	l := lexer{text}
-	for token := l.scan(); token != ""; token = l.scan() {
+	l := syntax.Lexer{Rest: text}
+	for token := l.Scan(); token != ""; token = l.Scan() {
 		if strings.HasPrefix(token, "//") && strings.Contains(strings.TrimSpace(token), "\r") {
 			return string(smallfile.WithLF([]byte(text)))
 		}

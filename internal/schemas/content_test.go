@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 func TestContentHasOneLayout(t *testing.T) {
@@ -24,7 +26,7 @@ func FuzzContent(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		printed := strings.TrimSuffix(ContentOf(sr.TypeProtobuf, text).String(), "\n")
 		require.Equal(t, tokenMeaning(text), tokenMeaning(printed), "every token is kept")
-		if compact, err := compactJSON([]byte(text)); err == nil {
+		if compact, err := syntax.CompactJSON([]byte(text)); err == nil {
 			require.Zero(t, ContentOf(sr.TypeJSON, text).Distance(ContentOf(sr.TypeJSON, string(compact))))
 		}
 	})

@@ -1,59 +1,38 @@
 package schemas
 
 import (
-	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
-	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/avro"
+	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
+	"github.com/iggykafka/gateway/internal/schemas/internal/jsonschema"
+	"github.com/iggykafka/gateway/internal/schemas/internal/protobuf"
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 // The limits on a schema together with the schemas that it refers to. A registry that keeps to them
 // has only schemas that this package can use.
 const (
 	MaxBytes      = maxSchemaBytes
-	MaxReferences = maxReferences
-)
-
-const (
-	// maxSchemaDepth limits the nesting of a schema's text, and maxNameBytes a name, which every
-	// name inside it repeats.
-	maxSchemaDepth = 200
-	maxNameBytes   = 2000
-	// maxSteps and maxCompareDepth limit one comparison. Types can refer to each other, so a short
-	// schema can describe more paths than could ever be followed.
-	maxSteps        = 2_000_000
-	maxCompareDepth = 1000
-)
-
-var (
-	errSchemaTooDeep = fmt.Errorf("the schema is nested deeper than %d levels", maxSchemaDepth)
-	errLongName      = fmt.Errorf("a name is longer than %d bytes", maxNameBytes)
+	MaxReferences = syntax.MaxReferences
 )
 
 // Definition is a parsed schema, as a registry needs it. It is immutable.
 type Definition struct {
 	Type sr.SchemaType
-	// Text is the form in which to store the schema: JSON without white space, and Protobuf as
-	// source code even if it came as a descriptor.
-	Text string
-	// Fingerprint is equal for texts that differ only in their layout. It ignores references. It must
-	// stay as in release 0.7.0, because it chooses among stored schemas with one meaning: see [Likeness].
-	Fingerprint [sha256.Size]byte
-	// Flaw is a violation of the format's specification in spite of which the schema can be
-	// compared. A registry refuses such a schema if it is new, but may have inherited one.
-	Flaw error
+	syntax.Parsed
 	// InvalidNames are those that Avro's libraries refuse, unless they are told not to check names.
-	InvalidNames []InvalidName
+	InvalidNames []avro.InvalidName
 
-	avro     *avroType
-	protobuf *protobufDefinition
-	json     *jsonschema.Schema
-	// jsonWhole has json and the possible targets of its dynamic references. It is nil if they are unknown.
-	jsonWhole []*jsonschema.Schema
+	avro     *avro.Definition
+	protobuf *protobuf.Definition
+	json     *jsonschema.Definition
 }
 
 // Parse parses a schema. references has all that it needs, as a [Resolver] returns it.
@@ -63,14 +42,45 @@ func Parse(format sr.SchemaType, text string, references []Reference) (d *Defini
 		return nil, errors.New("the schema is empty")
 	}
 	defer recoverParser(&err)
-	sources := sourcesOf(references)
 	switch format {
 	case sr.TypeAvro:
-		return defineAvro(text, sources)
+		parsed, err := avro.Define(text, references)
+		if err != nil {
+			return nil, err
+		}
+		return &Definition{Type: format, Parsed: parsed.Parsed, InvalidNames: parsed.InvalidNames, avro: parsed}, nil
 	case sr.TypeProtobuf:
-		return defineProtobuf(text, sources)
+		parsed, err := protobuf.Define(text, references)
+		if err != nil {
+			return nil, err
+		}
+		return &Definition{Type: format, Parsed: parsed.Parsed, protobuf: parsed}, nil
 	}
-	return defineJSON(text, sources)
+	parsed, err := jsonschema.Define(text, references)
+	if err != nil {
+		return nil, err
+	}
+	return &Definition{Type: sr.TypeJSON, Parsed: parsed.Parsed, json: parsed}, nil
+}
+
+// Serialized returns a Protobuf schema as a descriptor in base64, and any other as its text.
+func (d *Definition) Serialized() string {
+	if d.protobuf == nil {
+		return d.Text
+	}
+	return base64.StdEncoding.EncodeToString(d.protobuf.Descriptor)
+}
+
+// SerializeInvalid is [Definition.Serialized] for a Protobuf schema that Parse refuses. The client
+// that asks for it may be more lenient.
+func SerializeInvalid(text string, references []Reference) (_ string, err error) {
+	defer recoverParser(&err)
+	file, err := protobuf.Describe(text, references)
+	if err != nil {
+		return "", err
+	}
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(file.Descriptor)
+	return base64.StdEncoding.EncodeToString(data), err
 }
 
 // recoverParser turns a panic into an error, because the libraries are not meant for hostile input.
@@ -83,99 +93,23 @@ func recoverParser(err *error) {
 // Reads returns nil if a consumer with this schema can read all data of a producer with the schema
 // writer. Otherwise it names the field and the reason. What cannot be decided is incompatible.
 func (d *Definition) Reads(writer *Definition) error {
-	var found *conflict
-	work := new(budget)
+	var found *compat.Conflict
+	work := new(compat.Budget)
 	switch {
 	case d.Type != writer.Type:
-		found = conflictf("the reader is %s and the writer is %s", formatNames[d.Type], formatNames[writer.Type])
+		found = compat.Conflictf("the reader is %s and the writer is %s", formatNames[d.Type], formatNames[writer.Type])
 	case d.Type == sr.TypeAvro:
-		found = (&avroComparison{budget: work}).reads(d.avro, writer.avro)
+		found = d.avro.Reads(writer.avro, work)
 	case d.Type == sr.TypeProtobuf:
-		found = compareProtobuf(work, d.protobuf.file, writer.protobuf.file)
-	case d.jsonWhole == nil || !slices.EqualFunc(d.jsonWhole, writer.jsonWhole, (&jsonEquality{whole: true}).equal):
-		found = (&jsonComparison{budget: work}).accepts(d.json, conjunction{writer.json})
+		found = d.protobuf.Reads(writer.protobuf, work)
+	default:
+		found = d.json.Reads(writer.json, work)
 	}
-	if work.exhausted {
-		return errTooComplex
+	if work.Exhausted {
+		return compat.ErrTooComplex
 	}
 	if found != nil {
 		return found
 	}
 	return nil
-}
-
-var errTooComplex = conflictf("the schemas are too complex to compare; simplify them, or set the subject's compatibility to NONE")
-
-// budget counts the work of one comparison. Once it is exhausted, it stays so.
-type budget struct {
-	steps, depth int
-	exhausted    bool
-}
-
-// spend reports whether the comparison may go on.
-func (b *budget) spend(steps int) bool {
-	b.steps += steps
-	b.exhausted = b.exhausted || b.steps > maxSteps || b.depth > maxCompareDepth
-	return !b.exhausted
-}
-
-// enter is spend for a recursive call, which must be followed by leave.
-func (b *budget) enter() bool { b.depth++; return b.spend(1) }
-
-func (b *budget) leave() { b.depth-- }
-
-// conflict is why a reader cannot read a writer's data: either a reason, or a conflict within a field.
-type conflict struct {
-	reason, field string
-	inner         *conflict
-}
-
-func conflictf(format string, args ...any) *conflict {
-	return &conflict{reason: fmt.Sprintf(format, args...)}
-}
-
-// in returns the conflict as seen from outside the field, or nil for nil.
-func (c *conflict) in(field string) *conflict {
-	if c == nil {
-		return nil
-	}
-	return &conflict{field: field, inner: c}
-}
-
-func (c *conflict) Error() string {
-	var path []string
-	for ; c.inner != nil; c = c.inner {
-		path = append(path, fmt.Sprintf("%.100s", c.field))
-	}
-	if path == nil {
-		return c.reason
-	}
-	return fmt.Sprintf("field %.500s: %s", strings.ReplaceAll(strings.Join(path, "."), ".[", "["), c.reason)
-}
-
-// verdicts remembers the results for pairs of types. A pair that is still being compared counts as
-// compatible, which ends the recursion of recursive types.
-type verdicts[Pair comparable] struct {
-	known map[Pair]*conflict
-	// assumed has the compatible pairs in order. Each may depend on an earlier one that is still open.
-	assumed []Pair
-}
-
-func (v *verdicts[Pair]) of(pair Pair, compare func() *conflict) *conflict {
-	if found, ok := v.known[pair]; ok {
-		return found
-	}
-	if v.known == nil {
-		v.known = map[Pair]*conflict{}
-	}
-	before := len(v.assumed)
-	v.known[pair], v.assumed = nil, append(v.assumed, pair)
-	found := compare()
-	if found != nil {
-		for _, dependent := range v.assumed[before:] {
-			delete(v.known, dependent)
-		}
-		v.known[pair], v.assumed = found, v.assumed[:before]
-	}
-	return found
 }

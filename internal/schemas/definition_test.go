@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sr"
 	"pgregory.net/rapid"
 
+	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
+	"github.com/iggykafka/gateway/internal/schemas/internal/jsonschema"
 	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 )
 
@@ -145,7 +146,7 @@ func TestInvalidSchemas(t *testing.T) {
 		{sr.TypeJSON, `{"$ref":"file:///schema.json"}`, "no such reference"},
 		{sr.TypeJSON, `{"$ref":"https://example.invalid/schema.json"}`, "no such reference"},
 		{sr.TypeJSON, `{"maximum":1e999999}`, "exponent"},
-		{sr.TypeJSON, `{"allOf":[` + strings.Repeat("{},", maxSubschemas) + `{}]}`, "more than"},
+		{sr.TypeJSON, `{"allOf":[` + strings.Repeat("{},", jsonschema.MaxSubschemas) + `{}]}`, "more than"},
 	} {
 		d, err := Parse(c.format, c.text, nil)
 		if err == nil {
@@ -161,7 +162,7 @@ func TestComparisonIsBounded(t *testing.T) {
 		definitions = append(definitions, fmt.Sprintf(`"d%d":{"allOf":[{"$ref":"#/definitions/d%d"},{"$ref":"#/definitions/d%[2]d"}]}`, i, i+1))
 	}
 	reader := define(t, sr.TypeJSON, `{"allOf":[{"$ref":"#/definitions/d0"}],"definitions":{`+strings.Join(definitions, ",")+`,"d60":{}}}`)
-	require.ErrorIs(t, reader.Reads(define(t, sr.TypeJSON, `{}`)), errTooComplex)
+	require.ErrorIs(t, reader.Reads(define(t, sr.TypeJSON, `{}`)), compat.ErrTooComplex)
 }
 
 // The work for a large attribute does not grow with its depth.
@@ -219,8 +220,8 @@ func TestCompatibleJSONSchemasAcceptTheSameDocuments(t *testing.T) {
 					continue
 				}
 				for _, document := range documents {
-					valid := func(s *jsonschema.Schema) bool { return s.Validate(document) == nil }
-					require.False(t, valid(writer.json) && !valid(reader.json), "%s reads %s, but not %v", texts[r], texts[w], document)
+					valid := func(d *Definition) bool { return d.json.Root.Validate(document) == nil }
+					require.False(t, valid(writer) && !valid(reader), "%s reads %s, but not %v", texts[r], texts[w], document)
 				}
 			}
 		}
@@ -235,7 +236,7 @@ func FuzzParseAndCompare(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, readerText, writerText string) {
 		format := sr.SchemaType(kind % 3)
-		reader, err := Parse(format, readerText, []Reference{{"other", writerText}})
+		reader, err := Parse(format, readerText, []Reference{{Name: "other", Text: writerText}})
 		if err != nil {
 			reader, err = Parse(format, readerText, nil)
 			if err == nil {

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 // DetectType tells an Avro schema from a JSON Schema, since both are kept in .json files. ok is false
@@ -29,7 +31,7 @@ func DetectType(text string) (_ sr.SchemaType, ok bool) {
 			return sr.TypeJSON, true
 		}
 	}
-	if items := string(fields["items"]); strings.HasPrefix(items, `"`) || strings.HasPrefix(items, "{") && checkNesting(items) == nil {
+	if items := string(fields["items"]); strings.HasPrefix(items, `"`) || strings.HasPrefix(items, "{") && syntax.CheckNesting(items) == nil {
 		return DetectType(items)
 	}
 	return sr.TypeAvro, fields["logicalType"] != nil

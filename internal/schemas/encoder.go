@@ -8,6 +8,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
+	"github.com/iggykafka/gateway/internal/schemas/internal/protobuf"
 )
 
 // Latest selects the newest version of a subject.
@@ -19,9 +22,9 @@ var ErrOtherType = errors.New("the type would change")
 // An Encoder converts JSON to the keys or values of one schema. It is not safe for concurrent use.
 type Encoder struct {
 	schema  Schema
-	codec   codec
+	codec   codec.Codec
 	message string
-	byName  map[string]encodeFunc
+	byName  map[string]codec.EncodeFunc
 }
 
 // Encoder returns the encoder for a version of a subject. message names a message of a Protobuf
@@ -39,15 +42,15 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 	if message != "" && c.format != sr.TypeProtobuf {
 		return nil, fmt.Errorf("only Protobuf schemas have messages, but this one is %s", formatNames[c.format])
 	}
-	encode, err := c.encoder(message)
+	encode, err := c.Encoder(message)
 	if err != nil {
 		return nil, err
 	}
-	if s, ok := c.codec.(protobufSchema); ok && message != "" {
-		found, _ := s.find(message) // the encoder has found it
+	if s, ok := c.Codec.(protobuf.Codec); ok && message != "" {
+		found, _ := s.Find(message) // the encoder has found it
 		message = string(found.FullName())
 	}
-	return &Encoder{Schema{ID: found.ID, Type: formatNames[c.format]}, c.codec, message, map[string]encodeFunc{"": encode}}, nil
+	return &Encoder{Schema{ID: found.ID, Type: formatNames[c.format]}, c.Codec, message, map[string]codec.EncodeFunc{"": encode}}, nil
 }
 
 // Encode returns the key or value, with its prefix. It fails unless the text matches the schema.
@@ -56,13 +59,13 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) { return e.EncodeAs(text, 
 // EncodeAs is Encode for a text that was decoded with a schema. It keeps that type, or fails.
 func (e *Encoder) EncodeAs(text []byte, source Schema) ([]byte, error) {
 	if !utf8.Valid(text) {
-		return nil, errNotUTF8
+		return nil, codec.ErrNotUTF8
 	}
 	encode, err := e.choose(source)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w from %s: %w", e.schema, ErrOtherType, strings.TrimSpace(source.Type+" "+source.Name), err)
 	}
-	data, err := wire.AppendEncode(nil, e.schema.ID, nil)
+	data, err := codec.Wire.AppendEncode(nil, e.schema.ID, nil)
 	if err == nil {
 		data, err = encode(data, text)
 	}
@@ -72,14 +75,14 @@ func (e *Encoder) EncodeAs(text []byte, source Schema) ([]byte, error) {
 	return data, nil
 }
 
-func (e *Encoder) choose(source Schema) (_ encodeFunc, err error) {
+func (e *Encoder) choose(source Schema) (_ codec.EncodeFunc, err error) {
 	switch {
 	case source.Type != "" && source.Type != e.schema.Type:
 		return nil, fmt.Errorf("the schema is %s", e.schema.Type)
 	case source.Name != "" && e.message != "" && source.Name != e.message:
 		return nil, fmt.Errorf("the chosen message is %s", e.message)
 	case e.byName[source.Name] == nil:
-		e.byName[source.Name], err = e.codec.encoder(source.Name)
+		e.byName[source.Name], err = e.codec.Encoder(source.Name)
 	}
 	return e.byName[source.Name], err
 }

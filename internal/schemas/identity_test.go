@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 const withRules = proto3 + `package p; import "google/protobuf/descriptor.proto"; message Rule { int32 least = 1; repeated string in = 2; }
@@ -86,7 +88,7 @@ func likeness(format sr.SchemaType, requested, stored string) Likeness {
 
 func TestMeanings(t *testing.T) {
 	for _, s := range spellings {
-		seen := map[digest]string{}
+		seen := map[syntax.Digest]string{}
 		for _, group := range s.groups {
 			first := strings.Replace(s.frame, "?", group[0], 1)
 			for _, other := range group {

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sr"
 	"pgregory.net/rapid"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/jsonschema"
 )
 
 const draft2020 = `{"$schema":"https://json-schema.org/draft/2020-12/schema",`
@@ -32,7 +34,7 @@ func TestEqualPartsAreCompatible(t *testing.T) {
 func TestEqualDynamicReferenceWithAnotherTarget(t *testing.T) {
 	listOf := func(item string) *Definition {
 		return define(t, sr.TypeJSON, draft2020+`"$ref":"list.json","$defs":{"item":{"$dynamicAnchor":"item",`+item+`}}}`,
-			Reference{"list.json", draft2020 + `"items":{"$dynamicRef":"#item"},"$defs":{"any":{"$dynamicAnchor":"item"}}}`})
+			Reference{Name: "list.json", Text: draft2020 + `"items":{"$dynamicRef":"#item"},"$defs":{"any":{"$dynamicAnchor":"item"}}}`})
 	}
 	require.NoError(t, listOf(`"type":"string","title":"t"`).Reads(listOf(`"type":"string"`)))
 	require.Error(t, listOf(`"type":"integer"`).Reads(listOf(`"type":"string"`)))
@@ -54,10 +56,10 @@ func TestEqualPartsHideNoConflict(t *testing.T) {
 		if define(t, sr.TypeJSON, reader).Reads(define(t, sr.TypeJSON, writer)) != nil {
 			return
 		}
-		r, w := newJSONSchema(reader, nil), newJSONSchema(writer, nil)
+		r, w := jsonschema.NewCodec(reader, nil), jsonschema.NewCodec(writer, nil)
 		for _, document := range documents {
-			if w.validate([]byte(document)) == nil {
-				require.NoError(t, r.validate([]byte(document)), "%s reads %s, but not %s", reader, writer, document)
+			if w.Validate([]byte(document)) == nil {
+				require.NoError(t, r.Validate([]byte(document)), "%s reads %s, but not %s", reader, writer, document)
 			}
 		}
 	})

@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 // This file has what the commands and the console ask of any registry.
@@ -69,7 +71,7 @@ type Version struct {
 func (v Version) Lines() []string {
 	const maxIndented = 256 << 10 // the indentation grows with the product of size and depth
 	var indented bytes.Buffer
-	if v.Type == sr.TypeProtobuf || len(v.Text) > maxIndented || checkNesting(v.Text) != nil || json.Indent(&indented, []byte(v.Text), "", "  ") != nil {
+	if v.Type == sr.TypeProtobuf || len(v.Text) > maxIndented || syntax.CheckNesting(v.Text) != nil || json.Indent(&indented, []byte(v.Text), "", "  ") != nil {
 		indented.WriteString(v.Text)
 	}
 	return strings.Split(strings.TrimSpace(strings.NewReplacer("\r\n", "\n", "\r", "\n", "\t", "  ").Replace(indented.String())), "\n")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/walk"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -25,10 +26,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
+	"github.com/iggykafka/gateway/internal/schemas/internal/protobuf"
 	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
 
-// compileProto is a real compiler, which has nothing in common with newProtobuf but the parser.
+// compileProto is a real compiler, which has nothing in common with protobuf.NewCodec but the parser.
 func compileProto(t *testing.T, text string) protoreflect.FileDescriptor {
 	sources := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(map[string]string{"a.proto": text})}
 	files, err := (&protocompile.Compiler{Resolver: protocompile.WithStandardImports(sources)}).Compile(t.Context(), "a.proto")
@@ -39,7 +41,12 @@ func compileProto(t *testing.T, text string) protoreflect.FileDescriptor {
 // asPython returns the descriptor as generated Python code has it, without JSON names.
 func asPython(t *testing.T, file protoreflect.FileDescriptor) string {
 	descriptor := protodesc.ToFileDescriptorProto(file)
-	eachElement(descriptor, func(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) { f.JsonName = nil })
+	require.NoError(t, walk.DescriptorProtos(descriptor, func(_ protoreflect.FullName, element proto.Message) error {
+		if f, ok := element.(*descriptorpb.FieldDescriptorProto); ok {
+			f.JsonName = nil
+		}
+		return nil
+	}))
 	data, err := proto.Marshal(descriptor)
 	require.NoError(t, err)
 	return base64.StdEncoding.EncodeToString(data)
@@ -167,87 +174,22 @@ func TestProtobufIndexesNeverSelectAMapEntry(t *testing.T) {
 	)
 	// The value is the index that produce writes for Line.
 	for schema, index := range map[string]byte{text: 0, explicit: 1, asPython(t, compileProto(t, text)): 1} {
-		s, err := newProtobuf(schema, nil)
+		s, err := protobuf.NewCodec(schema, nil)
 		require.NoError(t, err)
 		for payload, want := range map[string]string{
 			"\x04\x00\x00" + field(1, "a"): "Order.Line", "\x04\x00\x02\x08\x01": "Order.Note", // as Java numbers them
 			"\x04\x00\x02" + field(1, "a"): "Order.Line", "\x04\x00\x04\x08\x01": "Order.Note", // as Python and Go do
 		} {
-			decoded, err := s.decode([]byte(payload))
+			decoded, err := s.Decode([]byte(payload))
 			require.NoError(t, err)
-			require.Equal(t, want, decoded.Schema.Name, "%q", payload)
+			require.Equal(t, want, decoded.Name, "%q", payload)
 		}
-		encode, err := s.encoder("Order.Line")
+		encode, err := s.Encoder("Order.Line")
 		require.NoError(t, err)
 		data, err := encode(nil, []byte(`{}`))
 		require.NoError(t, err)
 		require.Equal(t, []byte{4, 0, 2 * index}, data)
-		_, err = s.encoder("Order.TagsEntry")
+		_, err = s.Encoder("Order.TagsEntry")
 		require.ErrorContains(t, err, "no message")
 	}
-}
-
-func TestProtobufSchemasThatRegistriesAccept(t *testing.T) {
-	for _, c := range []struct{ schema, payload, want string }{
-		{`syntax = "proto3"; import "validate/validate.proto"; option (a) = 1; message M { string s = 1 [(validate.rules).string.min_len = 1]; }`, field(1, "a"), `{"s":"a"}`},
-		{`syntax = "proto3"; package p; message M { Status Status = 1; } enum Status { A = 0; B = 1; }`, "\x08\x01", `{"Status":"B"}`},
-		{`syntax = "proto3"; message M { string a_b = 1; string aB = 2; }`, field(1, "x") + field(2, "y"), `{"a_b":"x","aB":"y"}`},
-		{`syntax = "proto3"; message M { string a = 1 [json_name = "b"]; string b = 2 [json_name = "a"]; }`, field(1, "x"), `{"a":"x"}`},
-		{`syntax = "proto3"; import "confluent/types/decimal.proto"; message M { confluent.type.Decimal d = 1; }`, field(1, "\x18\x02"), `{"d":{"scale":2}}`},
-		{`syntax = "proto3"; message M { E e = 1; } enum E { option allow_alias = true; A = 0; B = 1; C = 1; } service S { rpc F(X) returns (Y); }`, "\x08\x01", `{"e":"B"}`},
-		{`message M { repeated int32 n = 1 [packed = true]; optional E e = 2 [default = B]; optional int32 d = 3 [default = 5]; } enum E { A = 1; B = 2; }`,
-			field(1, "\x01\x02") + "\x10\x01", `{"n":[1,2],"e":"A"}`},
-		{`syntax = "proto3"; import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; }`,
-			field(1, field(1, "/google.protobuf.Duration"), field(2, "\x08\x01")), `{"a":{"@type":"/google.protobuf.Duration","value":"1s"}}`},
-		{`edition = "2023"; message M { N child = 1 [features.message_encoding = DELIMITED]; } message N { int32 n = 1; }`, "\x0b\x08\x00\x0c", `{"child":{"n":0}}`},
-	} {
-		s, err := newProtobuf(c.schema, nil)
-		require.NoError(t, err, c.schema)
-		decoded, err := s.decode([]byte("\x00" + c.payload))
-		require.NoError(t, err, c.schema)
-		require.Equal(t, c.want, string(decoded.JSON))
-		encode, err := s.encoder("")
-		require.NoError(t, err)
-		again, err := encode(nil, decoded.JSON)
-		require.NoError(t, err, c.schema)
-		require.Equal(t, "\x00"+c.payload, string(again), c.schema)
-	}
-}
-
-func TestOneProtobufFieldDoesNotHideTheOthers(t *testing.T) {
-	s, err := newProtobuf(`syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto"; import "google/protobuf/timestamp.proto";
-		message M { string id = 1; google.protobuf.Any any = 2; repeated google.protobuf.Timestamp at = 3; google.protobuf.Struct s = 4; string text = 5; }`, nil)
-	require.NoError(t, err)
-	const millis = "\x08\x80\x80\x80\x80\x80\x40" // as seconds, beyond the year 9999
-	for _, c := range []struct {
-		payload, json, note string
-		valid               bool
-	}{
-		{field(2, field(1, "/x.Other"), field(2, "abc")), `,"any":{"@type":"/x.Other","value":"YWJj"}`, `M.any is not decoded: the schema does not define "/x.Other"`, true},
-		{field(2, field(1, "/M"), field(2, field(3, millis), field(1, "b"))), `,"any":{"@type":"/M","id":"b"}`, "M.at is left out", true},
-		{field(3, millis) + field(3), `,"at":["1970-01-01T00:00:00Z"]`, "M.at is left out", true},
-		{field(4, field(1, field(1, "nan"), field(2, "\x11\x01\x00\x00\x00\x00\x00\xf8\x7f")), field(1, field(1, "ok"), field(2, "\x20\x01"))), `,"s":{"ok":true}`, "is left out", true},
-		{field(9, "new"), ``, "field 9 is left out", true},
-		{field(2, field(1, "/M"), field(2, "\xff")), ``, "M.any does not hold a valid M", false},
-		{field(5, "a\xffb"), `,"text":"a?b"`, "M.text has bytes that are not UTF-8", false},
-		{"\x28\x01", ``, "M.text is not encoded as string", false},
-	} {
-		payload := []byte("\x00" + field(1, "a") + c.payload)
-		decoded, err := s.decode(payload)
-		require.NoError(t, err, c.note)
-		require.Equal(t, `{"id":"a"`+c.json+`}`, string(decoded.JSON))
-		require.ErrorContains(t, decoded.Incomplete, c.note)
-		require.Equal(t, c.valid, s.validate(payload) == nil, c.note)
-		require.True(t, strings.HasSuffix(string(payload), c.payload), "the record is unchanged")
-	}
-}
-
-func FuzzProtobufSchema(f *testing.F) {
-	f.Add(`syntax = "proto3"; import "google/protobuf/any.proto"; message M { map<string, M> m = 1; google.protobuf.Any a = 2; }`, []byte("\x00"+field(1, field(1, "a"))))
-	f.Fuzz(func(t *testing.T, schema string, payload []byte) {
-		if s, err := newProtobuf(schema, nil); err == nil {
-			decoded, err := s.decode(payload)
-			require.Equal(t, err == nil, decoded.JSON != nil)
-		}
-	})
 }

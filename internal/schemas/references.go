@@ -8,19 +8,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/iggykafka/gateway/internal/util/lists"
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
 // Reference is the text of a schema, and the name by which another one refers to it.
-type Reference struct{ Name, Text string }
-
-func sourcesOf(references []Reference) []source {
-	return lists.Map(references, func(r Reference) source { return source{r.Name, r.Text} })
-}
+type Reference = syntax.Reference
 
 // The errors of a Resolver for the limits.
 var (
-	ErrManyReferences error = refusal{fmt.Errorf("the schema has more than %d references", maxReferences)}
+	ErrManyReferences error = refusal{fmt.Errorf("the schema has more than %d references", syntax.MaxReferences)}
 	ErrLargeSchema    error = refusal{fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)}
 )
 
@@ -39,7 +35,7 @@ func (r Resolver) Nearest(root sr.Schema) ([]Reference, error) {
 		var next []sr.SchemaReference
 		for _, ref := range level {
 			if s, ok := c.fetch(ref); ok {
-				c.found = append(c.found, Reference{ref.Name, s.Schema})
+				c.found = append(c.found, Reference{Name: ref.Name, Text: s.Schema})
 				next = append(next, s.References...)
 			}
 		}
@@ -84,7 +80,7 @@ func (c *collection) fetch(ref sr.SchemaReference) (s sr.Schema, ok bool) {
 		return s, false
 	}
 	c.seen[ref.Name] = true
-	if len(c.seen) > maxReferences {
+	if len(c.seen) > syntax.MaxReferences {
 		c.err = ErrManyReferences
 		return s, false
 	}
@@ -97,7 +93,7 @@ func (c *collection) descend(from sr.Schema) {
 	for _, ref := range from.References {
 		if s, ok := c.fetch(ref); ok {
 			c.descend(s)
-			c.found = append(c.found, Reference{ref.Name, s.Schema})
+			c.found = append(c.found, Reference{Name: ref.Name, Text: s.Schema})
 		}
 	}
 }

@@ -13,13 +13,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/iggykafka/gateway/internal/schemas/internal/avro"
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
+	"github.com/iggykafka/gateway/internal/schemas/internal/jsonschema"
+	"github.com/iggykafka/gateway/internal/schemas/internal/protobuf"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Limits on one schema together with the schemas that it refers to.
 const (
 	maxSchemaBytes = 2 << 20
-	maxReferences  = 200
 	// maxResponseBytes allows for JSON's escapes.
 	maxResponseBytes = 2 * maxSchemaBytes
 )
@@ -79,15 +82,12 @@ func (r *Registry) Close() {
 
 // compiled is a schema that is ready for use.
 type compiled struct {
-	codec
+	codec.Codec
 	format sr.SchemaType
 	size   int // of its sources, in bytes
 	// context is set instead of the other fields if an alias has led to another schema context.
 	context string
 }
-
-// source is the text of a schema, and the name by which others refer to it.
-type source struct{ name, text string }
 
 func (r *Registry) load(ctx context.Context, id schemaID) (compiled, error) {
 	schema, err := r.schema(ctx, id)
@@ -138,13 +138,13 @@ func compileWith(schema sr.Schema, references []Reference) (c compiled, err erro
 	for _, r := range references {
 		c.size += len(r.Text)
 	}
-	switch sources := sourcesOf(references); schema.Type {
+	switch schema.Type {
 	case sr.TypeAvro:
-		c.codec, err = newAvro(schema.Schema, sources)
+		c.Codec, err = avro.NewCodec(schema.Schema, references)
 	case sr.TypeProtobuf:
-		c.codec, err = newProtobuf(schema.Schema, sources)
+		c.Codec, err = protobuf.NewCodec(schema.Schema, references)
 	default:
-		c.codec = newJSONSchema(schema.Schema, sources)
+		c.Codec = jsonschema.NewCodec(schema.Schema, references)
 	}
 	if err != nil {
 		return compiled{}, refusal{fmt.Errorf("invalid %s schema: %.300s", formatNames[schema.Type], err)}

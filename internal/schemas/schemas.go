@@ -1,7 +1,7 @@
 // Package schemas converts between JSON and the Avro, Protobuf and JSON Schema records of
 // Confluent's serializers, with the schemas of a Confluent-compatible registry. It also validates
 // such records, and manages a registry's subjects. For the gateway's own registry, [Parse] identifies
-// and compares schemas.
+// and compares schemas. Each format has a package in internal.
 //
 // # Wire format
 //
@@ -25,32 +25,17 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
-// Limits on one key or value.
-const (
-	maxInput  = 4 << 20
-	maxOutput = 8 << 20
-	maxDepth  = 100
-)
-
-var (
-	errInputTooLarge = fmt.Errorf("the record is larger than %d MiB", maxInput>>20)
-	errTooLarge      = fmt.Errorf("the decoded record exceeds %d MiB", maxOutput>>20)
-	errTooDeep       = fmt.Errorf("the record is nested deeper than %d levels", maxDepth)
-	errNotUTF8       = errors.New("the text is not UTF-8")
-)
-
-func notUTF8(field string) error { return fmt.Errorf("%s has bytes that are not UTF-8", field) }
+var errInputTooLarge = fmt.Errorf("the record is larger than %d MiB", codec.MaxInput>>20)
 
 // The record headers that can identify a schema in the place of a prefix.
 const (
 	KeyHeader   = "__key_schema_id"
 	ValueHeader = "__value_schema_id"
 )
-
-// wire reads and writes the prefix. It has no state.
-var wire sr.ConfluentHeader
 
 // Schema identifies the schema of a key or value.
 type Schema struct {
@@ -91,21 +76,6 @@ func (id schemaID) String() string {
 	return fmt.Sprintf("schema %d", id.number)
 }
 
-// A codec converts the payloads of one schema. It is safe for concurrent use.
-type codec interface {
-	// decode returns the payload as compact JSON. Of the schema, it sets only the name.
-	decode(payload []byte) (Decoded, error)
-	// validate fails unless every consumer can read the payload with the schema.
-	validate(payload []byte) error
-	// names returns what a serializer may have taken as the payload's record name.
-	names(payload []byte) []string
-	// encoder returns a function that appends the payload for a JSON text. name selects one of
-	// the schema's types, and may be empty.
-	encoder(name string) (encodeFunc, error)
-}
-
-type encodeFunc func(dst, text []byte) ([]byte, error)
-
 // Decoded is a key or value as JSON.
 type Decoded struct {
 	JSON   []byte // valid UTF-8, on one line
@@ -116,6 +86,9 @@ type Decoded struct {
 	Times []Time
 }
 
+// Time is a number in decoded JSON that stands for a timestamp, a date or a time of day.
+type Time = codec.Time
+
 // Decode converts a key or value to JSON. header is the value of the record's KeyHeader or
 // ValueHeader, or nil. Decode returns nil and no error if the data does not refer to a schema.
 func (r *Registry) Decode(ctx context.Context, data, header []byte) (*Decoded, error) {
@@ -123,19 +96,19 @@ func (r *Registry) Decode(ctx context.Context, data, header []byte) (*Decoded, e
 	if err != nil || id == (schemaID{}) {
 		return nil, err
 	}
-	if len(data) > maxInput {
+	if len(data) > codec.MaxInput {
 		return nil, fmt.Errorf("%v: %w", id, errInputTooLarge)
 	}
 	c, err := r.cache.get(ctx, Origin{}, id)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", id, err)
 	}
-	d, err := c.decode(c.withIndexes(payload, header))
-	d.Schema.ID, d.Schema.GUID, d.Schema.Type = id.number, id.guid, formatNames[c.format]
+	d, err := c.Decode(c.withIndexes(payload, header))
+	schema := Schema{ID: id.number, GUID: id.guid, Type: formatNames[c.format], Name: d.Name}
 	if err != nil {
-		return nil, fmt.Errorf("%v: %w", d.Schema, err)
+		return nil, fmt.Errorf("%v: %w", schema, err)
 	}
-	return &d, nil
+	return &Decoded{JSON: d.JSON, Schema: schema, Incomplete: d.Incomplete, Times: d.Times}, nil
 }
 
 // withIndexes moves Protobuf's message indexes from a header to the payload.
@@ -143,7 +116,7 @@ func (c compiled) withIndexes(payload, header []byte) []byte {
 	if header == nil || c.format != sr.TypeProtobuf {
 		return payload
 	}
-	_, _, indexes, _ := wire.DecodeIDOrGUID(header)
+	_, _, indexes, _ := codec.Wire.DecodeIDOrGUID(header)
 	return slices.Concat(indexes, payload)
 }
 
@@ -155,12 +128,12 @@ func unframe(data, header []byte) (id schemaID, payload []byte, err error) {
 	switch {
 	case data == nil:
 	case header == nil:
-		id.number, payload, _ = wire.DecodeID(data)
-	case len(header) > maxDepth*2:
+		id.number, payload, _ = codec.Wire.DecodeID(data)
+	case len(header) > codec.MaxDepth*2:
 		err = errors.New("the record's schema ID header is too long")
 	default:
 		payload = data
-		if id.number, id.guid, _, err = wire.DecodeIDOrGUID(header); err != nil {
+		if id.number, id.guid, _, err = codec.Wire.DecodeIDOrGUID(header); err != nil {
 			err = errors.New("the record's schema ID header is not valid")
 		}
 	}

@@ -4,21 +4,17 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
-	"fmt"
-	"math"
 	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/encoding/protowire"
-	"pgregory.net/rapid"
 
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
 
@@ -171,7 +167,7 @@ func TestReasons(t *testing.T) {
 		"JSON Schema, schema 9: not JSON":                             framed(9, '{'),
 		"no reference for the import other.proto":                     framed(20, 0),
 		"schema 21: invalid Avro schema":                              framed(21, 0),
-		"larger than 4 MiB":                                           framed(5, make([]byte, maxInput)...),
+		"larger than 4 MiB":                                           framed(5, make([]byte, codec.MaxInput)...),
 	} {
 		_, err := r.Decode(t.Context(), data, nil)
 		require.ErrorContains(t, err, want)
@@ -205,134 +201,6 @@ func TestEncodingErrors(t *testing.T) {
 		}
 		require.ErrorContains(t, err, c.want)
 	}
-}
-
-// The library panics if a message has the name of a well-known type, but other fields.
-func TestRedefinedWellKnownTypes(t *testing.T) {
-	for name, text := range map[string]string{"Timestamp": `"2026-01-31T12:00:00Z"`, "Any": `{"@type":"/google.protobuf.Any","value":{}}`, "StringValue": `"a"`} {
-		s, err := newProtobuf(`syntax = "proto3"; package google.protobuf; message `+name+` { int32 other = 3; }`, nil)
-		require.NoError(t, err)
-		_, err = s.decode([]byte{0})
-		require.ErrorContains(t, err, "cannot convert this schema", name)
-		encode, err := s.encoder("")
-		require.NoError(t, err)
-		_, err = encode(nil, []byte(text))
-		require.ErrorContains(t, err, "cannot convert this schema", name)
-	}
-}
-
-// Encoding what was decoded gives the same bytes, also where a value fits several types.
-func TestAvroKeepsBranchesAndExtremes(t *testing.T) {
-	long := func(n int64) []byte { return binary.AppendVarint(nil, n) }
-	logical := func(kind, name string) string { return fmt.Sprintf(`{"type":%q,"logicalType":%q}`, kind, name) }
-	for schema, payload := range map[string][]byte{
-		`["int","long"]`:     {2, 2},
-		`["double","float"]`: {2, 0, 0, 0x80, 0x3f},
-		`["string","bytes"]`: {2, 2, 'a'},
-		`["string",{"type":"enum","name":"E","symbols":["a"]}]`:                               {2, 0},
-		`[{"type":"record","name":"A","fields":[]},{"type":"record","name":"B","fields":[]}]`: {2},
-		`["null",{"type":"map","values":"string"}]`:                                           append([]byte{2, 2, 6}, "map\x02a\x00"...),
-		`["null",{"type":"record","name":"A","fields":[{"name":"A","type":"int"}]}]`:          {2, 2},
-		`["string",` + logical("long", "timestamp-millis") + `]`:                              {2, 2},
-		logical("long", "timestamp-millis"):                                                   long(math.MaxInt64),
-		logical("long", "timestamp-micros"):                                                   long(math.MinInt64),
-		logical("int", "date"):                                                                long(math.MaxInt32),
-		logical("string", "uuid"):                                                             append(long(36), "6BA7B810-9DAD-11D1-80B4-00C04FD430C8"...),
-	} {
-		t.Run(schema, func(t *testing.T) {
-			s, err := newAvro(schema, nil)
-			require.NoError(t, err)
-			decoded, err := s.decode(payload)
-			text := decoded.JSON
-			require.NoError(t, err)
-			encode, err := s.encoder("")
-			require.NoError(t, err)
-			again, err := encode(nil, text)
-			require.NoError(t, err, string(text))
-			require.Equal(t, payload, again, string(text))
-		})
-	}
-}
-
-// Small records that describe huge values fail before they are built.
-func TestLimits(t *testing.T) {
-	doubling := `{"type":"record","name":"R0","fields":[]}`
-	for i := range 40 {
-		doubling = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s},{"name":"b","type":"R%d"}]}`, i+1, doubling, i)
-	}
-	for _, c := range []struct {
-		schema  string
-		payload []byte
-		want    error
-	}{
-		{`{"type":"array","items":"null"}`, binary.AppendVarint(nil, math.MaxInt64), errTooLarge},
-		{`{"type":"array","items":"long"}`, append(binary.AppendVarint(nil, math.MinInt64), 0), errTruncated},
-		{doubling, nil, errTooLarge},
-		{`{"type":"record","name":"L","fields":[{"name":"next","type":["null","L"]}]}`, bytes.Repeat([]byte{2}, 1000), errTooDeep},
-	} {
-		s, err := newAvro(c.schema, nil)
-		require.NoError(t, err)
-		_, err = s.decode(c.payload)
-		require.ErrorIs(t, err, c.want)
-	}
-
-	s, err := newProtobuf(`syntax = "proto3"; import "google/protobuf/any.proto";
-		message M { repeated M list = 1; google.protobuf.Any any = 2; repeated int64 numbers = 3; }`, nil)
-	require.NoError(t, err)
-	field := func(number protowire.Number, value []byte) []byte {
-		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
-	}
-	many, typeURL := bytes.Repeat(field(1, nil), 200_000), field(1, []byte("/M"))
-	var nested, nestedAny []byte
-	for range maxDepth + 1 {
-		nested, nestedAny = field(1, nested), field(2, append(field(2, nestedAny), typeURL...))
-	}
-	for i, c := range []struct {
-		payload []byte
-		want    error
-	}{
-		{many, errTooLarge}, {field(3, make([]byte, 1<<20)), errTooLarge}, {nested, errTooDeep}, {nestedAny, errTooDeep},
-		{append(field(2, field(2, many)), field(2, typeURL)...), errTooLarge}, // the two parts are merged into one Any
-	} {
-		_, err := s.decode(append([]byte{0}, c.payload...))
-		require.ErrorIs(t, err, c.want, i)
-	}
-}
-
-// The JSON is encoded back to the bytes that an Avro library wrote.
-func TestAvroAgreesWithTheLibrary(t *testing.T) {
-	const schema = `{"type":"record","name":"T","namespace":"a.b","fields":[
-		{"name":"f","type":"float"}, {"name":"d","type":["null","double"]}, {"name":"s","type":"string"},
-		{"name":"id","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}},
-		{"name":"span","type":{"type":"fixed","name":"D","namespace":"","size":12,"logicalType":"duration"}},
-		{"name":"price","type":["null",{"type":"fixed","name":"P","size":4,"logicalType":"decimal","precision":9,"scale":3}]},
-		{"name":"day","type":["null",{"type":"int","logicalType":"date"}]},
-		{"name":"any","type":{"type":"array","items":["null","int",{"type":"long","logicalType":"timestamp-micros"},"bytes","U",
-			{"type":"record","name":"other.E","fields":[{"name":"t","type":["null","a.b.T"]}]}]}}]}`
-	library := avro.MustParse(schema)
-	c, err := newAvro(schema, nil)
-	require.NoError(t, err)
-	encode, _ := c.encoder("")
-	rapid.Check(t, func(t *rapid.T) {
-		some := func(n int) []byte { return rapid.SliceOfN(rapid.Byte(), n, n).Draw(t, "bytes") }
-		number := rapid.Int32Range(-1e6, 1e6).Draw(t, "number")
-		payload, err := library.Encode(map[string]any{
-			"f": rapid.Float32().Draw(t, "f"), "s": rapid.String().Draw(t, "s"), "id": [16]byte(some(16)), "span": some(12),
-			"d":     rapid.OneOf(rapid.Float64(), rapid.Just(math.Inf(-1))).Draw(t, "d"),
-			"price": json.Number(fmt.Sprint(number, "e-3")), "day": number,
-			"any": []any{
-				nil, map[string]any{"int": number}, map[string]any{"long": int64(number)}, map[string]any{"bytes": some(5)},
-				map[string]any{"a.b.U": [16]byte(some(16))}, map[string]any{"other.E": map[string]any{"t": nil}},
-			},
-		})
-		require.NoError(t, err)
-		decoded, err := c.decode(payload)
-		text := decoded.JSON
-		require.NoError(t, err)
-		again, err := encode(nil, text)
-		require.NoError(t, err, string(text))
-		require.Equal(t, payload, again, string(text))
-	})
 }
 
 // Whatever decodes is one line of JSON.

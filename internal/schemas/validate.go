@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
 // ErrUnavailable marks an error of Registry.Validator that says nothing about the record.
@@ -37,7 +39,7 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 		return nil, err
 	case id == schemaID{}:
 		return nil, errors.New("it has no schema ID; write it with a schema registry's serializer")
-	case len(data) > maxInput:
+	case len(data) > codec.MaxInput:
 		return nil, errInputTooLarge
 	}
 	var names, subjects []string
@@ -46,7 +48,7 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 		if err != nil {
 			return nil, lookupError(id, err)
 		}
-		names = slices.DeleteFunc(c.names(c.withIndexes(payload, header)), func(name string) bool {
+		names = slices.DeleteFunc(c.Names(c.withIndexes(payload, header)), func(name string) bool {
 			return strings.Trim(name, ".") == "" || strings.Contains(name, subjectSeparator)
 		})
 	}
@@ -70,7 +72,7 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 		return nil, lookupError(id, err)
 	}
 	return func() error {
-		if err := c.validate(c.withIndexes(payload, header)); err != nil {
+		if err := c.Validate(c.withIndexes(payload, header)); err != nil {
 			return fmt.Errorf("%s, %v: %w", formatNames[c.format], id, err)
 		}
 		return nil

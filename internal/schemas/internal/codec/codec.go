@@ -1,0 +1,56 @@
+// Package codec has the interface through which each format converts records, and the limits on a record.
+package codec
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// Limits on one key or value.
+const (
+	MaxInput  = 4 << 20
+	MaxOutput = 8 << 20
+	MaxDepth  = 100
+)
+
+// The errors that all formats share.
+var (
+	ErrTooLarge = fmt.Errorf("the decoded record exceeds %d MiB", MaxOutput>>20)
+	ErrTooDeep  = fmt.Errorf("the record is nested deeper than %d levels", MaxDepth)
+	ErrNotUTF8  = errors.New("the text is not UTF-8")
+)
+
+// NotUTF8 is ErrNotUTF8 for a field.
+func NotUTF8(field string) error { return fmt.Errorf("%s has bytes that are not UTF-8", field) }
+
+// Wire reads and writes the prefix. It has no state.
+var Wire sr.ConfluentHeader
+
+// A Codec converts the payloads of one schema. It is safe for concurrent use.
+type Codec interface {
+	// Decode returns the payload as compact JSON.
+	Decode(payload []byte) (Decoded, error)
+	// Validate fails unless every consumer can read the payload with the schema.
+	Validate(payload []byte) error
+	// Names returns what a serializer may have taken as the payload's record name.
+	Names(payload []byte) []string
+	// Encoder returns a function that appends the payload for a JSON text. name selects one of
+	// the schema's types, and may be empty.
+	Encoder(name string) (EncodeFunc, error)
+}
+
+// EncodeFunc appends the payload for a JSON text.
+type EncodeFunc func(dst, text []byte) ([]byte, error)
+
+// Decoded is a payload as JSON.
+type Decoded struct {
+	JSON []byte // valid UTF-8, on one line
+	// Name is the full name of the Avro type or Protobuf message, if there is one.
+	Name string
+	// Incomplete describes a field that JSON lacks or has altered. It is nil if there is none.
+	Incomplete error
+	// Times are the first of the numbers that have a logical type for time, in order.
+	Times []Time
+}

@@ -1,0 +1,103 @@
+// Package compat has what the formats share to decide whether a reader's schema can read a writer's data.
+package compat
+
+import (
+	"fmt"
+	"strings"
+)
+
+// maxSteps and maxCompareDepth limit one comparison. Types can refer to each other, so a short
+// schema can describe more paths than could ever be followed.
+const (
+	maxSteps        = 2_000_000
+	maxCompareDepth = 1000
+)
+
+// ErrTooComplex is the result of a comparison whose budget is exhausted.
+var ErrTooComplex = Conflictf("the schemas are too complex to compare; simplify them, or set the subject's compatibility to NONE")
+
+// Budget counts the work of one comparison. Once it is exhausted, it stays so.
+type Budget struct {
+	steps, depth int
+	Exhausted    bool
+}
+
+// Spend reports whether the comparison may go on.
+func (b *Budget) Spend(steps int) bool {
+	b.steps += steps
+	b.Exhausted = b.Exhausted || b.steps > maxSteps || b.depth > maxCompareDepth
+	return !b.Exhausted
+}
+
+// Enter is spend for a recursive call, which must be followed by leave.
+func (b *Budget) Enter() bool { b.depth++; return b.Spend(1) }
+
+// Leave ends the call that enter has begun.
+func (b *Budget) Leave() { b.depth-- }
+
+// Conflict is why a reader cannot read a writer's data: either a reason, or a conflict within a field.
+type Conflict struct {
+	reason, field string
+	Inner         *Conflict
+}
+
+// Conflictf returns a conflict with a formatted reason.
+func Conflictf(format string, args ...any) *Conflict {
+	return &Conflict{reason: fmt.Sprintf(format, args...)}
+}
+
+// In returns the conflict as seen from outside the field, or nil for nil.
+func (c *Conflict) In(field string) *Conflict {
+	if c == nil {
+		return nil
+	}
+	return &Conflict{field: field, Inner: c}
+}
+
+func (c *Conflict) Error() string {
+	var path []string
+	for ; c.Inner != nil; c = c.Inner {
+		path = append(path, fmt.Sprintf("%.100s", c.field))
+	}
+	if path == nil {
+		return c.reason
+	}
+	return fmt.Sprintf("field %.500s: %s", strings.ReplaceAll(strings.Join(path, "."), ".[", "["), c.reason)
+}
+
+// Verdicts remembers the results for pairs of types. A pair that is still being compared counts as
+// compatible, which ends the recursion of recursive types.
+type Verdicts[Pair comparable] struct {
+	known map[Pair]*Conflict
+	// assumed has the compatible pairs in order. Each may depend on an earlier one that is still open.
+	assumed []Pair
+}
+
+// Of returns the result for a pair, and calls compare unless that is known.
+func (v *Verdicts[Pair]) Of(pair Pair, compare func() *Conflict) *Conflict {
+	if found, ok := v.known[pair]; ok {
+		return found
+	}
+	if v.known == nil {
+		v.known = map[Pair]*Conflict{}
+	}
+	before := len(v.assumed)
+	v.known[pair], v.assumed = nil, append(v.assumed, pair)
+	found := compare()
+	if found != nil {
+		for _, dependent := range v.assumed[before:] {
+			delete(v.known, dependent)
+		}
+		v.known[pair], v.assumed = found, v.assumed[:before]
+	}
+	return found
+}
+
+// SetOf returns names as a set.
+func SetOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}

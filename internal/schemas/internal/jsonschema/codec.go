@@ -1,0 +1,116 @@
+// Package jsonschema validates records against a JSON Schema of a registry, and compares such schemas.
+package jsonschema
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"sync"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
+)
+
+// jsonSchema is the codec of a JSON Schema. Decoding does not validate, so a record can be read
+// even if it does not match its schema, or if the schema is invalid.
+type jsonSchema struct {
+	text       string
+	references []syntax.Reference
+	compiled   func() (*jsondoc.Schema, error)
+	title      string
+}
+
+// NewCodec returns the codec of a schema, which it compiles when that is first needed.
+func NewCodec(text string, references []syntax.Reference) codec.Codec {
+	s := &jsonSchema{text: text, references: references}
+	if root, err := syntax.ParseJSON([]byte(text)); err == nil {
+		s.title = root.Get("title").Text()
+	}
+	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
+		schema, err := jsondoc.Compile(rootURL, s, func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
+		if err != nil {
+			return nil, fmt.Errorf("%w: %.600s", jsondoc.ErrInvalidSchema, oneLine(err))
+		}
+		return schema, nil
+	})
+	return s
+}
+
+func (*jsonSchema) Decode(payload []byte) (d codec.Decoded, err error) {
+	d.JSON, err = syntax.CompactJSON(payload)
+	return d, err
+}
+
+func (s *jsonSchema) Validate(payload []byte) error {
+	schema, err := s.compiled()
+	if err != nil {
+		return err
+	}
+	value, err := jsondoc.Parse(payload)
+	if err != nil {
+		return err
+	}
+	if err := schema.ValidateExceptFormats(value); err != nil {
+		return jsondoc.Describe(err)
+	}
+	return nil
+}
+
+func (s *jsonSchema) Names([]byte) []string { return []string{s.title} }
+
+func (s *jsonSchema) Encoder(string) (codec.EncodeFunc, error) {
+	schema, err := s.compiled()
+	if err != nil {
+		return nil, err
+	}
+	return func(dst, text []byte) ([]byte, error) {
+		text, err := syntax.CompactJSON(text)
+		if err != nil {
+			return nil, err
+		}
+		value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
+		if err == nil {
+			err = schema.ValidateExceptFormats(value)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%.500s", oneLine(err))
+		}
+		return append(dst, text...), nil
+	}, nil
+}
+
+// oneLine joins the causes of a validation error, and leaves out its summary.
+func oneLine(err error) string {
+	summary, causes, found := strings.Cut(err.Error(), "\n- ")
+	if !found {
+		return summary
+	}
+	return strings.Join(strings.Fields(strings.ReplaceAll(causes, "\n", ";\n")), " ")
+}
+
+const rootURL = "registry:///(schema)"
+
+// Load implements jsonschema.URLLoader. A reference is named as its $ref is written, and the URL
+// is that name resolved against some $id, so the longest name that ends the URL is the match.
+// Nothing is loaded from files or from the network.
+func (s *jsonSchema) Load(url string) (any, error) {
+	text, longest := "", 0
+	if url == rootURL {
+		text, longest = s.text, len(url)
+	}
+	for _, ref := range s.references {
+		name, _, _ := strings.Cut(ref.Name, "#")
+		if (url == name || strings.HasSuffix(url, path.Clean("/"+name))) && len(name) > longest {
+			text, longest = ref.Text, len(name)
+		}
+	}
+	if longest == 0 {
+		return nil, errors.New("the schema has no such reference")
+	}
+	return jsonschema.UnmarshalJSON(strings.NewReader(text))
+}

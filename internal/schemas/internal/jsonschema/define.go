@@ -1,0 +1,123 @@
+package jsonschema
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"sync"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
+)
+
+// MaxSubschemas limits the objects and booleans of a JSON Schema with its references, because the
+// time to compile it grows with their square.
+const MaxSubschemas = 10_000
+
+// Definition is a parsed schema, as a registry needs it. It is immutable.
+type Definition struct {
+	syntax.Parsed
+	Root *jsonschema.Schema
+	// whole has root and the possible targets of its dynamic references. It is nil if they are unknown.
+	whole []*jsonschema.Schema
+}
+
+// Define parses a schema for a registry.
+func Define(text string, references []syntax.Reference) (*Definition, error) {
+	compact, err := syntax.CompactSchema(text)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := jsondoc.Parse(compact)
+	if err != nil {
+		return nil, err
+	}
+	normal, err := json.Marshal(doc) // with sorted members
+	if err != nil {
+		return nil, err
+	}
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(jsonschema.Draft7)
+	dynamic := &dynamicFinder{next: &limitedLoader{next: &jsonSchema{text: text, references: references}}}
+	compiler.UseLoader(dynamic)
+	compiler.UseRegexpEngine(newPattern)
+	root, err := compiler.Compile(rootURL)
+	if err != nil {
+		return nil, errors.New(oneLine(err))
+	}
+	parsed := syntax.Parsed{Text: string(compact), Fingerprint: sha256.Sum256(normal)}
+	return &Definition{parsed, root, dynamic.resolve(compiler, root)}, nil
+}
+
+// limitedLoader counts every document that it loads, since many URLs can lead to one reference.
+type limitedLoader struct {
+	next              jsonschema.URLLoader
+	subschemas, loads int
+}
+
+func (l *limitedLoader) Load(url string) (any, error) {
+	if l.loads++; l.loads > syntax.MaxReferences+1 {
+		return nil, fmt.Errorf("the schema has more than %d references", syntax.MaxReferences)
+	}
+	doc, err := l.next.Load(url)
+	if l.count(doc); l.subschemas > MaxSubschemas {
+		return nil, fmt.Errorf("the schema and its references have more than %d objects and booleans", MaxSubschemas)
+	}
+	return doc, err
+}
+
+func (l *limitedLoader) count(doc any) {
+	switch doc := doc.(type) {
+	case bool:
+		l.subschemas++
+	case []any:
+		for _, item := range doc {
+			l.count(item)
+		}
+	case map[string]any:
+		l.subschemas++
+		for _, member := range doc {
+			l.count(member)
+		}
+	}
+}
+
+// pattern is a regular expression that is compiled only if a comparison needs it. Go's engine takes
+// linear time, but lacks some syntax. Such a pattern is compatible only with itself.
+type pattern struct {
+	text     string
+	compiled func() (*regexp.Regexp, error)
+}
+
+// maxPatternBytes limits the patterns that are evaluated.
+const maxPatternBytes = 1000
+
+func newPattern(text string) (jsonschema.Regexp, error) {
+	return &pattern{text, sync.OnceValues(func() (*regexp.Regexp, error) {
+		if len(text) > maxPatternBytes {
+			return nil, errors.ErrUnsupported
+		}
+		return regexp.Compile(text)
+	})}, nil
+}
+
+func (p *pattern) String() string { return p.text }
+
+func (p *pattern) MatchString(s string) bool {
+	re, err := p.compiled()
+	return err == nil && re.MatchString(s)
+}
+
+// matches evaluates a pattern. sure is false if it cannot.
+func (c *jsonComparison) matches(re jsonschema.Regexp, s string) (match, sure bool) {
+	p, ok := re.(*pattern)
+	if !ok || !c.Spend(1+len(s)*len(p.text)/16) {
+		return false, false
+	}
+	_, err := p.compiled()
+	return p.MatchString(s), err == nil
+}

@@ -1,0 +1,353 @@
+package jsonschema
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/big"
+	"slices"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
+)
+
+// This file compares the keywords of JSON Schema that apply to one type.
+
+func stricter(keyword string) *compat.Conflict {
+	return compat.Conflictf("the reader's %s is stricter than the writer's", keyword)
+}
+
+// holdsRange compares a pair of keywords such as minLength and maxLength.
+func holdsRange(name string, r *jsonschema.Schema, w jsonCase, bounds func(*jsonschema.Schema) (least, most *int)) *compat.Conflict {
+	least, most := bounds(r)
+	if least != nil && *least > 0 && !w.some(func(s *jsonschema.Schema) bool { own, _ := bounds(s); return own != nil && *own >= *least }) {
+		return stricter("min" + name)
+	}
+	if most != nil && !w.some(func(s *jsonschema.Schema) bool { _, own := bounds(s); return own != nil && *own <= *most }) {
+		return stricter("max" + name)
+	}
+	return nil
+}
+
+func (c *jsonComparison) holdsString(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	if r.Pattern != nil && !w.some(func(s *jsonschema.Schema) bool { return s.Pattern != nil && s.Pattern.String() == r.Pattern.String() }) {
+		match := false
+		if w.value != nil {
+			match, _ = c.matches(r.Pattern, (*w.value).(string))
+		}
+		if !match {
+			return compat.Conflictf("the writer lacks the reader's pattern %.100q", r.Pattern)
+		}
+	}
+	// Up to draft 7, validators may enforce a format. Later drafts leave it nil.
+	if r.Format != nil && !w.some(func(s *jsonschema.Schema) bool { return s.Format != nil && s.Format.Name == r.Format.Name }) {
+		return compat.Conflictf("the writer lacks the reader's format %s", r.Format.Name)
+	}
+	return holdsRange("Length", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinLength, s.MaxLength })
+}
+
+func holdsNumber(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	for _, side := range []struct {
+		keyword string
+		sign    int
+		bounds  func(*jsonschema.Schema) (inclusive, exclusive *big.Rat)
+	}{
+		{"minimum", 1, func(s *jsonschema.Schema) (_, _ *big.Rat) { return s.Minimum, s.ExclusiveMinimum }},
+		{"maximum", -1, func(s *jsonschema.Schema) (_, _ *big.Rat) { return s.Maximum, s.ExclusiveMaximum }},
+	} {
+		// within reports whether the writer's numbers stay inside a limit. margin is 1 if they must not touch it.
+		within := func(limit *big.Rat, margin int) bool {
+			return limit == nil || w.some(func(s *jsonschema.Schema) bool {
+				inclusive, exclusive := side.bounds(s)
+				return inclusive != nil && side.sign*inclusive.Cmp(limit) >= margin || exclusive != nil && side.sign*exclusive.Cmp(limit) >= 0
+			})
+		}
+		if inclusive, exclusive := side.bounds(r); !within(inclusive, 0) || !within(exclusive, 1) {
+			return stricter(side.keyword)
+		}
+	}
+	divides := func(n *big.Rat) bool { return n != nil && new(big.Rat).Quo(n, r.MultipleOf).IsInt() }
+	if r.MultipleOf == nil || r.MultipleOf.Sign() == 0 || w.kind == "integer" && divides(big.NewRat(1, 1)) ||
+		w.some(func(s *jsonschema.Schema) bool { return divides(s.MultipleOf) }) {
+		return nil
+	}
+	return stricter("multipleOf")
+}
+
+// subschema converts a keyword that is absent, a boolean or a schema.
+func subschema(keyword any) *jsonschema.Schema {
+	if keyword == false {
+		return nothing
+	}
+	s, _ := keyword.(*jsonschema.Schema)
+	return s
+}
+
+// isSimple reports whether only a schema's own keywords evaluate items and properties. Its
+// "unevaluated" keywords then mean the same as the "additional" ones.
+func isSimple(s *jsonschema.Schema) bool {
+	return s.Ref == nil && s.If == nil && s.Contains == nil && !isDynamic(s) &&
+		len(s.AllOf)+len(s.AnyOf)+len(s.OneOf)+len(s.DependentSchemas)+len(s.Dependencies) == 0
+}
+
+// items returns the schemas of an array's first items, and that of the rest, in any draft.
+func items(s *jsonschema.Schema) (first conjunction, rest *jsonschema.Schema) {
+	first, rest = s.PrefixItems, cmp.Or(s.Items2020, subschema(s.Items))
+	if tuple, ok := s.Items.([]*jsonschema.Schema); ok {
+		first, rest = tuple, subschema(s.AdditionalItems)
+	}
+	if rest == nil && isSimple(s) {
+		rest = s.UnevaluatedItems
+	}
+	return first, rest
+}
+
+func item(s *jsonschema.Schema, i int) *jsonschema.Schema {
+	first, rest := items(s)
+	if i < len(first) {
+		return first[i]
+	}
+	return rest
+}
+
+func (c *jsonComparison) holdsArray(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	positions := 0
+	for _, s := range append(conjunction{r}, w.all...) {
+		first, _ := items(s)
+		positions = max(positions, len(first))
+	}
+	// The position after the last listed one stands for all others.
+	for i := 0; i <= positions && c.Spend(len(w.all)) && !w.some(func(s *jsonschema.Schema) bool { return s.MaxItems != nil && *s.MaxItems <= i }); i++ {
+		var written conjunction
+		for _, s := range w.all {
+			written = append(written, item(s, i))
+		}
+		if found := c.accepts(item(r, i), withoutNil(written)); found != nil && i < positions {
+			return found.In(fmt.Sprintf("[%d]", i))
+		} else if found != nil {
+			return found.In("[]")
+		}
+	}
+	if r.UniqueItems && !w.some(func(s *jsonschema.Schema) bool { return s.UniqueItems || s.MaxItems != nil && *s.MaxItems < 2 }) {
+		return stricter("uniqueItems")
+	}
+	if r.Contains != nil && !w.some(func(s *jsonschema.Schema) bool {
+		return s.Contains != nil && c.accepts(r.Contains, conjunction{s.Contains}) == nil && *cmp.Or(s.MinContains, new(1)) >= *cmp.Or(r.MinContains, new(1)) &&
+			(r.MaxContains == nil || s.MaxContains != nil && *s.MaxContains <= *r.MaxContains && c.accepts(s.Contains, conjunction{r.Contains}) == nil)
+	}) {
+		return stricter("contains")
+	}
+	if first, rest := items(r); rest == nil && r.UnevaluatedItems != nil && !w.some(func(s *jsonschema.Schema) bool {
+		ownFirst, ownRest := items(s)
+		return s.UnevaluatedItems != nil && ownRest == nil && len(ownFirst) <= len(first) && c.parts.evaluateAlike(r, s) &&
+			c.accepts(r.UnevaluatedItems, conjunction{s.UnevaluatedItems}) == nil
+	}) {
+		return compat.Conflictf("unevaluatedItems cannot be compared beside other schemas for the same array")
+	}
+	return holdsRange("Items", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinItems, s.MaxItems })
+}
+
+func withoutNil(all conjunction) conjunction {
+	return slices.DeleteFunc(all, func(s *jsonschema.Schema) bool { return s == nil })
+}
+
+// additional returns the schema of the properties that neither a name nor a pattern selects.
+func additional(s *jsonschema.Schema) *jsonschema.Schema {
+	if s.AdditionalProperties == nil && isSimple(s) {
+		return s.UnevaluatedProperties
+	}
+	return subschema(s.AdditionalProperties)
+}
+
+// property returns the schemas that apply to a property. With doubtful, it includes those that
+// depend on a pattern that cannot be evaluated.
+func (c *jsonComparison) property(s *jsonschema.Schema, name string, doubtful bool) conjunction {
+	found, allSure := withoutNil(conjunction{s.Properties[name]}), true
+	selected := len(found) > 0
+	for _, p := range c.patterns(s) {
+		match, sure := c.matches(p, name)
+		if selected, allSure = selected || match, allSure && sure; match || !sure && doubtful {
+			found = append(found, s.PatternProperties[p])
+		}
+	}
+	if !selected && (allSure || doubtful) {
+		found = append(found, additional(s))
+	}
+	return withoutNil(found)
+}
+
+func (c *jsonComparison) patterns(s *jsonschema.Schema) []jsonschema.Regexp {
+	if !c.Spend(1+8*len(s.PatternProperties)) || len(s.PatternProperties) == 0 {
+		return nil
+	}
+	return slices.SortedFunc(maps.Keys(s.PatternProperties), func(a, b jsonschema.Regexp) int { return cmp.Compare(a.String(), b.String()) })
+}
+
+// names returns the properties that the schemas list.
+func (c *jsonComparison) names(all conjunction) (names []string) {
+	for _, s := range all {
+		if c.Spend(len(s.Properties)) {
+			names = slices.AppendSeq(names, maps.Keys(s.Properties))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// written returns what the writer allows as the value of a property.
+func (c *jsonComparison) written(w jsonCase, name string) (all conjunction) {
+	for _, s := range w.all {
+		all = append(all, c.property(s, name, false)...)
+	}
+	return all
+}
+
+func (c *jsonComparison) holdsObject(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	if found := c.holdsRequired(r.Required, w); found != nil {
+		return found
+	}
+	for _, name := range c.names(append(conjunction{r}, w.all...)) {
+		for _, read := range c.property(r, name, true) {
+			written := c.written(w, name)
+			switch found := c.accepts(read, written); {
+			case found == nil || c.holdsUnderPattern(r, read, w):
+			case len(written) == 0:
+				return compat.Conflictf(`only the reader restricts it: the writer's object is open, so the property may hold any value; ` +
+					`with "additionalProperties": false in every version, optional properties can be added`).In(name)
+			default:
+				return found.In(name)
+			}
+		}
+	}
+	if r.PropertyNames != nil && !w.some(func(s *jsonschema.Schema) bool {
+		return s.PropertyNames != nil && c.accepts(r.PropertyNames, conjunction{s.PropertyNames}) == nil
+	}) {
+		return stricter("propertyNames")
+	}
+	return cmp.Or(c.holdsUnlisted(r, w), c.holdsUnevaluated(r, w), c.holdsDependencies(r, w),
+		holdsRange("Properties", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinProperties, s.MaxProperties }))
+}
+
+// holdsUnderPattern reports whether read belongs to a pattern of r, and accepts what the writer allows
+// under the same pattern. It then does not matter which names the pattern matches.
+func (c *jsonComparison) holdsUnderPattern(r, read *jsonschema.Schema, w jsonCase) bool {
+	return slices.ContainsFunc(c.patterns(r), func(p jsonschema.Regexp) bool {
+		return r.PatternProperties[p] == read && w.some(func(s *jsonschema.Schema) bool {
+			same := c.byText(s)[p.String()]
+			return same != nil && c.accepts(read, conjunction{same}) == nil
+		})
+	})
+}
+
+// byText returns the patternProperties of a schema.
+func (c *jsonComparison) byText(s *jsonschema.Schema) map[string]*jsonschema.Schema {
+	if !c.Spend(1 + 8*len(s.PatternProperties)) {
+		return nil
+	}
+	return byPattern(s.PatternProperties)
+}
+
+// holdsRequired checks that the writer requires some properties, or has them in also.
+func (c *jsonComparison) holdsRequired(names []string, w jsonCase, also ...string) *compat.Conflict {
+	if len(names) == 0 {
+		return nil
+	}
+	for _, s := range w.all {
+		also = append(also, s.Required...)
+	}
+	if !c.Spend(len(names) + len(also)) {
+		return compat.ErrTooComplex
+	}
+	required := compat.SetOf(also)
+	for _, name := range names {
+		if !required[name] {
+			return compat.Conflictf("the reader requires it, and the writer does not").In(name)
+		}
+	}
+	return nil
+}
+
+// holdsUnlisted compares the properties that no schema lists by name.
+func (c *jsonComparison) holdsUnlisted(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	// acceptsAll compares with all that s allows, except under the patterns to skip.
+	acceptsAll := func(read, s *jsonschema.Schema, skip map[string]*jsonschema.Schema) bool {
+		for text, written := range c.byText(s) {
+			if skip[text] == nil && c.accepts(read, conjunction{written}) != nil {
+				return false
+			}
+		}
+		return c.accepts(read, withoutNil(conjunction{additional(s)})) == nil
+	}
+	own := c.byText(r)
+	for _, text := range slices.Sorted(maps.Keys(own)) {
+		if !w.some(func(s *jsonschema.Schema) bool {
+			if same := c.byText(s)[text]; same != nil {
+				return c.accepts(own[text], conjunction{same}) == nil
+			}
+			return acceptsAll(own[text], s, nil)
+		}) {
+			return stricter(fmt.Sprintf("patternProperties %.100q", text))
+		}
+	}
+	if rest := additional(r); rest != nil && !w.some(func(s *jsonschema.Schema) bool { return acceptsAll(rest, s, own) }) {
+		return stricter("additionalProperties")
+	}
+	return nil
+}
+
+// holdsUnevaluated handles unevaluatedProperties beside other schemas for the object. The writer needs
+// the keyword too, and the reader must evaluate every property that the writer does.
+func (c *jsonComparison) holdsUnevaluated(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	if r.UnevaluatedProperties == nil || r.AdditionalProperties != nil || isSimple(r) {
+		return nil
+	}
+	read, _ := c.flatten(nil, nil, r)
+	evaluated := compat.SetOf(c.names(read))
+	if w.some(func(s *jsonschema.Schema) bool {
+		if s.UnevaluatedProperties == nil || c.accepts(r.UnevaluatedProperties, conjunction{s.UnevaluatedProperties}) != nil {
+			return false
+		}
+		parts, choices := c.flatten(nil, nil, s)
+		if slices.ContainsFunc(c.names(parts), func(name string) bool { return !evaluated[name] }) {
+			return false
+		}
+		return c.parts.evaluateAlike(r, s) || len(choices) == 0 &&
+			!slices.ContainsFunc(parts, func(p *jsonschema.Schema) bool {
+				return p.If != nil || isDynamic(p) || p.AdditionalProperties != nil || p != s && p.UnevaluatedProperties != nil ||
+					len(p.PatternProperties)+len(p.DependentSchemas)+len(p.Dependencies) > 0
+			})
+	}) {
+		return nil
+	}
+	return compat.Conflictf("the reader's unevaluatedProperties may exclude what the writer allows")
+}
+
+// dependency returns what a property's presence requires, in any draft.
+func dependency(s *jsonschema.Schema, name string) (required []string, schemas conjunction) {
+	old, _ := s.Dependencies[name].([]string)
+	return slices.Concat(old, s.DependentRequired[name]), withoutNil(conjunction{subschema(s.Dependencies[name]), s.DependentSchemas[name]})
+}
+
+func (c *jsonComparison) holdsDependencies(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	triggers := slices.Concat(slices.Sorted(maps.Keys(r.Dependencies)), slices.Sorted(maps.Keys(r.DependentRequired)), slices.Sorted(maps.Keys(r.DependentSchemas)))
+	for _, name := range triggers {
+		if !c.Spend(8*len(w.all)) || c.accepts(nothing, c.written(w, name)) == nil { // the writer never has the property
+			continue
+		}
+		present, more := []string{name}, conjunction{}
+		for _, s := range w.all {
+			required, schemas := dependency(s, name)
+			present, more = append(present, required...), append(more, schemas...)
+		}
+		required, schemas := dependency(r, name)
+		found := c.holdsRequired(required, w, present...)
+		for _, s := range schemas {
+			found = cmp.Or(found, c.holdsWith(s, w, more...))
+		}
+		if found != nil {
+			return found
+		}
+	}
+	return nil
+}

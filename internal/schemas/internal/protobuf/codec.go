@@ -1,0 +1,181 @@
+// Package protobuf converts Protobuf records to and from JSON, and identifies and compares Protobuf schemas.
+package protobuf
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
+)
+
+// Codec is the codec of a .proto file.
+type Codec struct {
+	file  protoreflect.FileDescriptor
+	types protobufTypes
+	// hidesEntries is set if the registry shows maps without the messages for their entries.
+	hidesEntries bool
+}
+
+// protobufTypes has the types of a file and its imports, for extensions and Any.
+type protobufTypes struct{ *dynamicpb.Types }
+
+// FindMessageByURL also finds the well-known types, which a schema need not import for an Any.
+func (t protobufTypes) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	found, err := t.Types.FindMessageByURL(url)
+	if err != nil && strings.HasPrefix(url[strings.LastIndexByte(url, '/')+1:], "google.") {
+		return protoregistry.GlobalTypes.FindMessageByURL(url)
+	}
+	return found, err
+}
+
+// numbered returns the messages in the order that indexes refer to.
+func numbered(messages protoreflect.MessageDescriptors, skipEntries bool) (all []protoreflect.MessageDescriptor) {
+	for i := range messages.Len() {
+		if m := messages.Get(i); !skipEntries || !m.IsMapEntry() {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// at returns nil if the indexes select no message that a record can have.
+func (s Codec) at(indexes []int, skipEntries bool) (m protoreflect.MessageDescriptor) {
+	messages := s.file.Messages()
+	for _, i := range indexes {
+		all := numbered(messages, skipEntries)
+		if i < 0 || i >= len(all) || all[i].IsMapEntry() {
+			return nil
+		}
+		m, messages = all[i], all[i].Messages()
+	}
+	return m
+}
+
+// read unmarshals a payload. Java's serializer numbers the messages that the schema's text
+// shows, and those for Go and Python also count map entries. The registry's form decides,
+// unless the record fits only the other numbering.
+func (s Codec) read(payload []byte) (*protobufRecord, error) {
+	indexes, payload, err := codec.Wire.DecodeIndex(payload, codec.MaxDepth)
+	if err != nil {
+		return nil, errors.New("the message indexes are not valid")
+	}
+	usual, other := s.at(indexes, s.hidesEntries), s.at(indexes, !s.hidesEntries)
+	if usual = cmp.Or(usual, other); usual == nil {
+		return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
+	}
+	r := readProtobuf(s.types, usual, payload)
+	if other != nil && other != usual && !r.fits() {
+		if second := readProtobuf(s.types, other, payload); second.fits() {
+			return second, nil
+		}
+	}
+	return r, nil
+}
+
+// Names has a second result if the two numberings of read select different messages.
+func (s Codec) Names(payload []byte) (names []string) {
+	indexes, _, _ := codec.Wire.DecodeIndex(payload, codec.MaxDepth) // invalid ones select nothing
+	for _, skipEntries := range []bool{s.hidesEntries, !s.hidesEntries} {
+		if m := s.at(indexes, skipEntries); m != nil {
+			names = append(names, string(m.FullName()))
+		}
+	}
+	return slices.Compact(names)
+}
+
+// Decode implements codec.Codec.
+func (s Codec) Decode(payload []byte) (d codec.Decoded, err error) {
+	defer recoverConversion(&err)
+	r, err := s.read(payload)
+	if err != nil {
+		return d, err
+	}
+	if d.Name = string(r.message.Descriptor().FullName()); r.err != nil {
+		return d, r.err
+	}
+	text, err := protojson.MarshalOptions{AllowPartial: true, UseProtoNames: true, Resolver: opaqueTypes{s.types}}.Marshal(r.message)
+	if err != nil {
+		return d, err
+	}
+	d.Incomplete = cmp.Or(r.invalid, r.unprintable, r.unknown)
+	d.JSON, err = syntax.CompactJSON(text) // protojson adds spaces at random
+	return d, err
+}
+
+// Validate accepts unknown fields, which a correct producer passes on.
+func (s Codec) Validate(payload []byte) (err error) {
+	defer recoverConversion(&err)
+	r, err := s.read(payload)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(r.err, r.invalid, proto.CheckInitialized(r.message))
+}
+
+// recoverConversion turns a panic of protojson into an error. That library recognizes well-known
+// types by name and assumes their fields, but a schema can define such a name differently.
+func recoverConversion(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("cannot convert this schema; does it redefine a type of google.protobuf? (%.100s)", fmt.Sprint(cause))
+	}
+}
+
+// Encoder implements codec.Codec.
+func (s Codec) Encoder(name string) (codec.EncodeFunc, error) {
+	descriptor, err := s.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	var indexes []int
+	for m := descriptor; m != nil; {
+		siblings := s.file.Messages()
+		parent, nested := m.Parent().(protoreflect.MessageDescriptor)
+		if nested {
+			siblings = parent.Messages()
+		}
+		indexes, m = slices.Insert(indexes, 0, slices.Index(numbered(siblings, s.hidesEntries), m)), parent
+	}
+	prefix, err := codec.Wire.AppendEncode(nil, 0, indexes)
+	prefix = bytes.TrimPrefix(prefix, make([]byte, 5)) // the caller writes the ID
+	return func(dst, text []byte) (_ []byte, err error) {
+		defer recoverConversion(&err)
+		message := dynamicpb.NewMessage(descriptor)
+		if err := (protojson.UnmarshalOptions{Resolver: s.types}).Unmarshal(text, message); err != nil {
+			return nil, err
+		}
+		// Equal keys must have equal bytes, to go to the same partition.
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(dst, prefix...), message)
+	}, err
+}
+
+// Find returns a message of the file by its name, with or without the package.
+func (s Codec) Find(name string) (protoreflect.MessageDescriptor, error) {
+	messages := s.file.Messages()
+	if messages.Len() == 0 {
+		return nil, errors.New("the schema has no message")
+	}
+	if name == "" {
+		return messages.Get(0), nil
+	}
+	for _, full := range []string{name, string(s.file.Package()) + "." + name} {
+		if t, err := s.types.FindMessageByName(protoreflect.FullName(full)); err == nil && t.Descriptor().ParentFile() == s.file && !t.Descriptor().IsMapEntry() {
+			return t.Descriptor(), nil
+		}
+	}
+	var names []string
+	for i := range messages.Len() {
+		names = append(names, string(messages.Get(i).Name()))
+	}
+	return nil, fmt.Errorf("the schema has no message %q; it has %.300s", name, strings.Join(names, ", "))
+}

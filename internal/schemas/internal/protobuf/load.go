@@ -1,0 +1,183 @@
+package protobuf
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/options"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
+	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
+)
+
+// rootFile names the schema itself, which has no name in the registry.
+const rootFile = "(schema)"
+
+// NewCodec does not run a compiler. Registries accept and return what protoc refuses, such
+// as undefined options and explicit map entries, and none of that changes the encoding.
+func NewCodec(text string, references []syntax.Reference) (codec.Codec, error) {
+	l := newProtobufLoader(text, references)
+	if err := l.load(rootFile); err != nil && len(l.missing) > 0 {
+		return nil, fmt.Errorf("the schema has no reference for the import %s: %w", strings.Join(l.missing, ", "), err)
+	} else if err != nil {
+		return nil, err
+	}
+	file, err := l.files.FindFileByPath(rootFile)
+	return Codec{file, protobufTypes{dynamicpb.NewTypes(l.files)}, l.hidesEntries}, err
+}
+
+type protobufLoader struct {
+	sources []syntax.Reference
+	files   *protoregistry.Files
+	started map[string]bool
+	// kinds has the messages and enums by their absolute names.
+	kinds map[string]descriptorpb.FieldDescriptorProto_Type
+	// missing are imports without a source. They matter only if a type comes from them.
+	missing      []string
+	hidesEntries bool // see Codec
+	// lenient goes on after an invalid import.
+	lenient bool
+}
+
+func newProtobufLoader(text string, references []syntax.Reference, builtIn ...syntax.Reference) *protobufLoader {
+	return &protobufLoader{
+		sources: slices.Concat([]syntax.Reference{{Name: rootFile, Text: text}}, references, confluentProtos, builtIn),
+		files:   new(protoregistry.Files), started: map[string]bool{}, kinds: map[string]descriptorpb.FieldDescriptorProto_Type{},
+	}
+}
+
+func (l *protobufLoader) load(name string) (err error) {
+	if l.started[name] {
+		return nil
+	}
+	l.started[name] = true
+	file := googleProto(name)
+	if i := slices.IndexFunc(l.sources, func(s syntax.Reference) bool { return s.Name == name }); i >= 0 {
+		if file, err = l.parse(l.sources[i]); err != nil {
+			return err
+		}
+	} else if file == nil {
+		file, l.missing = new(descriptorpb.FileDescriptorProto), append(l.missing, name)
+	}
+	file.Name, file.Service, file.SourceCodeInfo = &name, nil, nil
+	for _, imported := range file.GetDependency() {
+		if err := l.load(imported); err != nil && !l.lenient {
+			return err
+		}
+	}
+	eachElement(file, func(name protoreflect.FullName, _ *descriptorpb.EnumDescriptorProto) {
+		l.kinds["."+string(name)] = descriptorpb.FieldDescriptorProto_TYPE_ENUM
+	})
+	eachElement(file, func(name protoreflect.FullName, m *descriptorpb.DescriptorProto) {
+		l.kinds["."+string(name)] = descriptorpb.FieldDescriptorProto_TYPE_MESSAGE
+		preferFieldNames(m)
+	})
+	eachElement(file, l.resolve)
+	linked, err := protodesc.NewFile(file, l.files)
+	if err != nil {
+		return err
+	}
+	return l.files.RegisterFile(linked)
+}
+
+// parse accepts both forms of a schema: text, and a descriptor in base64, which is what some
+// serializers register.
+func (l *protobufLoader) parse(s syntax.Reference) (*descriptorpb.FileDescriptorProto, error) {
+	if file := DecodeDescriptor(s.Text); file != nil {
+		return file, nil
+	}
+	parsed, err := parseProtobufSource(s)
+	if err != nil {
+		return nil, err
+	}
+	// An entry that is written out is not marked until the options are interpreted.
+	eachElement(parsed.FileDescriptorProto(), func(_ protoreflect.FullName, m *descriptorpb.DescriptorProto) {
+		l.hidesEntries = l.hidesEntries || s.Name == rootFile && m.GetOptions().GetMapEntry()
+	})
+	_, err = options.InterpretUnlinkedOptions(parsed)
+	return parsed.FileDescriptorProto(), err
+}
+
+// DecodeDescriptor returns nil unless the text is a descriptor in base64.
+func DecodeDescriptor(text string) *descriptorpb.FileDescriptorProto {
+	file := new(descriptorpb.FileDescriptorProto)
+	if data, err := base64.StdEncoding.DecodeString(text); err != nil || proto.Unmarshal(data, file) != nil {
+		return nil
+	}
+	return file
+}
+
+func parseProtobufSource(s syntax.Reference) (parser.Result, error) {
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(s.Name, strings.NewReader(s.Text), handler)
+	if err != nil {
+		return nil, err
+	}
+	return parser.ResultFromAST(tree, false, handler)
+}
+
+// resolve finds a field's type. The library would find a field that has the name of the type.
+func (l *protobufLoader) resolve(name protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
+	for scope := name; f.TypeName != nil && scope != ""; {
+		scope = scope.Parent()
+		absolute := "." + strings.TrimPrefix(string(scope)+"."+f.GetTypeName(), ".")
+		if strings.HasPrefix(f.GetTypeName(), ".") {
+			absolute = f.GetTypeName()
+		}
+		if kind, ok := l.kinds[absolute]; ok {
+			if f.TypeName = &absolute; f.Type == nil {
+				f.Type = &kind
+			}
+			return
+		}
+	}
+}
+
+// preferFieldNames removes a JSON name that is another field's name, because records are
+// printed with field names and the JSON name would take precedence when they are read.
+func preferFieldNames(m *descriptorpb.DescriptorProto) {
+	taken := map[string]bool{}
+	for _, f := range m.GetField() {
+		taken[f.GetName()] = true
+	}
+	for _, f := range m.GetField() {
+		name := f.GetJsonName()
+		if f.JsonName == nil { // as in Python's descriptors
+			name = camelCase(f.GetName())
+		}
+		if taken[name] {
+			f.JsonName = f.Name
+		}
+	}
+}
+
+func camelCase(name string) string {
+	words := strings.Split(name, "_")
+	for i, word := range words[1:] {
+		if word != "" {
+			words[i+1] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
+}
+
+// eachElement visits the elements of one type in a file.
+func eachElement[T proto.Message](file *descriptorpb.FileDescriptorProto, visit func(protoreflect.FullName, T)) {
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error { // only this function can fail
+		if typed, ok := element.(T); ok {
+			visit(name, typed)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,143 @@
+package protobuf
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
+)
+
+// protobufRecord is an unmarshaled record without the parts that JSON cannot express, for
+// which the library would refuse to print any of it.
+type protobufRecord struct {
+	scanner protobufScanner
+	message *dynamicpb.Message
+	err     error // the message is unusable
+	// These describe the first field that contradicts the schema, the first that has no JSON
+	// form, and the first that the schema does not have.
+	invalid, unprintable, unknown error
+}
+
+func readProtobuf(types protobufTypes, descriptor protoreflect.MessageDescriptor, data []byte) *protobufRecord {
+	r := &protobufRecord{scanner: protobufScanner{types: types, longest: map[protoreflect.FullName]int{}}, message: dynamicpb.NewMessage(descriptor)}
+	if r.err = r.unmarshal(r.message, data, 0); r.err == nil && !r.keep(r.message, descriptor, 0) {
+		r.err = cmp.Or(r.err, r.unprintable)
+	}
+	if r.scanner.replaced != "" {
+		r.invalid = codec.NotUTF8(string(r.scanner.replaced))
+	}
+	return r
+}
+
+func (r *protobufRecord) fits() bool { return cmp.Or(r.err, r.invalid, r.unknown) == nil }
+
+func (r *protobufRecord) unmarshal(m *dynamicpb.Message, data []byte, depth int) error {
+	data = bytes.Clone(data) // the scanner may change it
+	if err := r.scanner.message(m.Descriptor(), data, depth); err != nil {
+		return err
+	}
+	return proto.UnmarshalOptions{AllowPartial: true, Resolver: r.scanner.types}.Unmarshal(data, m)
+}
+
+// keep removes what cannot be printed from m, and reports false if that is m itself.
+func (r *protobufRecord) keep(m protoreflect.Message, field protoreflect.Descriptor, depth int) bool {
+	r.noteUnknown(m)
+	switch m.Descriptor().FullName() {
+	case "google.protobuf.Any":
+		return r.keepAny(m, field, depth)
+	case "google.protobuf.Value":
+		if kind := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); kind != nil && kind.Message() != nil {
+			break
+		}
+		fallthrough
+	case "google.protobuf.Timestamp", "google.protobuf.Duration", "google.protobuf.FieldMask":
+		_, err := protojson.Marshal(m.Interface())
+		if err != nil && r.unprintable == nil {
+			r.unprintable = fmt.Errorf("%s is left out: it is a %s that has no JSON form", field.FullName(), m.Descriptor().Name())
+		}
+		return err == nil
+	}
+	for f, value := range m.Range {
+		switch {
+		case r.err != nil:
+		case f.IsMap() && f.MapValue().Message() != nil:
+			for key, element := range value.Map().Range {
+				if !r.keep(element.Message(), f, depth+1) {
+					value.Map().Clear(key)
+				}
+			}
+		case f.IsMap(), f.Message() == nil:
+		case f.IsList():
+			list, kept := value.List(), 0
+			for i := range list.Len() {
+				if r.keep(list.Get(i).Message(), f, depth+1) {
+					list.Set(kept, list.Get(i))
+					kept++
+				}
+			}
+			list.Truncate(kept)
+		case !r.keep(value.Message(), f, depth+1):
+			m.Clear(f)
+		}
+	}
+	return true
+}
+
+func (r *protobufRecord) noteUnknown(m protoreflect.Message) {
+	for data := m.GetUnknown(); len(data) > 0 && r.invalid == nil; {
+		number, _, size := protowire.ConsumeField(data) // it has been parsed before
+		if f := m.Descriptor().Fields().ByNumber(number); f != nil {
+			r.invalid = fmt.Errorf("%s is not encoded as %v", f.FullName(), f.Kind())
+		} else if r.unknown == nil {
+			r.unknown = fmt.Errorf("field %d is left out: %s does not define it", number, m.Descriptor().FullName())
+		}
+		data = data[size:]
+	}
+}
+
+// keepAny treats the content like the rest of the record. It wraps content of an unknown type
+// for opaqueTypes.
+func (r *protobufRecord) keepAny(m protoreflect.Message, field protoreflect.Descriptor, depth int) bool {
+	fields := m.Descriptor().Fields()
+	url, data := m.Get(fields.ByNumber(1)).String(), m.Get(fields.ByNumber(2)).Bytes()
+	var content proto.Message = wrapperspb.Bytes(data)
+	switch packed, err := r.scanner.types.FindMessageByURL(url); {
+	case r.err != nil, url == "" && len(data) == 0:
+		return true
+	case err != nil:
+		r.unprintable = cmp.Or(r.unprintable, fmt.Errorf("%s is not decoded: the schema does not define %.100q", field.FullName(), url))
+	default:
+		known := dynamicpb.NewMessage(packed.Descriptor())
+		if err := r.unmarshal(known, data, depth+1); err == codec.ErrTooDeep || err == codec.ErrTooLarge {
+			r.err = err
+			return false
+		} else if err != nil {
+			r.invalid = cmp.Or(r.invalid, fmt.Errorf("%s does not hold a valid %s", field.FullName(), packed.Descriptor().FullName()))
+			return false
+		}
+		if content = known; !r.keep(known, field, depth+1) {
+			return false
+		}
+	}
+	data, err := proto.MarshalOptions{AllowPartial: true}.Marshal(content)
+	m.Set(fields.ByNumber(2), protoreflect.ValueOfBytes(data))
+	return err == nil && url != ""
+}
+
+// opaqueTypes makes protojson print an Any of an unknown type as {"@type":URL,"value":BASE64}.
+type opaqueTypes struct{ protobufTypes }
+
+func (t opaqueTypes) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	if found, err := t.protobufTypes.FindMessageByURL(url); err == nil {
+		return found, nil
+	}
+	return new(wrapperspb.BytesValue).ProtoReflect().Type(), nil
+}

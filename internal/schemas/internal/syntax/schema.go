@@ -1,0 +1,70 @@
+// Package syntax has what the formats share to read the text of a schema: a lexer, a tree of JSON values, and limits.
+package syntax
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"hash/maphash"
+	"regexp"
+)
+
+const (
+	// MaxSchemaDepth limits the nesting of a schema's text, and MaxNameBytes a name, which every
+	// name inside it repeats.
+	MaxSchemaDepth = 200
+	MaxNameBytes   = 2000
+	// MaxReferences limits the schemas that one refers to, directly or not.
+	MaxReferences = 200
+)
+
+// The errors for those limits.
+var (
+	ErrSchemaTooDeep = fmt.Errorf("the schema is nested deeper than %d levels", MaxSchemaDepth)
+	ErrLongName      = fmt.Errorf("a name is longer than %d bytes", MaxNameBytes)
+)
+
+// Reference is the text of a schema, and the name by which another one refers to it.
+type Reference struct{ Name, Text string }
+
+// Parsed is what a registry learns of a schema in any format.
+type Parsed struct {
+	// Text is the form in which to store the schema: JSON without white space, and Protobuf as
+	// source code even if it came as a descriptor.
+	Text string
+	// Fingerprint is equal for texts that differ only in their layout. It ignores references. It must
+	// stay as in release 0.7.0, because it chooses among stored schemas with one meaning.
+	Fingerprint [sha256.Size]byte
+	// Flaw is a violation of the format's specification in spite of which the schema can be
+	// compared. A registry refuses such a schema if it is new, but may have inherited one.
+	Flaw error
+}
+
+// Digest is zero if it does not apply to a schema.
+type Digest [sha256.Size]byte
+
+// Matches reports whether two digests apply, and are equal.
+func (d Digest) Matches(other Digest) bool { return d != Digest{} && d == other }
+
+var outlineSeed = maphash.MakeSeed()
+
+// Hash returns a hash for an outline. It is valid in one process.
+func Hash[T comparable](value T) uint64 { return maphash.Comparable(outlineSeed, value) }
+
+// brackets matches those of Protobuf and JSON, and the comments and strings in which they do not count.
+var brackets = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?(?:\*/|$)|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|[{}<>\[\]]`)
+
+// CheckNesting fails for a text that is nested deeper than MaxSchemaDepth.
+func CheckNesting(text string) error {
+	depth := 0
+	for _, token := range brackets.FindAllString(text, -1) {
+		switch token {
+		case "{", "<", "[":
+			if depth++; depth > MaxSchemaDepth {
+				return ErrSchemaTooDeep
+			}
+		case "}", ">", "]":
+			depth = max(depth-1, 0)
+		}
+	}
+	return nil
+}
