@@ -145,7 +145,9 @@ func (p *avroParser) define(t *avroType, n syntax.Node, namespace string) {
 	if own, ok := n.Get("namespace").Token.(string); ok {
 		namespace = own
 	}
-	t.name, t.symbols, t.size = fullName(n.Get("name").Text(), namespace), n.Get("symbols").Texts(), attribute(n, "size")
+	t.name = fullName(n.Get("name").Text(), namespace)
+	t.symbols = n.Get("symbols").Texts()
+	t.size = attribute(n, "size")
 	p.named[t.name] = t
 	t.definition = t
 	if t.kind == "error" {

@@ -30,7 +30,8 @@ func parseDecimal(n syntax.Node) (d decimal, ok bool) {
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(number.String()), "e")
 	whole, fraction, _ := strings.Cut(mantissa, ".")
 	shift, err := strconv.ParseInt(cmp.Or(exponent, "0"), 10, 32)
-	if d.scale = int64(len(fraction)) - shift; err != nil || len(number) > 3*maxDecimal || max(d.scale, -d.scale) > maxDecimal {
+	d.scale = int64(len(fraction)) - shift
+	if err != nil || len(number) > 3*maxDecimal || max(d.scale, -d.scale) > maxDecimal {
 		return d, false
 	}
 	d.unscaled, ok = new(big.Int).SetString(whole+fraction, 10)
@@ -57,17 +58,20 @@ func (d decimal) String() string {
 
 // readDecimal converts the content of a bytes or fixed value.
 func (t *avroType) readDecimal(data []byte) (d decimal, ok bool) {
-	if d.scale = int64(t.scale); t.logical == avroBigDecimal { // it holds bytes and a scale
+	d.scale = int64(t.scale)
+	if t.logical == avroBigDecimal { // it holds bytes and a scale
 		r := avroDecoder{in: data}
 		data, _ = r.take(r.long())
-		if d.scale = r.long(); r.err != nil || len(r.in) > 0 {
+		d.scale = r.long()
+		if r.err != nil || len(r.in) > 0 {
 			return d, false
 		}
 	}
 	if len(data) > maxDecimal || d.scale > maxDecimal || d.scale < -maxDecimal {
 		return d, false
 	}
-	if d.unscaled = new(big.Int).SetBytes(data); len(data) > 0 && data[0] >= 0x80 {
+	d.unscaled = new(big.Int).SetBytes(data)
+	if len(data) > 0 && data[0] >= 0x80 {
 		d.unscaled.Sub(d.unscaled, new(big.Int).Lsh(big.NewInt(1), 8*uint(len(data))))
 	}
 	return d, true

@@ -134,7 +134,8 @@ func (w *avroDecoder) record(t *avroType, depth int) {
 }
 
 func (w *avroDecoder) blocks(t *avroType, depth int) {
-	begin, end, separator := "[", "]", ""
+	begin, end := "[", "]"
+	separator := ""
 	if t.kind == "map" {
 		begin, end = "{", "}"
 	}

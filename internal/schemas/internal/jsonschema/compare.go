@@ -155,11 +155,16 @@ func caseOf(all conjunction, value any) jsonCase {
 		exact.MaxLength = exact.MinLength
 	case json.Number:
 		n, ok := new(big.Rat).SetString(value.String())
-		if w.kind, exact.Minimum, exact.Maximum, exact.MultipleOf = "number", n, n, n; ok && n.IsInt() {
+		w.kind = "number"
+		exact.Minimum = n
+		exact.Maximum = n
+		exact.MultipleOf = n
+		if ok && n.IsInt() {
 			w.kind = "integer"
 		}
 	case []any:
-		w.kind, exact.MinItems, exact.MaxItems = "array", new(len(value)), new(len(value))
+		w.kind = "array"
+		exact.MinItems, exact.MaxItems = new(len(value)), new(len(value))
 	case map[string]any:
 		w.kind = "object"
 	}

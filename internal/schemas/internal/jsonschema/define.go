@@ -60,7 +60,8 @@ type limitedLoader struct {
 }
 
 func (l *limitedLoader) Load(url string) (any, error) {
-	if l.loads++; l.loads > syntax.MaxReferences+1 {
+	l.loads++
+	if l.loads > syntax.MaxReferences+1 {
 		return nil, fmt.Errorf("the schema has more than %d references", syntax.MaxReferences)
 	}
 	doc, err := l.next.Load(url)

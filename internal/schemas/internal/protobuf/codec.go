@@ -101,7 +101,8 @@ func (s Codec) Decode(payload []byte) (d codec.Decoded, err error) {
 	if err != nil {
 		return d, err
 	}
-	if d.Name = string(r.message.Descriptor().FullName()); r.err != nil {
+	d.Name = string(r.message.Descriptor().FullName())
+	if r.err != nil {
 		return d, r.err
 	}
 	text, err := protojson.MarshalOptions{AllowPartial: true, UseProtoNames: true, Resolver: opaqueTypes{s.types}}.Marshal(r.message)

@@ -70,7 +70,8 @@ func (l *protobufLoader) load(name string) (err error) {
 	} else if file == nil {
 		file, l.missing = new(descriptorpb.FileDescriptorProto), append(l.missing, name)
 	}
-	file.Name, file.Service, file.SourceCodeInfo = &name, nil, nil
+	file.Name = &name
+	file.Service, file.SourceCodeInfo = nil, nil
 	for _, imported := range file.GetDependency() {
 		if err := l.load(imported); err != nil && !l.lenient {
 			return err
@@ -136,7 +137,8 @@ func (l *protobufLoader) resolve(name protoreflect.FullName, f *descriptorpb.Fie
 			absolute = f.GetTypeName()
 		}
 		if kind, ok := l.kinds[absolute]; ok {
-			if f.TypeName = &absolute; f.Type == nil {
+			f.TypeName = &absolute
+			if f.Type == nil {
 				f.Type = &kind
 			}
 			return

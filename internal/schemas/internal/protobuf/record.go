@@ -28,7 +28,8 @@ type protobufRecord struct {
 
 func readProtobuf(types protobufTypes, descriptor protoreflect.MessageDescriptor, data []byte) *protobufRecord {
 	r := &protobufRecord{scanner: protobufScanner{types: types, longest: map[protoreflect.FullName]int{}}, message: dynamicpb.NewMessage(descriptor)}
-	if r.err = r.unmarshal(r.message, data, 0); r.err == nil && !r.keep(r.message, descriptor, 0) {
+	r.err = r.unmarshal(r.message, data, 0)
+	if r.err == nil && !r.keep(r.message, descriptor, 0) {
 		r.err = cmp.Or(r.err, r.unprintable)
 	}
 	if r.scanner.replaced != "" {

@@ -27,7 +27,8 @@ type protobufScanner struct {
 }
 
 func (r *protobufScanner) add(cost int) error {
-	if r.total += cost; r.total > codec.MaxOutput {
+	r.total += cost
+	if r.total > codec.MaxOutput {
 		return codec.ErrTooLarge
 	}
 	return nil
