@@ -13,6 +13,11 @@
 # ready line.
 dev: false
 
+# Lets tests add rules that fail, delay or disconnect requests, with
+# "kafka-gateway faults" or at /debug/faults on the admin listener (default
+# false). --dev does not set it. Never set it in production.
+faults: false
+
 # The address to listen on, as host:port (default 127.0.0.1:9092). Port 0 picks
 # a free port. The keys listen, advertise, protocol and mechanisms define the
 # listener named "default". Set listen to "" to use only the listeners in the

@@ -7,7 +7,7 @@
 //
 // # What a route may rely on
 //
-// Only GET and HEAD requests arrive, except at the console's actions. On the
+// Only GET and HEAD requests arrive, except at the console's actions and the fault rules. On the
 // loopback interface, the Host header must name the listener, which blocks DNS
 // rebinding. Responses carry strict
 // security headers, which a handler may override. A handler runs only after its

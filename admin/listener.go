@@ -17,6 +17,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/admin/internal/exposure"
 	"github.com/iggykafka/gateway/internal/program/httpserver"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
@@ -45,6 +46,8 @@ type Listener struct {
 	network network.Network
 	proxies proxyheader.Networks
 	dev     bool // development mode is on
+	// exposure decides whether an action needs a login. With the zero value, it does.
+	exposure exposure.Facts
 
 	addr     atomic.Pointer[net.TCPAddr]
 	endpoint *Endpoint
@@ -94,6 +97,9 @@ func (l *Listener) handle(r Route) (err error) {
 	}
 	if guarded || !r.Always { // users and ACLs are in the store
 		h = l.whileUsable(h)
+	}
+	if _, ok := r.Handler.(httpserver.Action); ok {
+		h = httpserver.Action{Handler: l.guardAction(h)}
 	}
 	l.mux.Handle(r.Pattern, h)
 	return nil

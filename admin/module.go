@@ -7,6 +7,7 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/admin/internal/exposure"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
@@ -67,7 +68,8 @@ type routes struct {
 
 // mount runs after the routes' dependencies are constructed, so its hook starts
 // after theirs and stops before them.
-func mount(lc fx.Lifecycle, l *Listener, in routes) error {
+func mount(lc fx.Lifecycle, l *Listener, in routes, parts exposure.In) error {
+	l.exposure = parts.Facts(l.Addr, l.cfg.BasicAuth)
 	if l.cfg.BasicAuth && in.Sasl != nil {
 		if p := httpserver.OfferedPasswords(in.Sasl, in.Server.All(), in.Mechanisms, in.Users); len(p) > 0 {
 			l.auth = &basicAuth{in.Sasl, p, viewer.Policy{Authorizer: in.Authorizer, Audit: in.Audit}}

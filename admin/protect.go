@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/iggykafka/gateway/internal/program/httpserver"
 )
@@ -32,12 +33,22 @@ func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 // actionsPattern is the route of the console's actions. The console checks their origin.
 const actionsPattern = "POST /console/"
 
+// isAction reports whether a request is for one of the few routes that may change something.
 func (l *Listener) isAction(r *http.Request) bool {
-	if r.Method != http.MethodPost || !l.cfg.Actions {
-		return false
-	}
-	_, pattern := l.mux.Handler(r)
-	return pattern == actionsPattern
+	h, pattern := l.mux.Handler(r)
+	_, marked := h.(httpserver.Action)
+	return marked || l.cfg.Actions && r.Method == http.MethodPost && pattern == actionsPattern
+}
+
+// guardAction refuses the callers that the console's actions refuse.
+func (l *Listener) guardAction(next http.Handler) http.Handler {
+	return new(http.CrossOriginProtection).Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if reasons := l.exposure.NeedsLogin(); len(reasons) > 0 {
+			http.Error(w, "This route needs admin.basic_auth here. "+strings.Join(reasons, " "), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	}))
 }
 
 // setHeaders restricts responses to this origin: no framing, no foreign scripts

@@ -33,6 +33,9 @@ func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
 	if l.Dev {
 		mode = doctor.Report{{Check: "mode", Status: doctor.Fail, Text: "development mode is on (" + l.origin["dev"] + ")", Remedy: "remove the key dev"}}
 	}
+	if l.Faults {
+		mode = append(mode, doctor.Finding{Check: "mode", Status: doctor.Fail, Text: "fault injection is on (" + l.origin["faults"] + ")", Remedy: "remove the key faults"})
+	}
 	return slices.Concat(
 		mode,
 		l.checkEncryption(s).findings("encryption", "the Kafka listeners and any connection to Iggy are set to use TLS"),

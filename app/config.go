@@ -41,6 +41,10 @@ type Config struct {
 	// clients authenticate or are authorized. If listen has port 0, all default ports are free
 	// ones. A line of JSON with all addresses follows the ready line.
 	Dev bool `koanf:"dev"`
+	// Faults lets tests add rules that fail, delay or disconnect requests, with "kafka-gateway
+	// faults" or at /debug/faults on the admin listener (default false). --dev does not set
+	// it. Never set it in production.
+	Faults bool `koanf:"faults"`
 	// Server holds the keys about connections and requests; they have no
 	// section.
 	Server server.Config `koanf:",squash"`

@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
@@ -15,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/plugins/wiring"
 	"github.com/iggykafka/gateway/internal/replication/replica"
+	faultplugin "github.com/iggykafka/gateway/internal/requests/faults"
 	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/topics/startuptopics"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
@@ -55,6 +57,9 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 	if c.Storage.Backend == string(chosen.Memory) {
 		c.Storage.Dir = "memory" // not a directory: the name only appears in messages
 	}
+	if c.Faults { // it checks no records, so imports may bypass it
+		c.Mirror.ExemptPlugins = append(slices.Clip(c.Mirror.ExemptPlugins), faultplugin.Name)
+	}
 	return fx.Options(
 		fx.WithLogger(func() fxevent.Logger { return fxEvents(log) }),
 		fx.Supply(
@@ -78,6 +83,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			fx.Annotate(func() bool { return c.Iggy.Standby }, fx.ResultTags(`name:"gateway.standby"`)),
 		),
 		l.watchExpiries(),
+		faultplugin.Options(c.Faults), // before the modules, so that it is the outermost plugin
 		replica.Options(c.Replica.settings(), c.ScaleOut.Enabled),
 		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
 		active.Options(c.ScaleOut, cmp.Or(l.secrets, new(active.Secrets))),

@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/internal/plugins/wiring"
+	faultplugin "github.com/iggykafka/gateway/internal/requests/faults"
 )
 
 // Several gateways that use the same Iggy streams should have the same configuration. This file
@@ -17,7 +18,7 @@ import (
 // perGatewayKeys holds the patterns of the keys that are not compared, because each gateway may
 // have its own value: its identity, addresses, capacity and monitoring, and how it reaches Iggy.
 var perGatewayKeys = []string{
-	"node_id", "rack", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
+	"node_id", "rack", "faults", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
 	"memory_budget", "*max_connections", "*connection_rate", "shutdown_drain",
 	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.relay_port", "iggy.accept_*",
 }
@@ -31,7 +32,9 @@ func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
 		shared.Values = l.sharedValues()
 	}
 	if l.shared != nil {
-		shared.Values["plugins"] = sortedList(plugins.Names)
+		// The key faults, which each gateway may set for itself, adds a plugin.
+		names := slices.DeleteFunc(slices.Clone(plugins.Names), func(name string) bool { return l.Faults && name == faultplugin.Name })
+		shared.Values["plugins"] = sortedList(names)
 	}
 	return iggy.Options{ProducerExpiration: l.Producer.IDExpiration, Shared: shared}
 }

@@ -14,7 +14,7 @@
 //
 // An error or a panic in a [Middleware] or a [Filter] closes the connection of that
 // request, and the log names the plugin. The exception is a filter's [Reject]. To send a
-// Kafka error from middleware, put its code into the response.
+// Kafka error from middleware, put its code into the response, or return an [ErrorResponse].
 //
 // # Concurrency
 //
@@ -52,6 +52,8 @@
 //
 //   - Authentication and request validation come before all middleware. The handler authorizes the changed
 //     request for the original principal.
+//   - Current clients send a topic ID in place of the name. [TopicNames] returns the names in any request. A
+//     response must identify each topic as the request did.
 //   - Middleware may call next only once, before it returns. It gets a nil response for Produce with acks=0.
 //   - Byte slices are pooled, so copy any that you keep. Charge large allocations with call.Reserve.
 //   - plugin.AroundAll wraps every API, even before authentication, and sees SASL credentials. dispatch.Wrap is

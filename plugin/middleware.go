@@ -35,8 +35,10 @@ type Next[R kmsg.Response] func(context.Context) (R, error)
 // authorizes the changed request for the original caller, and the dispatcher holds the
 // changed response to max_frame_size and the quotas.
 //
-// fn may also respond without calling next. No handler authorizes the request then, so fn
-// asks call.Allowed before it reveals or changes anything.
+// fn may also respond without calling next, as with [ErrorResponse]. No handler authorizes the
+// request then, so fn asks call.Allowed before it reveals or changes anything.
+//
+// Current clients send a topic ID, and leave the name empty. Use [TopicNames] to select by name.
 //
 // The byte slices of the request and the response are pooled, and are valid only until fn
 // returns. Entries of a response may share a slice or a pointer, as the topics of Metadata

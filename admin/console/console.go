@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/requests/faults"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
@@ -92,6 +93,7 @@ type parts struct {
 	problems   problem.Lister
 	registries registryAddresses
 	dev        bool
+	faults     *faults.Rules
 	// These are nil if this gateway is the only active one.
 	leaders *browse.Leaders
 	peers   *scaleout.Router

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net"
 	"net/http"
 	"runtime/debug"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/exposure"
 	"github.com/iggykafka/gateway/admin/internal/userclient"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
@@ -22,7 +24,6 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
@@ -30,6 +31,7 @@ import (
 	"github.com/iggykafka/gateway/internal/program/devmode"
 	"github.com/iggykafka/gateway/internal/program/release"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/requests/faults"
 	"github.com/iggykafka/gateway/internal/requests/inprocess"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
@@ -39,7 +41,6 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
-	"github.com/iggykafka/gateway/security/ssl"
 )
 
 // Module provides the pages, and redirects / to them. It needs the backend, the
@@ -72,7 +73,7 @@ var Module = fx.Module("console", fx.Provide(
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Traffic: opt.Traffic, Log: opt.Log,
 			Actions: s.actions(lc, t, d, scaleout.RolesOf(b), opt),
 		}
-		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On}
+		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On, faults: opt.Faults}
 		p.registries = registryAddresses{builtin: opt.RegistryURL, configured: s.Admin.SchemaRegistry.URL}
 		if r, fetch := scaleout.RolesOf(b), sources.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
 			p.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})
@@ -95,6 +96,7 @@ type optional struct {
 	Registry     *schemas.Local              `optional:"true"`
 	RegistryURL  registryaddress.Source      `optional:"true"`
 	Replica      replicastatus.Reporter      `optional:"true"`
+	Faults       *faults.Rules               `optional:"true"`
 	Log          *zap.Logger                 `optional:"true"`
 }
 
@@ -104,13 +106,11 @@ type secured struct {
 	Authorization authorizer.Config `optional:"true"`
 	Quotas        quotas.Config     `optional:"true"`
 	Metrics       *prometheus.Registry
+	Exposure      exposure.In
 
 	Admin      admin.Config              `optional:"true"`
 	Dev        devmode.Mode              `optional:"true"`
 	Listener   *admin.Listener           `optional:"true"`
-	Server     server.Config             `optional:"true"`
-	TLS        ssl.Config                `optional:"true"`
-	SSL        *ssl.Protocols            `optional:"true"`
 	Authorizer security.Authorizer       `optional:"true"`
 	Audit      security.Audit            `optional:"true"`
 	ACLs       security.ACLs             `optional:"true"`
@@ -118,15 +118,12 @@ type secured struct {
 	QuotaList  security.QuotaList        `optional:"true"`
 }
 
-func (s secured) exposure() exposure {
-	e := exposure{setting: s.Admin.SensitivePages, actions: s.Admin.Actions, authorizer: s.Authorizer != nil, listeners: s.Server.All()}
+func (s secured) policy() policy {
+	var address func() net.Addr
 	if s.Listener != nil {
-		e.address, e.basicAuth, e.dev = s.Listener.Addr, s.Admin.BasicAuth, s.Dev.On
+		address = s.Listener.Addr
 	}
-	if s.SSL != nil {
-		e.clientAuth = cmp.Or(s.TLS.ClientAuth, "none")
-	}
-	return e
+	return policy{setting: s.Admin.SensitivePages, actions: s.Admin.Actions, Facts: s.Exposure.Facts(address, s.Admin.BasicAuth)}
 }
 
 // actions also serves the consoles of other gateways, whatever this one's settings are.
@@ -135,7 +132,7 @@ func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatc
 		return Actions{}
 	}
 	log := cmp.Or(opt.Log, zap.NewNop()).Named("console")
-	client, off := userclient.New(inprocess.New(d, opt.Budget), t.Specs(), log), s.exposure().reasonsAgainstActions
+	client, off := userclient.New(inprocess.New(d, opt.Budget), t.Specs(), log), s.policy().reasonsAgainstActions
 	if r != nil && opt.Peers != nil {
 		client.Join(r, opt.Peers)
 	}
@@ -157,7 +154,7 @@ func (s secured) sensitive(t *dispatch.Table) Sensitive {
 	}
 	maps.DeleteFunc(defaults, func(_ string, value float64) bool { return value == 0 })
 	return Sensitive{
-		Off: s.exposure().reasons, Fetch: t.Handler(kmsg.Fetch.Int16()), FetchPlugins: t.Chain(kmsg.Fetch.Int16()),
+		Off: s.policy().reasons, Fetch: t.Handler(kmsg.Fetch.Int16()), FetchPlugins: t.Chain(kmsg.Fetch.Int16()),
 		ACLs: s.ACLs, SuperUsers: s.Authorization.SuperUsers, AllowIfNoACL: s.Authorization.AllowIfNoACL,
 		Users: s.Users, Quotas: s.QuotaList, DefaultQuotas: defaults,
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
+	"github.com/iggykafka/gateway/internal/requests/faults"
 )
 
 // overviewTimeout limits the wait for the store. It is below pageTimeout, so that
@@ -30,10 +31,11 @@ type overviewPages struct {
 	store      Store
 	groups     groupReader
 	deployment deployment
-	// These three may be nil.
+	// These four may be nil.
 	transactions transaction.Describer
 	problems     problem.Lister
 	replicas     replicastatus.Reporter
+	faults       *faults.Rules
 
 	node       *settings.Node
 	mix        *Mix
@@ -53,6 +55,7 @@ type overviewPage struct {
 	// Registry is the URL of the built-in schema registry, and OtherRegistry the one that the console is set to use.
 	Registry, OtherRegistry string
 	Dev                     bool
+	Faults                  int // the fault rules that can still fire
 	Version                 string
 	Go                      string
 	Dir                     backend.LogDir
@@ -88,7 +91,7 @@ type overviewPage struct {
 
 // Fine reports whether the page has checked for problems, and shows nothing that is wrong.
 func (p overviewPage) Fine() bool {
-	return p.Checked && len(p.Problems)+len(p.Unlisted) == 0 && p.Away == "" && (p.Replica == nil || len(p.Replica.Problems) == 0) &&
+	return p.Checked && p.Faults == 0 && len(p.Problems)+len(p.Unlisted) == 0 && p.Away == "" && (p.Replica == nil || len(p.Replica.Problems) == 0) &&
 		(p.Open == nil || p.Open.Long == nil) && p.Nodes.Reachable() == len(p.Nodes)
 }
 
@@ -124,6 +127,9 @@ func (op overviewPages) overview(ctx context.Context, r *http.Request) (any, err
 	p := overviewPage{NodeID: op.node.ID, Version: op.version, Go: runtime.Version(), Dev: op.dev, Requests: op.mix.recent().One, Elsewhere: op.deployment.elsewhere(ctx, Root+"groups")}
 	if p.Cluster = mayDescribeCluster(ctx); p.Cluster {
 		p.Nodes = slices.Clone(backend.StorageNodesOf(op.store))
+	}
+	if op.faults != nil {
+		p.Faults = op.faults.Active()
 	}
 	// These two may wait for other gateways, so they run beside the rest.
 	report, problems := op.deployment.askTraffic(ctx, uuid.Nil), make(chan []problem.Problem, 1)

@@ -88,7 +88,7 @@ func (rt routes) addClientPages(s Sources, p parts, menu actionMenu) {
 func (rt routes) addGatewayPages(s Sources, p parts) {
 	overview := overviewPages{
 		store: s.Store, groups: rt.groups, transactions: s.Transactions.Coordinator, deployment: rt.deployment, problems: p.problems, replicas: p.replicas,
-		node: s.Node, mix: s.Mix, version: s.Version, registries: p.registries, dev: p.dev, now: s.Now,
+		node: s.Node, mix: s.Mix, version: s.Version, registries: p.registries, dev: p.dev, faults: p.faults, now: s.Now,
 	}
 	rt.get("{$}", "overview", rt.slots, overview.overview)
 

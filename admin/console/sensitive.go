@@ -1,16 +1,13 @@
 package console
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"net"
 	"net/http"
 
 	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/admin/internal/exposure"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/core/server"
 )
 
 // Sensitive is the source of the pages that show what Kafka ACLs protect: record contents,
@@ -87,71 +84,28 @@ func (s Sensitive) guard(what string, build builder) builder {
 	}
 }
 
-// exposure holds the facts that decide whether sensitive pages and actions are on.
-type exposure struct {
-	setting   string // admin.sensitive_pages
-	actions   bool   // admin.actions
-	basicAuth bool
-	dev       bool // development mode, in which the admin listener checks every Host on any interface
-	// address returns the admin listener's address. It is nil if there is no such listener.
-	address    func() net.Addr
-	authorizer bool
-	listeners  []server.NamedListener
-	// clientAuth is tls.client_auth, or empty if the protocol SSL is not the gateway's own.
-	clientAuth string
+// policy decides whether sensitive pages and actions are on.
+type policy struct {
+	setting string // admin.sensitive_pages
+	actions bool   // admin.actions
+	exposure.Facts
 }
 
 // reasons returns why sensitive pages are off.
-func (e exposure) reasons() []string {
-	switch e.setting {
+func (p policy) reasons() []string {
+	switch p.setting {
 	case admin.SensitiveOn:
 		return nil
 	case admin.SensitiveOff:
 		return []string{"admin.sensitive_pages is false."}
 	}
-	return e.needsLogin()
+	return p.NeedsLogin()
 }
 
 // reasonsAgainstActions returns why actions are off. admin.sensitive_pages does not waive the login for them.
-func (e exposure) reasonsAgainstActions() []string {
-	if !e.actions {
+func (p policy) reasonsAgainstActions() []string {
+	if !p.actions {
 		return []string{"admin.actions is false."}
 	}
-	return e.needsLogin()
-}
-
-// needsLogin returns why the console lacks a login that it needs. Whatever is unknown counts as a reason.
-func (e exposure) needsLogin() (reasons []string) {
-	if e.basicAuth {
-		return nil
-	}
-	if !e.dev && !e.onLoopback() {
-		reasons = append(reasons, "The admin listener is not bound to a loopback address.")
-	}
-	if e.authorizer {
-		reasons = append(reasons, "The gateway has an authorizer.")
-	}
-	if len(e.listeners) == 0 {
-		reasons = append(reasons, "The configuration of the Kafka listeners is unknown.")
-	}
-	for _, l := range e.listeners {
-		ownSSL := l.Protocol == "SSL" && e.clientAuth != ""
-		switch {
-		case l.Protocol == server.Plaintext, ownSSL && cmp.Or(l.ClientAuth, e.clientAuth) == "none":
-		case ownSSL:
-			reasons = append(reasons, fmt.Sprintf("Listener %s asks for client certificates.", l.Name))
-		default: // SASL, or a plugin's protocol
-			reasons = append(reasons, fmt.Sprintf("Listener %s can authenticate clients (%s).", l.Name, l.Protocol))
-		}
-	}
-	return reasons
-}
-
-// onLoopback checks the bound address, as the listener's Host header check does.
-func (e exposure) onLoopback() bool {
-	if e.address == nil {
-		return false
-	}
-	addr, ok := e.address().(*net.TCPAddr)
-	return ok && addr.IP.IsLoopback()
+	return p.NeedsLogin()
 }

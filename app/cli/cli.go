@@ -78,7 +78,7 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), schemasFamily(o), rehearse(o), migration(), profiles(o)}
+	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), schemasFamily(o), rehearse(o), faultCommands(o), migration(), profiles(o)}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes
@@ -96,6 +96,7 @@ func AddCommands(root *cobra.Command, environ []string) {
 		}
 		switch {
 		case c.Name() == "profiles": // it connects to no cluster
+		case c.Name() == "faults": // it connects to the admin listener
 		case c.Name() == "migrate": // it has its own connection flags, for two clusters
 			o.addProfiles(c, c.PersistentFlags(), "from", "to")
 		case c.Name() == "offsets":

@@ -19,7 +19,7 @@ func Leaves() (leaves []string) {
 	root := &cobra.Command{Use: "kafka-gateway"}
 	AddCommands(root, nil)
 	for _, family := range root.Commands() {
-		if family.Name() == "profiles" {
+		if family.Name() == "profiles" || family.Name() == "faults" {
 			continue
 		}
 		if !family.HasSubCommands() {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/requests/errorresponse"
 )
 
 // populate gives every list one element.
@@ -35,7 +36,7 @@ func TestDefaultFailureShowsItsCodeForEveryAPI(t *testing.T) {
 			req := kmsg.RequestForKey(key)
 			populate(reflect.ValueOf(req).Elem())
 			req.SetVersion(version)
-			resp, err := fail(t.Context(), handler.Call{}, req, handler.Failure{Code: 0x7b7c, Message: new("why")})
+			resp, err := errorresponse.For(t.Context(), handler.Call{}, req, handler.Failure{Code: 0x7b7c, Message: new("why")})
 			require.NoError(t, err)
 			if !reflect.DeepEqual(resp, req.ResponseKind()) || len(codesOf(resp).steps) > 0 {
 				assert.Contains(t, string(resp.AppendTo(nil)), "\x7b\x7c", "%T v%d", req, version)
@@ -51,7 +52,7 @@ var errExhausted = errors.New("no memory")
 func (exhausted) Reserve(context.Context, int64) error { return errExhausted }
 
 func TestDefaultFailureReservesItsMemory(t *testing.T) {
-	_, err := fail(t.Context(), handler.Call{Memory: exhausted{}}, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, handler.Failure{Code: 1})
+	_, err := errorresponse.For(t.Context(), handler.Call{Memory: exhausted{}}, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, handler.Failure{Code: 1})
 	require.ErrorIs(t, err, errExhausted)
 }
 
@@ -78,7 +79,7 @@ type (
 func (*ownRequest) ResponseKind() kmsg.Response { return new(ownResponse) }
 
 func TestDefaultFailureOfAPluginsOwnTypes(t *testing.T) {
-	resp, err := fail(t.Context(), handler.Call{}, &ownRequest{Names: []string{"a"}, decoded: []string{"b"}}, handler.Failure{Code: 41})
+	resp, err := errorresponse.For(t.Context(), handler.Call{}, &ownRequest{Names: []string{"a"}, decoded: []string{"b"}}, handler.Failure{Code: 41})
 	require.NoError(t, err)
 	require.Equal(t, &ownResponse{Results: []ownResult{{note: "", Name: "a", ownStatus: ownStatus{41}}}, pending: nil}, resp)
 	require.NotEmpty(t, codesOf(resp).steps, "the metrics find the embedded code")

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/requests/errorresponse"
 )
 
 // A handler's role says which gateway of a cluster must handle its requests: the controller, the
@@ -39,9 +40,9 @@ func inherit(s *handler.Spec, from handler.Spec) {
 }
 
 // defaultSpec returns the Role and Fail that apply by default. A handler, or the handler that it
-// replaces, can set each of them instead. fail builds an error response for any API.
+// replaces, can set each of them instead.
 func defaultSpec(key kmsg.Key) handler.Spec {
-	s := handler.Spec{Role: handler.AnyGateway, Fail: fail}
+	s := handler.Spec{Role: handler.AnyGateway, Fail: errorresponse.For}
 	if slices.Contains(undeclaredController, key) {
 		s.Role = handler.Controller
 	} else if slices.Contains(undeclaredCoordinator, key) {

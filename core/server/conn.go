@@ -83,10 +83,13 @@ func (c *conn) begin() {
 	c.setCallerAddress()
 	c.nextCaller = &c.caller
 	numbered := requests.WithConnection(c.s.base, requests.Connection(c.s.accepted.Add(1)))
-	c.ctx, c.cancel = context.WithCancel(cause.WithNotes(numbered))
+	c.ctx, c.cancel = context.WithCancel(cause.WithNotes(requests.WithSocket(numbered, c)))
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)
 	c.watch.timer.Stop()
 }
+
+// HungUp implements requests.Socket.
+func (c *conn) HungUp() bool { return hungUp(c.socket.Conn) }
 
 // setCallerAddress sets the address that handlers, ACLs and the audit log see.
 func (c *conn) setCallerAddress() {

@@ -74,8 +74,9 @@ func anchors(page string) []string {
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
 		"README.md":              {"examples"},
-		"docs/plugins.md":        {"examples", "admin", "plugin", "example_backend_test.go", "internal/test/admin", "internal/test/plugins", "coordinator/coordinatortest"},
+		"docs/plugins.md":        {"examples", "admin", "plugin", "example_backend_test.go", "internal/test/admin", "internal/test/faults", "internal/test/plugins", "coordinator/coordinatortest"},
 		"core/handler/README.md": {"examples", "internal/test/plugins"},
+		"docs/tasks/failures.md": {"internal/test/faults"},
 		"docs/tasks/test.md":     {"app/gatewaytest"},
 	} {
 		var source strings.Builder

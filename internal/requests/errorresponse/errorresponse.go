@@ -1,4 +1,8 @@
-package dispatch
+// Package errorresponse builds an error response for a request of any API, without calling its handler. It uses
+// reflection, and relies on kmsg giving matching fields of requests and responses the same names.
+// For example, a request with a list of topics and partitions gets a response with the same list,
+// and with the error code on each partition.
+package errorresponse
 
 import (
 	"bytes"
@@ -6,26 +10,28 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// This file builds an error response for a request of any API, without calling its handler. It uses
-// reflection, and relies on kmsg giving matching fields of requests and responses the same names.
-// For example, a request with a list of topics and partitions gets a response with the same list,
-// and with the error code on each partition.
-
 // identifiers are the fields by which a client matches an entry of a response to its request.
 var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", "TransactionalID", "ResourceType", "ResourceName", "Type", "Name", "Entity"}
 
-// fail is the default of handler.Spec.Fail: it returns a response that reports f for the whole
+// sessionErrors are the only errors that clients expect at the top level of a Fetch response.
+var sessionErrors = []int16{kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code}
+
+// For is the default of handler.Spec.Fail: it returns a response that reports f for the whole
 // request. The error goes into the top-level error code if this version has one. Otherwise the
 // response gets one entry with the error for each entry of the request.
-func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
+func For(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	builder := responseBuilder{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
 	to := reflect.ValueOf(resp).Elem()
+	if fetch, ok := req.(*kmsg.FetchRequest); ok && len(fetch.Topics) > 0 && !slices.Contains(sessionErrors, f.Code) {
+		return resp, builder.appendEntries(reflect.ValueOf(fetch.Topics), to.FieldByName("Topics"))
+	}
 	if builder.setError(to) && encodesCode(req) {
 		// Kafka sends the epoch -1 with an InitProducerId error.
 		copyIfCompatible(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
@@ -61,10 +67,13 @@ func (b responseBuilder) setError(to reflect.Value) bool {
 	}
 	code.SetInt(int64(b.Code))
 	copyIfCompatible(reflect.ValueOf(b.Message), to.FieldByName("ErrorMessage"))
-	// In an OffsetFetch response, kmsg's defaults for these fields would look like a valid committed
-	// offset.
-	copyIfCompatible(reflect.ValueOf(int64(-1)), to.FieldByName("Offset"))
+	// kmsg's defaults for these fields would look like valid offsets.
+	for _, offset := range []string{"Offset", "BaseOffset", "HighWatermark"} {
+		copyIfCompatible(reflect.ValueOf(int64(-1)), to.FieldByName(offset))
+	}
+	// Kafka sends these as empty, and some clients cannot read a null.
 	copyIfCompatible(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
+	copyIfCompatible(reflect.ValueOf([]byte{}), to.FieldByName("RecordBatches"))
 	return true
 }
 

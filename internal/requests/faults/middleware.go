@@ -1,0 +1,176 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/requests"
+	"github.com/iggykafka/gateway/plugin"
+)
+
+// Rules nest as middleware does, with the oldest outermost. A rule therefore does not see a request
+// that an older one has failed, nor the topics that an older one has failed.
+//
+// An idempotent producer may have four more Produce requests in flight behind the one that a rule
+// acts on, and a new partition would accept any of them as the producer's first. None overtakes:
+//
+//   - The connection's next request begins only once this one has reached the store or has ended. A
+//     delay before next therefore holds up the others too.
+//   - An error from middleware closes the connection, and the requests that have not begun never do.
+//   - handlers/produce/order.go runs outside all middleware. It finds the batches that a rule has failed
+//     by the names or IDs in the response, and refuses their successors until they have been retried.
+
+const (
+	// consoleListener is the listener name of the console's requests.
+	consoleListener = "admin.console"
+	// hangUpInterval is how often a delayed request checks that its client is still connected.
+	hangUpInterval = 100 * time.Millisecond
+)
+
+// errDelayEnded means that the client has disconnected, or that the gateway is shutting down.
+var errDelayEnded = errors.New("the connection ended during the delay")
+
+// injector is the plugin's middleware.
+type injector struct {
+	list     *list
+	store    backend.Topics
+	sessions sessions
+}
+
+func newMiddleware(l *list, store backend.Backend) plugin.Middleware {
+	return plugin.AroundAll(injector{list: l, store: store, sessions: newSessions()}.handle)
+}
+
+func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+	if call.Listener.Internal || call.Listener.Name == consoleListener { // the gateway's own request
+		return next(ctx)
+	}
+	x := exchange{store: in.store, call: call, sent: req, whole: req, next: next}
+	if fetch, ok := req.(*kmsg.FetchRequest); ok && usesSession(fetch) {
+		x.whole, x.next = in.sessions.follow(fetch, next)
+	}
+	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.key == req.Key() }))
+}
+
+// exchange is one request on its way through the rules.
+type exchange struct {
+	store backend.Topics
+	call  handler.Call
+	// sent is the request that the handler gets, and whole the one that rules select by. They differ
+	// only in a fetch session, where whole lists all partitions of the session.
+	sent, whole kmsg.Request
+	next        plugin.Next[kmsg.Response]
+}
+
+// apply passes the request through the rules, and then to the handler.
+func (x exchange) apply(ctx context.Context, rules []*Added) (kmsg.Response, error) {
+	for i, a := range rules {
+		if !a.active() {
+			continue
+		}
+		topics, selected, err := x.selectedBy(ctx, a.rule)
+		if err != nil {
+			return nil, err
+		}
+		if selected && a.fires() {
+			return x.fire(ctx, a, topics, func(ctx context.Context) (kmsg.Response, error) { return x.apply(ctx, rules[i+1:]) })
+		}
+	}
+	return x.next(ctx)
+}
+
+// selectedBy reports whether a rule selects the request. If the rule has a topic, it also returns the
+// name of each topic in the request.
+func (x exchange) selectedBy(ctx context.Context, r Rule) (topics []string, selected bool, err error) {
+	switch {
+	case r.ClientID != "" && r.ClientID != x.call.ClientID:
+		return nil, false, nil
+	case r.Group != "" && !slices.Contains(groupsOf(x.whole), r.Group):
+		return nil, false, nil
+	case r.Topic == "":
+		return nil, true, nil
+	}
+	topics, err = plugin.TopicNames(ctx, x.store, x.whole)
+	return topics, slices.Contains(topics, r.Topic), err
+}
+
+// fire does what a rule says. rest applies the remaining rules and the handler.
+func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+	if a.rule.After {
+		return x.fireAfter(ctx, a, rest)
+	}
+	// A producer with acks=0 may disconnect right after its last request, and never sends it again.
+	if err := x.delay(ctx, a); err != nil && awaitsResponse(x.sent) {
+		return nil, a.disconnect(err)
+	}
+	switch {
+	case a.rule.Close:
+		return nil, a.disconnect(errors.New("closed before the request was applied"))
+	case a.code == nil:
+		return rest(ctx)
+	case !failsByTopic(x.sent):
+		return x.errorResponse(ctx, a, x.sent)
+	}
+	resp, err := x.failTopics(ctx, a, func(i int) bool { return a.rule.Topic == "" || topics[i] == a.rule.Topic }, rest)
+	if err == nil && !awaitsResponse(x.sent) { // as in Kafka, the only way to report the error
+		return nil, a.disconnect(a.code)
+	}
+	return resp, err
+}
+
+// fireAfter lets the request be applied, and then delays or loses its response.
+func (x exchange) fireAfter(ctx context.Context, a *Added, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+	resp, err := rest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_ = x.delay(ctx, a) // during a shutdown, the client still gets the response
+	if a.rule.Close {
+		return nil, a.disconnect(errors.New("closed after the request was applied"))
+	}
+	return resp, nil
+}
+
+// delay waits until the rule's delay has passed, or the rule is cleared.
+func (x exchange) delay(ctx context.Context, a *Added) error {
+	if a.rule.Delay == 0 {
+		return nil
+	}
+	ctx, end := x.call.Park(ctx) // a shutdown cancels it too
+	defer end()
+	passed := time.After(time.Duration(a.rule.Delay))
+	for !requests.HungUp(ctx) {
+		select {
+		case <-passed:
+			return nil
+		case <-a.cleared:
+			return nil
+		case <-ctx.Done():
+			return errDelayEnded
+		case <-time.After(hangUpInterval):
+		}
+	}
+	return errDelayEnded
+}
+
+// errorResponse fails all of req with the rule's error.
+func (x exchange) errorResponse(ctx context.Context, a *Added, req kmsg.Request) (kmsg.Response, error) {
+	return plugin.ErrorResponse[kmsg.Response](ctx, x.call, req, a.code, fmt.Sprintf("Injected by fault rule %d.", a.id))
+}
+
+// disconnect returns an error that closes the connection, and that the server logs only at debug level.
+func (a *Added) disconnect(why error) error {
+	return &handler.Refusal{Err: fmt.Errorf("fault rule %d: %w", a.id, why)}
+}
+
+func awaitsResponse(req kmsg.Request) bool {
+	produce, ok := req.(*kmsg.ProduceRequest)
+	return !ok || produce.Acks != 0
+}
