@@ -60,7 +60,7 @@ func (d ACLDifference) ExtraNames() (names []string) {
 	return names
 }
 
-// factOf returns the fact of one reading. Its error is fatal.
+// factOf turns the result of a request into a fact, which is unknown after an error. It returns only a fatal error.
 func factOf[T any](ctx context.Context, value T, err error) (Fact[T], error) {
 	switch {
 	case cluster.Fatal(ctx, err):
@@ -80,24 +80,40 @@ func (o *Observer) ACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifferen
 	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE on the cluster"))
 }
 
-func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
-	excluded := func(a ACL) bool { // it names exactly one topic or group, which is not selected
-		return a.Pattern == kmsg.ACLResourcePatternTypeLiteral && a.Name != "*" &&
-			(a.Resource == kmsg.ACLResourceTypeTopic && !scope.Names(a.Name) || a.Resource == kmsg.ACLResourceTypeGroup && !scope.Group(a.Name))
+// outOfScope reports whether the ACL names exactly one topic or group, which is not selected.
+func (a ACL) outOfScope(scope pair.Scope) bool {
+	if a.Pattern != kmsg.ACLResourcePatternTypeLiteral || a.Name == "*" {
+		return false
 	}
-	wanted, err := describeACLs(ctx, o.proving(o.pair.Source))
-	listed := !errors.Is(err, kerr.SecurityDisabled)
-	if !listed && o.pair.Options.Replica == nil {
+	switch a.Resource {
+	case kmsg.ACLResourceTypeTopic:
+		return !scope.Names(a.Name)
+	case kmsg.ACLResourceTypeGroup:
+		return !scope.Group(a.Name)
+	}
+	return false
+}
+
+func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
+	excluded := func(a ACL) bool { return a.outOfScope(scope) }
+	wanted, err := describeACLs(ctx, o.verified(o.pair.Source))
+	listed := !errors.Is(err, kerr.SecurityDisabled) // the source has an authorizer
+	if listed && err != nil {
+		return d, err
+	}
+	if !listed && o.pair.Options.Replica == nil { // only a replica reports the copies that the source no longer lists
 		return d, nil
 	}
-	if wanted = slices.DeleteFunc(wanted, excluded); listed && err != nil || len(wanted) == 0 && !o.pair.Same() {
+	wanted = slices.DeleteFunc(wanted, excluded)
+	if len(wanted) == 0 && !o.pair.Same() {
 		return d, err
 	}
 	present, err := describeACLs(ctx, o.pair.Target)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return ACLDifference{Unenforced: len(wanted)}, nil
 	}
-	d.Comparison = Compare(wanted, slices.DeleteFunc(present, excluded), listed, Identical)
+	present = slices.DeleteFunc(present, excluded)
+	d.Comparison = Compare(wanted, present, listed, Identical)
 	for _, s := range d.Settings {
 		if s.Target == nil {
 			d.Missing = append(d.Missing, *s.Source)
@@ -141,7 +157,8 @@ type Quota struct {
 func (q Quota) Key() string {
 	key := QuotaKeys + q.Name
 	for _, part := range q.Entity {
-		if key += " " + part.Type; part.Name != nil {
+		key += " " + part.Type
+		if part.Name != nil {
 			key += "=" + strconv.Quote(*part.Name)
 		}
 	}
@@ -179,12 +196,13 @@ func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
 }
 
 func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
-	wanted, err := DescribeQuotas(ctx, o.proving(o.pair.Source))
+	wanted, err := DescribeQuotas(ctx, o.verified(o.pair.Source))
 	listed := !cluster.Unsupported(err)
 	if listed && err != nil {
 		return d, err
 	}
 	present, err := DescribeQuotas(ctx, o.pair.Target)
+	// If there is nothing to copy, it does not matter that the target's quotas cannot be read.
 	if err != nil && (len(wanted) > 0 || cluster.Fatal(ctx, err)) {
 		return d, err
 	}

@@ -21,25 +21,37 @@ func IsStreamsTopic(name string) bool {
 	return strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition")
 }
 
-// isStreams recognizes Kafka Streams by its group type, its internal topics, or its commit metadata:
-// a version, the stream time, and in version 2 a list.
+// isStreams recognizes Kafka Streams by its internal topics, its group type, or its commit metadata.
 func isStreams(s *Snapshot, listed kadm.ListedGroup, g *Group) bool {
 	for name := range s.Source.Topics {
 		if strings.HasPrefix(name, g.Name+"-") && IsStreamsTopic(name) {
 			return true
 		}
 	}
-	return strings.EqualFold(listed.GroupType, "streams") || slices.ContainsFunc(g.Offsets, func(o Offset) bool {
-		metadata, err := base64.StdEncoding.DecodeString(o.Source.Metadata)
-		return err == nil && len(metadata) >= 9 && (metadata[0] == 1 && len(metadata) == 9 || metadata[0] == 2)
-	})
+	return strings.EqualFold(listed.GroupType, "streams") || slices.ContainsFunc(g.Offsets, hasStreamsMetadata)
 }
 
-// changelogsOf returns the changelog topics whose longest prefix among the groups is the given one.
+// hasStreamsMetadata recognizes the metadata that Kafka Streams commits: a version byte and the stream time, which
+// version 2 follows with a list.
+func hasStreamsMetadata(o Offset) bool {
+	const headerSize = 1 + 8
+	metadata, err := base64.StdEncoding.DecodeString(o.Source.Metadata)
+	if err != nil || len(metadata) < headerSize {
+		return false
+	}
+	version := metadata[0]
+	return version == 2 || (version == 1 && len(metadata) == headerSize)
+}
+
+// changelogsOf returns a group's changelog topics, whose names begin with the group's. If the groups "app" and
+// "app-eu" both match a topic, it belongs to the longer name.
 func changelogsOf(s *Snapshot, listed kadm.ListedGroups, group string) (topics []string) {
 	for name := range s.Source.Topics {
-		if strings.HasSuffix(name, "-changelog") && strings.HasPrefix(name, group+"-") &&
-			!slices.ContainsFunc(listed.Groups(), func(other string) bool { return len(other) > len(group) && strings.HasPrefix(name, other+"-") }) {
+		if !strings.HasSuffix(name, "-changelog") || !strings.HasPrefix(name, group+"-") {
+			continue
+		}
+		matchesBetter := func(other string) bool { return len(other) > len(group) && strings.HasPrefix(name, other+"-") }
+		if !slices.ContainsFunc(listed.Groups(), matchesBetter) {
 			topics = append(topics, name)
 		}
 	}
@@ -63,7 +75,8 @@ func IsConnectPosition(r *cluster.Record) bool { return positionKey.Match(r.Key)
 // among those that are selected or that a run has copied.
 func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Source.Topics)), func(name string) bool {
-		return IsStreamsTopic(name) || s.Topic(name) == nil && s.State.Topics[name] == nil
+		selectedOrCopied := s.Topic(name) != nil || s.State.Topics[name] != nil
+		return !selectedOrCopied || IsStreamsTopic(name)
 	})
 	described, err := o.source.Describe(ctx, kmsg.ConfigResourceTypeTopic, names, "cleanup.policy")
 	if err != nil {
@@ -74,20 +87,21 @@ func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {
 		if known && !described[name].Configs.Compacts() {
 			continue
 		}
-		is := connectTopic.MatchString(name)
-		if known && !is {
-			if is, err = o.hasConnectKeys(ctx, s.Source.Topics[name]); cluster.Fatal(ctx, err) {
+		recognized := connectTopic.MatchString(name)
+		if known && !recognized {
+			recognized, err = o.hasConnectKeys(ctx, s.Source.Topics[name])
+			if cluster.Fatal(ctx, err) {
 				return err
 			}
 		}
-		if is {
+		if recognized {
 			s.ConnectTopics = append(s.ConnectTopics, name)
 		}
 	}
 	return nil
 }
 
-// hasConnectKeys looks at the first records of a topic.
+// hasConnectKeys reports whether one of the first 20 records of a topic has a key of Kafka Connect.
 func (o *Observer) hasConnectKeys(ctx context.Context, t cluster.Topic) (found bool, err error) {
 	bounds, err := o.source.Bounds(ctx, t.Partitions())
 	left := 20
@@ -95,8 +109,10 @@ func (o *Observer) hasConnectKeys(ctx context.Context, t cluster.Topic) (found b
 		if err != nil || found || left == 0 {
 			break
 		}
-		err = o.source.Sample(ctx, cluster.Read{Ref: cluster.Ref{Partition: name}, Offset: bounds[name].Start}, bounds[name].Stable, func(r *cluster.Record) bool {
-			found, left = connectKey.Match(r.Key), left-1
+		from := cluster.Read{Ref: cluster.Ref{Partition: name}, Offset: bounds[name].Start}
+		err = o.source.Sample(ctx, from, bounds[name].Stable, func(r *cluster.Record) bool {
+			found = connectKey.Match(r.Key)
+			left--
 			return !found && left > 0
 		})
 	}

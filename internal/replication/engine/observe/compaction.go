@@ -16,7 +16,9 @@ func (p *Partition) CompactedBelow() int64 {
 	return p.Topic.State.CompactedBelow(p.Name.Index)
 }
 
-// Compaction returns the value that the note state.Compacted of a copy should have. In doubt, that stays as it is.
+// Compaction returns the value that the note state.Compacted of a copy should have. While either side may
+// compact the topic, that is state.StillCompacted. Once both have stopped, it is the source's log end offsets
+// at that time. If a request fails, the note keeps its value.
 func (c Comparer) Compaction(ctx context.Context, t *Topic) string {
 	noted := t.State.Notes[state.Compacted]
 	if t.Configs.Value.Configs.Compacts() {
@@ -26,7 +28,8 @@ func (c Comparer) Compaction(ctx context.Context, t *Topic) string {
 		return noted
 	}
 	// A mirror compacts until it has the new policy too.
-	if target, err := c.Target.DescribeTopic(ctx, t.Name); err != nil || target.Configs.Compacts() {
+	target, err := c.Target.DescribeTopic(ctx, t.Name)
+	if err != nil || target.Configs.Compacts() {
 		return noted
 	}
 	partitions := t.Source.Value.Partitions()

@@ -19,8 +19,12 @@ type Item interface {
 
 // The keys of each kind of Item that a replica can own begin with one of these.
 const (
-	ACLKeys, QuotaKeys, UserKeys       = "acl ", "quota ", "user "
-	DefaultKeys, GroupKeys, ConfigKeys = "default ", "group ", "config "
+	ACLKeys     = "acl "
+	QuotaKeys   = "quota "
+	UserKeys    = "user "
+	DefaultKeys = "default "
+	GroupKeys   = "group "
+	ConfigKeys  = "config "
 )
 
 // Setting is an item that at least one side has. It is nil on a side that does not.
@@ -42,16 +46,21 @@ type Comparison[T Item] struct {
 
 // Compare pairs the items of the two sides by their keys.
 func Compare[T Item](source, target []T, listed bool, equal func(a, b T) bool) Comparison[T] {
-	c, at := Comparison[T]{Listed: listed}, map[string]int{}
+	c := Comparison[T]{Listed: listed}
+	index := map[string]int{} // of each key in c.Settings
 	for _, item := range source {
-		at[item.Key()], c.Settings = len(c.Settings), append(c.Settings, Setting[T]{Source: &item})
+		index[item.Key()] = len(c.Settings)
+		c.Settings = append(c.Settings, Setting[T]{Source: &item})
 	}
 	for _, item := range target {
-		if i, both := at[item.Key()]; both {
-			c.Settings[i].Target, c.Settings[i].Equal = &item, equal(*c.Settings[i].Source, item)
-		} else {
+		i, onSource := index[item.Key()]
+		if !onSource {
 			c.Settings = append(c.Settings, Setting[T]{Target: &item})
+			continue
 		}
+		s := &c.Settings[i]
+		s.Target = &item
+		s.Equal = equal(*s.Source, item)
 	}
 	return c
 }

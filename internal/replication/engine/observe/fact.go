@@ -1,7 +1,22 @@
 // Package observe reads both sides of a migration, and says how certain each reading is. It changes
 // neither side, and leaves judgments to package assess.
 //
-// These invariants hold:
+// # Terms
+//
+//	side       the source cluster, or the target cluster
+//	run        a process that copies; a command, such as status, only observes
+//	state      what the runs have stored in the state topic on the target; see package state
+//	note       a named value in the state
+//	scope      the topics and groups that are selected for copying
+//	copy       a target topic or partition that the state lists as copied from the source
+//	mirror     a copy that keeps the source's offsets; in any other copy they are translated
+//	finished   a copy that is open to producers; it is applied once it also has the source's configs
+//	promoted   a mirror that is finished
+//	commit     a group's committed offset
+//	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
+//	fault      the reason why nothing more can be copied to a partition; unlike an error, it is a result
+//
+// # Invariants
 //
 //  1. Every [Fact] is present, absent or unknown. A refusal, a timeout and an omission from a list
 //     are unknown, with the reason and the time since when.
@@ -69,7 +84,9 @@ type ages struct {
 }
 
 func (a *ages) beginRound(now time.Time) {
-	a.now, a.previous, a.current = now, a.current, map[string]time.Time{}
+	a.now = now
+	a.previous = a.current
+	a.current = map[string]time.Time{}
 }
 
 // unknown returns the certainty of a fact, which the key identifies, that this round cannot read.

@@ -9,71 +9,82 @@ import (
 )
 
 const (
-	// gapProbes is the number of times in the window for which Gaps looks up the next record.
+	// gapProbes is the number of timestamps in the window for which Gaps looks up the next record.
 	gapProbes = 120
 	// gapBudget ends the lookups early, so that they do not delay a switch over a slow link.
 	gapBudget = 3 * time.Second
 )
 
-// Gaps returns the longest time between two records of each mirror's source, by their timestamps,
-// in a window that ends now or else at the last record. It looks up the first record after many
-// times, so its cost does not depend on the number of records. A gap is unknown, and omitted, if the
-// window has only one burst of records.
+// Gaps returns the longest time between two records of each mirror's source, by their timestamps. It looks at a
+// window that ends now or, if the topic has no record in that, at its last record. It probes the window
+// with ListOffsets, so its cost does not depend on the number of records. A topic is omitted if the window has only
+// one burst of records, because its gap is then unknown.
 func (o *Observer) Gaps(ctx context.Context, s *Snapshot, window time.Duration) map[string]time.Duration {
-	now, step := time.Now().UnixMilli(), max(1, window.Milliseconds()/gapProbes)
-	ends := map[*Topic]int64{} // of the windows
-	for _, t := range s.Topics {
-		if !t.Promoted() {
-			ends[t] = now - window.Milliseconds()
-		}
-	}
-	idle := map[*Topic]int64{}
-	recent := o.timestamps(ctx, ends)
-	for t := range ends {
-		if ends[t] = now; len(recent[t]) == 0 || slices.Min(recent[t]) > now { // the producer's clock may be wrong
-			idle[t] = cluster.MaxTimestamp
-		}
-	}
-	last := o.timestamps(ctx, idle)
-	for t := range idle {
-		if delete(ends, t); len(last[t]) > 0 {
-			ends[t] = slices.Max(last[t])
-		}
-	}
+	step := max(1, window.Milliseconds()/gapProbes)
+	probeAt := o.windowEnds(ctx, s, window)
 	walks := map[*Topic]*gapWalk{}
-	for probe, began := 0, time.Now(); probe < gapProbes && time.Since(began) < gapBudget; probe++ {
-		for t := range ends {
-			ends[t] = max(0, ends[t]-step)
+	began := time.Now()
+	for probe := 0; probe < gapProbes && time.Since(began) < gapBudget; probe++ {
+		for t := range probeAt {
+			probeAt[t] = max(0, probeAt[t]-step)
 		}
-		for t, found := range o.timestamps(ctx, ends) {
+		for t, found := range o.timestamps(ctx, probeAt) {
+			first := slices.Min(found)
 			if walks[t] == nil {
-				walks[t] = &gapWalk{last: slices.Min(found), next: slices.Min(found)}
+				walks[t] = &gapWalk{latest: first, earliest: first}
 			}
-			walks[t].add(ends[t], slices.Min(found))
+			walks[t].add(probeAt[t], first)
 		}
 	}
 	gaps := map[string]time.Duration{}
 	for t, w := range walks {
-		if w.last-w.next >= 2*step {
+		if w.latest-w.earliest >= 2*step {
 			gaps[t.Name] = time.Duration(w.longest) * time.Millisecond
 		}
 	}
 	return gaps
 }
 
+// windowEnds returns the timestamp at which each topic's window ends. It omits the topics without records.
+func (o *Observer) windowEnds(ctx context.Context, s *Snapshot, window time.Duration) map[*Topic]int64 {
+	now := time.Now().UnixMilli()
+	starts := map[*Topic]int64{}
+	for _, t := range s.Topics {
+		if !t.Promoted() {
+			starts[t] = now - window.Milliseconds()
+		}
+	}
+	recent := o.timestamps(ctx, starts)
+	ends := map[*Topic]int64{}
+	idle := map[*Topic]int64{}
+	for t := range starts {
+		// If the producer's clock is ahead, the records after the window's start can all lie beyond its end.
+		if len(recent[t]) > 0 && slices.Min(recent[t]) <= now {
+			ends[t] = now
+		} else {
+			idle[t] = cluster.MaxTimestamp
+		}
+	}
+	for t, last := range o.timestamps(ctx, idle) {
+		ends[t] = slices.Max(last)
+	}
+	return ends
+}
+
 // gapWalk follows a topic's timestamps backwards. Times are Unix milliseconds.
 type gapWalk struct {
-	last, next int64 // the latest and the earliest record that were found
-	empty      int64 // the time before next that is known to have no record
-	longest    int64
+	latest, earliest int64 // the timestamps of the records that were found
+	empty            int64 // how long before earliest the topic is known to have no record
+	longest          int64 // the longest gap so far
 }
 
 // add takes the timestamp of the first record from a time on. A gap counts once a record before it is found.
 func (w *gapWalk) add(at, found int64) {
-	if found < w.next {
-		w.longest, w.next = max(w.longest, w.empty), found
+	if found < w.earliest {
+		w.longest = max(w.longest, w.empty)
+		w.earliest = found
 	}
-	w.empty = w.next - at
+	w.empty = w.earliest - at
 }
 
 // timestamps makes one lookup in all partitions of each topic, and returns the timestamps that it finds.
@@ -85,7 +96,8 @@ func (o *Observer) timestamps(ctx context.Context, at map[*Topic]int64) map[*Top
 	for t, timestamp := range at {
 		for _, p := range t.Partitions {
 			if p.Source.Value.Start < p.Source.Value.End {
-				lookups, topics = append(lookups, cluster.Lookup{Partition: p.Name, Timestamp: timestamp}), append(topics, t)
+				lookups = append(lookups, cluster.Lookup{Partition: p.Name, Timestamp: timestamp})
+				topics = append(topics, t)
 			}
 		}
 	}

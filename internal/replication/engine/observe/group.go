@@ -24,7 +24,7 @@ type Group struct {
 	// Moved says that it has an offset on the target that no run has written.
 	Moved   bool
 	Offsets []Offset
-	// Others are the topics for which it has offsets that are not selected.
+	// Others are the topics outside the scope for which it has offsets.
 	Others []string
 }
 
@@ -44,12 +44,12 @@ type Offset struct {
 	Source, Target kadm.Offset // At is -1 if there is none
 	// Translated is the source's offset on the target, or -1 if the copy has not reached it.
 	Translated int64
-	BeyondEnd  bool // of the source's log
+	BeyondEnd  bool // the source's offset is beyond the end of the source's log
 	Begun      bool // the partition is being copied
 	Given      bool // a run has committed an offset for the group here
 	Regressed  bool // the target's offset is below the last one that a run has committed
-	Promoted   bool // so no run commits it
-	Late       bool // the source's offset was unknown at the promotion
+	Promoted   bool // the topic is promoted, so no run commits this offset
+	Late       bool // the source's offset was not known at the promotion, so the target lacks it
 	// AsOf is when the source had the target's offset, if a run knows that.
 	AsOf time.Time
 }
@@ -69,7 +69,10 @@ func (o Offset) InSync() bool { return o.Translated >= 0 && o.Target.At == o.Tra
 
 // Copied reports whether a run has nothing to commit.
 func (o Offset) Copied() bool {
-	return o.Promoted || o.InSync() && o.Given && o.Source.Metadata == o.Target.Metadata
+	if o.Promoted {
+		return true
+	}
+	return o.InSync() && o.Given && o.Source.Metadata == o.Target.Metadata
 }
 
 // Copied reports whether the target is known to have all the group's offsets.
@@ -99,6 +102,7 @@ func (g *Group) Unreached() string {
 	for _, o := range g.Offsets {
 		switch {
 		case o.Promoted:
+			continue
 		case o.BeyondEnd:
 			return fmt.Sprintf("its offset %d is beyond the end of %s on the source; reset it there", o.Source.At, o.Partition)
 		case o.Translated < 0:

@@ -27,7 +27,7 @@ type groupReader struct {
 	last []string
 	// translations are those of the last read, most of which are needed again.
 	translations map[sourceOffset]int64
-	// copiedIn is the target's leader epoch when an offset there was last seen to be a copy.
+	// copiedIn has, by group and partition, the target's leader epoch when the offset there was last known to be a copy.
 	copiedIn map[string]map[cluster.Partition]int32
 }
 
@@ -39,10 +39,11 @@ type sourceOffset struct {
 // Groups adds the selected groups to a snapshot.
 func (o *Observer) Groups(ctx context.Context, s *Snapshot) error {
 	var read groupOffsets
-	if err := o.Await(ctx, s, func(ctx context.Context) (err error) {
+	err := o.Await(ctx, s, func(ctx context.Context) (err error) {
 		read, err = o.groups.fetch(ctx, s)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return o.groups.add(ctx, s, read)
@@ -53,61 +54,91 @@ func (o *Observer) GroupFailed(g *Group, reason error) { o.groups.fail(g, reason
 
 func (r *groupReader) fail(g *Group, reason error) { g.Certainty = r.ages.unknown(g.Subject(), reason) }
 
-// groupOffsets are the offsets of the groups on both sides, by name.
+// groupOffsets are the offsets of the groups on the source (from) and on the target (to), by name.
 type groupOffsets struct {
 	from, to map[string]cluster.GroupOffsets
 }
 
-// fetch reads the offsets, and sets last to the groups that have some on the source, or may have. It reads
-// nothing of the state that the copy of records changes.
-func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets, _ error) {
+// fetch reads the offsets on both sides. A run copies records meanwhile, so fetch must not read the parts
+// of the state that the workers change.
+func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets, err error) {
 	r.ages.beginRound(time.Now())
-	listing, err := r.source.all(ctx, s.Source, slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))...)
+	read.from, err = r.fetchSource(ctx, s)
 	if err != nil {
 		return read, err
 	}
-	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(listing.Names, pair.Literals(s.Scope.Groups)))))
-	names = slices.DeleteFunc(names, func(name string) bool { return !s.Scope.Group(name) })
+	read.to, err = r.fetchTarget(ctx, s)
+	return read, err
+}
+
+// fetchSource reads the source's offsets. It sets s.Listing, and sets last to the groups that matter to the snapshot.
+func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
+	expected := slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))
+	listing, err := r.source.all(ctx, s.Source, expected...)
+	if err != nil {
+		return nil, err
+	}
+	names := selectedGroups(s, union(listing.Names, pair.Literals(s.Scope.Groups)))
 	for _, name := range names {
 		if r.source.listed[name].ProtocolType == "connect" && r.source.hasMembers(name) {
 			listing.ConnectWorkers = name
 		}
 	}
-	from, err := r.source.offsets(ctx, names, r.source.listed)
+	offsets, err := r.source.offsets(ctx, names, r.source.listed)
 	if err == nil && len(names) > 0 {
-		err = r.checkTopics(ctx, s, from)
+		err = r.checkTopics(ctx, s, offsets)
 	}
 	if err != nil {
-		return read, err
+		return nil, err
 	}
 	s.Listing = r.listingOf(r.source, listing)
 	hidden := slices.DeleteFunc(slices.Clone(s.Topics), func(t *Topic) bool { return t.Source.Known() })
-	names = slices.DeleteFunc(names, func(name string) bool {
-		if slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(name) }) {
-			return false // the source omits those offsets, and the group may have no others
-		}
-		offsets := from[name]
-		if offsets.Err != nil || len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listed[name]) {
-			return false // the configs of such a share group decide where it starts
-		}
-		return !slices.ContainsFunc(offsets.Partitions().Topics(), func(t string) bool { return s.Topic(t) != nil })
-	})
-	switch r.last, read.from = slices.Clone(names), from; {
-	case s.Same:
-		listing, err = r.target.all(ctx, s.Target, slices.AppendSeq(names, maps.Keys(s.State.GroupNames()))...)
-		names = slices.DeleteFunc(listing.Names, func(name string) bool { return !s.Scope.Group(name) })
-	case len(names) > 0:
-		err = r.target.list(ctx, s.Target)
+	r.last = slices.DeleteFunc(names, func(name string) bool { return !r.matters(s, hidden, name, offsets[name]) })
+	return offsets, nil
+}
+
+// matters reports whether a group of the source has offsets for a selected topic, or may have. hidden are the
+// topics that the source does not describe.
+func (r *groupReader) matters(s *Snapshot, hidden []*Topic, group string, offsets cluster.GroupOffsets) bool {
+	switch {
+	case slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(group) }):
+		return true // the source omits those offsets, and the group may have no others
+	case offsets.Err != nil:
+		return true
+	case len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listed[group]):
+		return true // the configs of such a share group decide where it starts
 	}
-	if err == nil {
-		kinds := kadm.ListedGroups{}
-		maps.Copy(kinds, r.target.listed)
-		for _, name := range r.last {
-			kinds[name] = r.source.listed[name]
+	return slices.ContainsFunc(offsets.Partitions().Topics(), func(topic string) bool { return s.Topic(topic) != nil })
+}
+
+// fetchTarget reads the target's offsets of the groups in last. With mirrors, it reads those of all selected groups,
+// to find the commits that only the target has.
+func (r *groupReader) fetchTarget(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
+	names := slices.Clone(r.last)
+	if s.Same {
+		expected := slices.AppendSeq(names, maps.Keys(s.State.GroupNames()))
+		listing, err := r.target.all(ctx, s.Target, expected...)
+		if err != nil {
+			return nil, err
 		}
-		read.to, err = r.target.offsets(ctx, names, kinds)
+		names = selectedGroups(s, listing.Names)
+	} else if len(names) > 0 {
+		if err := r.target.list(ctx, s.Target); err != nil {
+			return nil, err
+		}
 	}
-	return read, err
+	// Where both sides have a group, the source decides whether it is a share group.
+	kinds := kadm.ListedGroups{}
+	maps.Copy(kinds, r.target.listed)
+	for _, name := range r.last {
+		kinds[name] = r.source.listed[name]
+	}
+	return r.target.offsets(ctx, names, kinds)
+}
+
+// selectedGroups removes the groups that are outside the scope from names.
+func selectedGroups(s *Snapshot, names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return !s.Scope.Group(name) })
 }
 
 // add adds the groups and the comparison of their commits to a snapshot.
@@ -119,13 +150,15 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 	}
 	var source, target []Commit
 	before := r.copiedIn
-	r.copiedIn, s.Groups = map[string]map[cluster.Partition]int32{}, nil
+	r.copiedIn = map[string]map[cluster.Partition]int32{} // drops the groups that have gone
+	s.Groups = nil
 	for _, name := range slices.Sorted(maps.Keys(read.to)) {
 		_, onSource := slices.BinarySearch(r.last, name)
 		if !onSource && len(read.to[name].OffsetResponses) == 0 {
 			continue
 		}
-		if r.copiedIn[name] = before[name]; before[name] == nil {
+		r.copiedIn[name] = before[name]
+		if before[name] == nil {
 			r.copiedIn[name] = map[cluster.Partition]int32{}
 		}
 		g, err := r.group(ctx, s, name, read.from[name], read.to[name])
@@ -138,7 +171,8 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 			g.Share = &ShareGroup{}
 		}
 		if s.Same && g.Known() {
-			source, target = append(source, commitsOf(s, g, read.from[name])...), append(target, commitsOf(s, g, read.to[name])...)
+			source = append(source, commitsOf(s, g, read.from[name])...)
+			target = append(target, commitsOf(s, g, read.to[name])...)
 		}
 	}
 	s.Commits = Fact[Comparison[Commit]]{s.Listing.Certainty, Compare(source, target, true, Identical)}
@@ -151,18 +185,20 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[string]cluster.GroupOffsets) error {
 	now, err := r.pair.Source.Metadata(ctx)
 	if now.ID != s.Source.ID { // the offsets may be those of another cluster at the same address
-		r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain))
+		r.source.markIncomplete(fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain))
 	}
 	for _, t := range s.Topics {
 		if _, listed := now.Topics[t.Name]; t.Source.Present() && !listed {
-			r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("%s: %w", t.Name, cluster.ErrNoTopic))
+			r.source.markIncomplete(fmt.Errorf("%s: %w", t.Name, cluster.ErrNoTopic))
 		}
 	}
 	for _, g := range groups {
 		for name := range g.OffsetResponses {
-			t, listed := now.Topics[name]
-			if before, known := s.Source.Topics[name]; listed && (!known || before.ID != t.ID) && s.Scope.Topic(t) {
-				r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("the topic %s was created during the listing: %w", name, cluster.ErrAgain))
+			topic, exists := now.Topics[name]
+			before, existed := s.Source.Topics[name]
+			created := exists && (!existed || before.ID != topic.ID)
+			if created && s.Scope.Topic(topic) {
+				r.source.markIncomplete(fmt.Errorf("the topic %s was created during the listing: %w", name, cluster.ErrAgain))
 			}
 		}
 	}
@@ -177,34 +213,46 @@ func (r *groupReader) listingOf(l *lister, listing Listing) Fact[Listing] {
 	return fact
 }
 
+// group builds a Group from its offsets on the source and on the target. It returns only a fatal error.
 func (r *groupReader) group(ctx context.Context, s *Snapshot, name string, from, to cluster.GroupOffsets) (g *Group, err error) {
-	g = &Group{Name: name, Certainty: Certainty{Presence: Present, Since: r.ages.now}, OnSource: r.source.hasMembers(name), OnTarget: r.target.hasMembers(name)}
+	g = &Group{
+		Name: name, Certainty: Certainty{Presence: Present, Since: r.ages.now},
+		OnSource: r.source.hasMembers(name), OnTarget: r.target.hasMembers(name),
+	}
 	if err := cmp.Or(from.Err, to.Err); err != nil {
 		r.fail(g, fmt.Errorf("its offsets cannot be read: %w", err))
 		return g, nil
 	}
 	listed := r.source.listed[name]
 	if cluster.IsShare(listed) {
-		if g.Share, err = r.shareGroup(ctx, name); cluster.Fatal(ctx, err) {
+		g.Share, err = r.shareGroup(ctx, name)
+		if cluster.Fatal(ctx, err) {
 			return nil, err
-		} else if err != nil {
+		}
+		if err != nil {
 			r.fail(g, fmt.Errorf("its configs cannot be read: %w", err))
 			return g, nil
 		}
 	}
-	if g.addOffsets(s, from.OffsetResponses, to.OffsetResponses); g.Share != nil && g.promoted(s) {
+	g.addOffsets(s, from.OffsetResponses, to.OffsetResponses)
+	if g.Share != nil && g.promoted(s) {
 		g.Share.Missing = nil
 	}
 	to.Each(func(o kadm.OffsetResponse) {
-		g.Moved = g.Moved || o.At >= 0 && s.Topic(o.Topic) != nil && !r.isCopy(ctx, s, name, o.Offset)
+		if !g.Moved && o.At >= 0 && s.Topic(o.Topic) != nil {
+			g.Moved = !r.isCopy(ctx, s, name, o.Offset)
+		}
 	})
-	g.Streams, g.Changelogs = isStreams(s, listed, g), changelogsOf(s, r.source.listed, name)
+	g.Streams = isStreams(s, listed, g)
+	g.Changelogs = changelogsOf(s, r.source.listed, name)
 	return g, ctx.Err()
 }
 
+// addOffsets pairs each of the group's offsets on the source with the one on the target.
 func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 	for _, o := range from.Sorted() {
-		name, t := cluster.Partition{Topic: o.Topic, Index: o.Partition}, s.Topic(o.Topic)
+		name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
+		t := s.Topic(o.Topic)
 		if t == nil {
 			if s.Source.MayHave(o.Topic) && !slices.Contains(g.Others, o.Topic) {
 				g.Others = append(g.Others, o.Topic)
@@ -227,9 +275,14 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 		}
 		copied := s.Partition(name).Copy()
 		offset := offsetIn(name, g.Name, target.Offset, copied)
-		// An active group may have committed since the bounds were read.
-		offset.Source, offset.BeyondEnd = o.Offset, !g.OnSource && bounds.Known() && o.At > bounds.Value.End
-		offset.Promoted, offset.Late = t.Promoted(), t.Promoted() && t.Source.Present() && (copied == nil || !copied.Knew(g.Name, o.At))
+		offset.Source = o.Offset
+		if !g.OnSource { // a group with members may have committed since the bounds were read
+			offset.BeyondEnd = bounds.Known() && o.At > bounds.Value.End
+		}
+		offset.Promoted = t.Promoted()
+		if offset.Promoted && t.Source.Present() {
+			offset.Late = copied == nil || !copied.Knew(g.Name, o.At)
+		}
 		g.Offsets = append(g.Offsets, offset)
 	}
 }
@@ -239,7 +292,8 @@ func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *
 	o := Offset{Partition: name, Source: kadm.Offset{At: -1}, Target: target, Translated: -1, Begun: copied != nil}
 	if copied != nil {
 		last, _ := copied.Given(group)
-		o.Given, o.Regressed = last >= 0, target.At < last
+		o.Given = last >= 0
+		o.Regressed = target.At < last
 	}
 	return o
 }
@@ -250,8 +304,10 @@ func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *
 // target can bring back any older one. Like every copy, that has no leader epoch. An operator's reset
 // looks the same, so the offset counts as a copy only if the target may have restarted since it had a known one.
 func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o kadm.Offset) bool {
-	name, t := cluster.Partition{Topic: o.Topic, Index: o.Partition}, s.Topic(o.Topic)
-	// Even a recreated topic has copies, or the group would be left alone in its other topics too.
+	name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
+	t := s.Topic(o.Topic)
+	// Partition.Copy would be nil for a recreated topic. But its offsets must still count as copies, or else
+	// the group would look active on the target, and be left alone in its other topics too.
 	if t.State == nil || t.State.Partitions[o.Partition] == nil {
 		return false
 	}
@@ -262,7 +318,12 @@ func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o k
 		}
 		return true
 	}
-	if _, highest := copied.Given(group); !s.Same || t.Promoted() || o.LeaderEpoch >= 0 || o.At > highest || slices.Contains(t.State.Groups.LeftAlone, group) {
+	if !s.Same || t.Promoted() || slices.Contains(t.State.Groups.LeftAlone, group) {
+		return false
+	}
+	_, highest := copied.Given(group)
+	mayBeOlderCopy := o.LeaderEpoch < 0 && o.At <= highest
+	if !mayBeOlderCopy {
 		return false
 	}
 	epoch, seen := r.copiedIn[group][name]
@@ -274,6 +335,7 @@ func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o k
 	return !known || b.Epoch != epoch
 }
 
+// translate sets Translated in the offsets of all groups.
 func (r *groupReader) translate(ctx context.Context, s *Snapshot) error {
 	known := map[sourceOffset]int64{}
 	for _, g := range s.Groups {
@@ -284,16 +346,19 @@ func (r *groupReader) translate(ctx context.Context, s *Snapshot) error {
 				continue
 			}
 			translated, ok := r.translations[key]
-			if !ok || s.Same { // a mirror can lose its tail
+			if !ok || s.Same { // a mirror can lose its tail, so its last result may no longer hold
 				var err error
-				if translated, ok, err = r.pair.Log.Translate(ctx, o.Partition, o.Source.At); err != nil {
+				translated, ok, err = r.pair.Log.Translate(ctx, o.Partition, o.Source.At)
+				if err != nil {
 					return err
 				}
 			}
-			if ok {
-				o.Translated = translated
+			if !ok {
+				continue
 			}
-			if ok && translated < key.partition.End { // the next record may follow a gap
+			o.Translated = translated
+			// At the end of the copy, the result can still change, because the next record may follow a gap.
+			if translated < key.partition.End {
 				known[key] = translated
 			}
 		}
@@ -302,6 +367,7 @@ func (r *groupReader) translate(ctx context.Context, s *Snapshot) error {
 	return nil
 }
 
+// shareGroup reads the configs of a share group, and finds those that the target lacks.
 func (r *groupReader) shareGroup(ctx context.Context, name string) (*ShareGroup, error) {
 	overrides := func(l *lister) (cluster.Configs, error) {
 		described, err := l.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, []string{name})
@@ -309,7 +375,7 @@ func (r *groupReader) shareGroup(ctx context.Context, name string) (*ShareGroup,
 	}
 	wanted, err := overrides(r.source)
 	g := &ShareGroup{Missing: wanted, FromEarliest: wanted["share.auto.offset.reset"] == "earliest"}
-	if r.pair.Options.Replica != nil { // it copies the configs of all groups, and must know that it has
+	if r.pair.Options.Replica != nil { // it copies them with the other settings, which records that it owns them
 		g.Missing = nil
 	}
 	if len(g.Missing) == 0 {
@@ -344,13 +410,19 @@ func (o *Observer) TargetGroups(ctx context.Context, s *Snapshot) (groups []*Gro
 	all, err := r.target.offsets(ctx, listing.Names, r.target.listed)
 	for _, name := range listing.Names {
 		g := &Group{Name: name, Certainty: Certainty{Presence: Present, Since: s.Began}, OnTarget: r.target.hasMembers(name)}
-		if groups = append(groups, g); all[name].Err != nil {
+		groups = append(groups, g)
+		if all[name].Err != nil {
 			g.Certainty = Certainty{Since: s.Began, Reason: fmt.Errorf("its offsets cannot be read: %w", all[name].Err)}
 		}
 		for _, o := range all[name].Sorted() {
-			if partition := (cluster.Partition{Topic: o.Topic, Index: o.Partition}); o.At >= 0 {
-				copied := s.State.Partition(partition)
-				g.Offsets, g.Moved = append(g.Offsets, offsetIn(partition, name, o.Offset, copied)), g.Moved || copied != nil && !copied.Wrote(name, o.At)
+			if o.At < 0 {
+				continue
+			}
+			partition := cluster.Partition{Topic: o.Topic, Index: o.Partition}
+			copied := s.State.Partition(partition)
+			g.Offsets = append(g.Offsets, offsetIn(partition, name, o.Offset, copied))
+			if copied != nil && !copied.Wrote(name, o.At) {
+				g.Moved = true
 			}
 		}
 	}
@@ -372,6 +444,7 @@ func (o *Observer) AbsentOnTarget(ctx context.Context, s *Snapshot, names []stri
 			return true
 		}
 		starts, err := target.StartOffsets(ctx, name) // it may be a share group that the target does not list
-		return len(starts) > 0 || err != nil && !cluster.Unsupported(err) && !errors.Is(err, kerr.GroupIDNotFound)
+		answered := err == nil || cluster.Unsupported(err) || errors.Is(err, kerr.GroupIDNotFound)
+		return len(starts) > 0 || !answered
 	}), nil
 }

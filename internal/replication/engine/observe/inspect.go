@@ -20,7 +20,8 @@ func (o *Observer) Inspect(ctx context.Context, s *Snapshot) error {
 			if cluster.Fatal(ctx, err) {
 				return err
 			}
-			if p.Fault = FaultOf(fault, s.Began); err != nil {
+			p.Fault = FaultOf(fault, s.Began)
+			if err != nil {
 				p.Fault = Fact[error]{Certainty: Certainty{Since: s.Began, Reason: err}}
 			}
 			if err := o.findExpired(ctx, p); err != nil {
@@ -31,6 +32,7 @@ func (o *Observer) Inspect(ctx context.Context, s *Snapshot) error {
 	return nil
 }
 
+// faultOf returns a partition's fault, or an error if it cannot find out.
 func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error) {
 	copied := p.Copy()
 	switch {
@@ -42,9 +44,16 @@ func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error)
 		return Truncated(p.Source.Value.End, copied), nil
 	}
 	c := Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: p.Topic.Mirror != "", CompactedBelow: p.CompactedBelow()}
-	if fault, err := o.sourceFault(ctx, c, p); fault != nil || err != nil || c.Mirror {
+	fault, err = o.sourceFault(ctx, c, p)
+	if fault != nil || err != nil || c.Mirror {
 		return fault, err
 	}
+	return o.targetFault(ctx, p)
+}
+
+// targetFault finds a translated copy that has lost records, or has some that no run has written.
+func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err error) {
+	copied := p.Copy()
 	if fault := LostHead(copied, p.Target.Value); fault != nil {
 		return fault, nil
 	}
@@ -60,18 +69,23 @@ func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error)
 	return tail.Problem, err
 }
 
-// sourceFault finds a source that has lost copied records. Where compaction hides that, the keys tell.
+// sourceFault finds a source that has lost copied records. If compaction has removed the records that would
+// show that, it compares the keys of both sides instead.
 func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault, err error) {
 	comparer := Comparer{o.source, o.target}
 	found, err := comparer.Ends(ctx, c, p.Source.Value)
-	if found.Fault != nil || err != nil || !found.Unsure || c.State.Released || c.State.Stale {
+	if found.Fault != nil || err != nil || !found.Unsure {
 		return found.Fault, err
+	}
+	if c.State.Released || c.State.Stale { // the keys may differ for another reason
+		return nil, nil
 	}
 	keys, err := comparer.Keys(ctx, KeyRange{c.Source, c.Target, c.State.Next, c.State.End})
 	if err != nil {
 		return nil, err
 	}
-	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, c.Mirror || p.Topic.Configs.Value.Configs.Deletes())
+	hasRetention := c.Mirror || p.Topic.Configs.Value.Configs.Deletes()
+	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, hasRetention)
 	if kept+keys.Changed > 0 {
 		return fmt.Errorf("the source has lost records or tombstones: %d keys differ; %s", kept+keys.Changed, SaveAndStartOver), nil
 	}
@@ -80,8 +94,13 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 
 // findExpired notes where the target has deleted records that the source still has.
 func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
-	copied, start := p.Copy(), p.Target.Value.Start
-	if copied == nil || p.Topic.Mirror == "" && (copied.Records == 0 || start <= copied.First()) {
+	copied := p.Copy()
+	start := p.Target.Value.Start
+	if copied == nil {
+		return nil
+	}
+	translated := p.Topic.Mirror == ""
+	if translated && (copied.Records == 0 || start <= copied.First()) { // it has deleted no copied record
 		return nil
 	}
 	first, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)

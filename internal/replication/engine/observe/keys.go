@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"maps"
 
 	"github.com/zeebo/xxh3"
 
@@ -22,8 +23,8 @@ type KeyDifference struct {
 	Deleted, LastDeleted int64
 	// Changed counts the keys that the target lacks, or has with another value.
 	Changed int64
-	// Between mirrors, Behind counts those of both kinds whose last record only the source has. The last
-	// record of any other is only on the target.
+	// Behind counts the deleted and changed keys whose latest record is on the source. That of the others is
+	// on the target. It compares the offsets of both sides, and so has a meaning only for a mirror.
 	Behind int64
 	// SourceStart is the source's log start offset after the comparison.
 	SourceStart int64
@@ -56,14 +57,15 @@ func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err er
 	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
 	for range 2 {
 		d = KeyDifference{}
-		if err := c.someKeys(ctx, r, keyShard{limit: maxKeys}, &d); err != nil || d.Deleted+d.Changed == 0 {
+		err := c.someKeys(ctx, r, keyShard{limit: maxKeys}, &d)
+		if err != nil || d.Deleted+d.Changed == 0 {
 			return d, err
 		}
 	}
 	return d, nil
 }
 
-// keyShard is the keys whose hash ends in some bits.
+// keyShard is a part of a partition's keys: those with hash&mask == bits.
 type keyShard struct {
 	mask, bits uint64
 	// limit is the number of keys above which it is split.
@@ -95,64 +97,81 @@ func (t keyTable) put(r *cluster.Record, change func(entry *latest, value uint64
 	}
 	var value uint64
 	if r.Value != nil {
-		value = xxh3.Hash(r.Value) | 1
+		value = xxh3.Hash(r.Value) | 1 // 0 stands for a tombstone
 	}
 	entry := t.keys[key]
-	if change(&entry, value); entry.source == 0 && entry.target == 0 {
+	change(&entry, value)
+	if entry.source == 0 && entry.target == 0 {
 		delete(t.keys, key)
 	} else {
 		t.keys[key] = entry
 	}
-	return len(t.keys) <= t.limit
+	return !t.overflows()
 }
 
+func (t keyTable) overflows() bool { return len(t.keys) > t.limit }
+
+// someKeys adds the differences of one shard to d. If the shard has too many keys, it compares each half by itself.
 func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *KeyDifference) error {
 	t := keyTable{shard, map[uint64]latest{}}
-	err := c.scanTarget(ctx, cluster.Read{Ref: r.Target}, r.End, func(r *cluster.Record) bool {
-		return t.put(r, func(entry *latest, value uint64) { entry.target, entry.targetOffset = value, r.Offset })
-	})
-	if err == nil && len(t.keys) <= t.limit {
-		err = c.Source.Scan(ctx, cluster.Read{Ref: r.Source}, r.Next, cluster.Committed, func(r *cluster.Record) bool {
-			return t.put(r, func(entry *latest, value uint64) {
-				entry.source = value
-				entry.sourceIsLater = entry.target == 0 || r.Offset > entry.targetOffset
-			})
-		})
-	}
-	if err != nil {
+	if err := c.fill(ctx, t, r); err != nil {
 		return err
 	}
-	if len(t.keys) > t.limit {
-		t.keys = nil
-		mask := shard.mask<<1 | 1
-		if err := c.someKeys(ctx, r, keyShard{mask, shard.bits, shard.limit}, d); err != nil {
+	if t.overflows() {
+		t.keys = nil // free the memory for the halves
+		nextBit := shard.mask + 1
+		low := keyShard{mask: shard.mask | nextBit, bits: shard.bits, limit: shard.limit}
+		high := keyShard{mask: shard.mask | nextBit, bits: shard.bits | nextBit, limit: shard.limit}
+		if err := c.someKeys(ctx, r, low, d); err != nil {
 			return err
 		}
-		return c.someKeys(ctx, r, keyShard{mask, shard.bits | (shard.mask + 1), shard.limit}, d)
+		return c.someKeys(ctx, r, high, d)
 	}
-	for key, entry := range t.keys {
-		if entry.source == entry.target {
-			delete(t.keys, key)
-		}
-	}
+	maps.DeleteFunc(t.keys, func(_ uint64, entry latest) bool { return entry.source == entry.target })
 	start, err := t.dropRewritten(ctx, c.Source, cluster.Read{Ref: r.Source, Offset: r.Next})
-	if d.SourceStart = max(d.SourceStart, start); err != nil {
+	d.SourceStart = max(d.SourceStart, start)
+	if err != nil {
 		return err
 	}
 	if _, err := t.dropRewritten(ctx, c.Target, cluster.Read{Ref: r.Target, Offset: r.End}); err != nil {
 		return err
 	}
 	for _, entry := range t.keys {
-		if entry.sourceIsLater {
-			d.Behind++
-		}
-		if entry.source != 0 {
-			d.Changed++
-		} else {
-			d.Deleted, d.LastDeleted = d.Deleted+1, max(d.LastDeleted, entry.targetOffset)
-		}
+		d.add(entry)
 	}
 	return nil
+}
+
+// fill reads the latest values of both sides into a table. It stops early if the table overflows.
+func (c Comparer) fill(ctx context.Context, t keyTable, copied KeyRange) error {
+	err := c.scanTarget(ctx, cluster.Read{Ref: copied.Target}, copied.End, func(r *cluster.Record) bool {
+		return t.put(r, func(entry *latest, value uint64) {
+			entry.target = value
+			entry.targetOffset = r.Offset
+		})
+	})
+	if err != nil || t.overflows() {
+		return err
+	}
+	return c.Source.Scan(ctx, cluster.Read{Ref: copied.Source}, copied.Next, cluster.Committed, func(r *cluster.Record) bool {
+		return t.put(r, func(entry *latest, value uint64) {
+			entry.source = value
+			entry.sourceIsLater = entry.target == 0 || r.Offset > entry.targetOffset
+		})
+	})
+}
+
+// add counts a key whose values differ.
+func (d *KeyDifference) add(entry latest) {
+	if entry.sourceIsLater {
+		d.Behind++
+	}
+	if entry.source != 0 {
+		d.Changed++
+		return
+	}
+	d.Deleted++
+	d.LastDeleted = max(d.LastDeleted, entry.targetOffset)
 }
 
 // dropRewritten drops the keys that have records from an offset on, and returns the log start offset.
@@ -162,13 +181,15 @@ func (t keyTable) dropRewritten(ctx context.Context, c Side, from cluster.Read) 
 	for round := 0; round < rounds && len(t.keys) > 0; round++ {
 		bounds, err := c.Bounds(ctx, []cluster.Partition{from.Partition})
 		b := bounds[from.Partition]
-		if start = b.Start; err != nil || b.Stable <= from.Offset {
+		start = b.Start
+		if err != nil || b.Stable <= from.Offset {
 			return start, err
 		}
-		if err := c.Scan(ctx, from, b.Stable, cluster.Committed, func(r *cluster.Record) bool {
+		err = c.Scan(ctx, from, b.Stable, cluster.Committed, func(r *cluster.Record) bool {
 			delete(t.keys, xxh3.Hash(r.Key))
 			return len(t.keys) > 0
-		}); err != nil {
+		})
+		if err != nil {
 			return 0, err
 		}
 		from.Offset = b.Stable

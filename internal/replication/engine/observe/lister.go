@@ -20,49 +20,65 @@ import (
 const OffsetsTopic = "__consumer_offsets"
 
 // lister finds the groups of one side, and reads their offsets.
+//
+// ListGroups does not suffice for that. A gateway with the memory coordinator omits the groups without
+// members, although it keeps their offsets. So the lister also reads the group names in OffsetsTopic.
 type lister struct {
 	*cluster.Cluster
 
-	// The outcome of the last list.
+	// listed is the response to the last ListGroups.
 	listed kadm.ListedGroups
-	// incomplete is why the side may have more groups.
+	// incomplete is why the side may have more groups than were found, or nil.
 	incomplete error
 
-	scanned  map[string]bool // the groups in OffsetsTopic
-	position cluster.Read    // in OffsetsTopic
-	epoch    int32           // of position
+	scanned  map[string]bool // the groups that were found in OffsetsTopic
+	position cluster.Read    // where the next scan of OffsetsTopic continues
+	epoch    int32           // the leader epoch in which position is valid
 }
 
 func newLister(c *cluster.Cluster) *lister { return &lister{Cluster: c, scanned: map[string]bool{}} }
 
+// list calls ListGroups. It returns only a fatal error, and keeps any other in incomplete.
 func (l *lister) list(ctx context.Context, m cluster.Metadata) error {
-	if l.listed, l.incomplete = l.ListGroups(ctx, m); cluster.Fatal(ctx, l.incomplete) {
+	l.listed, l.incomplete = l.ListGroups(ctx, m)
+	if cluster.Fatal(ctx, l.incomplete) {
 		return l.incomplete
 	}
 	return nil
 }
 
-// all lists the groups, and returns their names together with some others.
-func (l *lister) all(ctx context.Context, m cluster.Metadata, others ...string) (found Listing, err error) {
+// markIncomplete records why the side may have more groups, unless there is a reason already.
+func (l *lister) markIncomplete(reason error) { l.incomplete = cmp.Or(l.incomplete, reason) }
+
+// all returns the names of the listed and the scanned groups, together with those that the caller expects.
+func (l *lister) all(ctx context.Context, m cluster.Metadata, expected ...string) (found Listing, err error) {
 	if err := l.list(ctx, m); err != nil {
 		return found, err
 	}
 	topic := m.Topics[OffsetsTopic]
-	switch err := l.scan(ctx, topic); {
+	err = l.scan(ctx, topic)
+	switch {
 	case cluster.Fatal(ctx, err):
 		return found, err
 	case cluster.Temporary(err):
-		l.incomplete = cmp.Or(l.incomplete, err)
+		l.markIncomplete(err)
 	case err != nil:
 		found.Unscanned = err
-	case slices.Contains(topic.Leaders, -1): // no broker lists the groups of that partition
-		l.incomplete = cmp.Or(l.incomplete, fmt.Errorf("%s: %s: %w", l.Name, OffsetsTopic, kerr.LeaderNotAvailable))
+	case slices.Contains(topic.Leaders, -1): // a partition has no leader, so no broker lists its groups
+		l.markIncomplete(fmt.Errorf("%s: %s: %w", l.Name, OffsetsTopic, kerr.LeaderNotAvailable))
 	}
-	found.Names = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Concat(l.listed.Groups(), others), maps.Keys(l.scanned)))))
+	found.Names = union(l.listed.Groups(), expected, slices.Collect(maps.Keys(l.scanned)))
 	return found, nil
 }
 
-// scan finds the groups that a gateway with the memory coordinator does not list. Its OffsetsTopic
+// union returns the names of all lists in order, each once.
+func union(lists ...[]string) []string {
+	names := slices.Concat(lists...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// scan adds the groups in the new records of OffsetsTopic to scanned. It reads only a gateway's topic, which
 // has one partition. Kafka's has many and can be large, but Kafka lists all groups.
 func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
 	if len(topic.Leaders) != 1 {
@@ -78,35 +94,54 @@ func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
 	if l.position.Offset < b.Start || l.position.Offset > b.End || l.epoch != b.Epoch {
 		l.position.Offset, l.epoch = b.Start, b.Epoch
 	}
-	if err := l.Scan(ctx, l.position, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
-		var key kmsg.OffsetCommitKey
-		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) <= 1 && key.ReadFrom(r.Key) == nil {
-			l.scanned[key.Group] = true
+	err = l.Scan(ctx, l.position, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
+		if group, ok := groupOfCommit(r.Key); ok {
+			l.scanned[group] = true
 		}
 		return true
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	l.position.Offset = b.End
 	return nil
 }
 
+// groupOfCommit returns the group in a record key of OffsetsTopic. A key begins with its version, and only
+// versions 0 and 1 are committed offsets.
+func groupOfCommit(recordKey []byte) (group string, ok bool) {
+	if len(recordKey) < 2 || binary.BigEndian.Uint16(recordKey) > 1 {
+		return "", false
+	}
+	var key kmsg.OffsetCommitKey
+	if err := key.ReadFrom(recordKey); err != nil {
+		return "", false
+	}
+	return key.Group, true
+}
+
 var errNoState = errors.New("it may not be described, so its members are unknown")
 
-// offsets returns the offsets of groups, of which those in shares are share groups. It does not ask
-// for a group that an incomplete list omits, because its members are unknown, and its coordinator
-// may be the broker that does not respond.
-func (l *lister) offsets(ctx context.Context, names []string, shares kadm.ListedGroups) (map[string]cluster.GroupOffsets, error) {
-	unknown := map[string]cluster.GroupOffsets{}
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		if g, listed := l.listed[name]; !listed && l.incomplete != nil || listed && g.State == "" {
-			unknown[name] = cluster.GroupOffsets{Err: cmp.Or(l.incomplete, errNoState)}
+// offsets returns the offsets of the named groups. kinds tells which of them are share groups.
+//
+// A group whose members are unknown gets an error, and no request is sent for it. If an incomplete
+// list omits it, its coordinator may be the very broker that does not respond.
+func (l *lister) offsets(ctx context.Context, names []string, kinds kadm.ListedGroups) (map[string]cluster.GroupOffsets, error) {
+	result := map[string]cluster.GroupOffsets{}
+	var asked []string
+	for _, name := range names {
+		g, listed := l.listed[name]
+		mayBeOmitted := !listed && l.incomplete != nil
+		stateHidden := listed && g.State == ""
+		if mayBeOmitted || stateHidden {
+			result[name] = cluster.GroupOffsets{Err: cmp.Or(l.incomplete, errNoState)}
+		} else {
+			asked = append(asked, name)
 		}
-		return unknown[name].Err != nil
-	})
-	all, err := l.FetchOffsets(ctx, names, shares)
-	maps.Copy(unknown, all)
-	return unknown, err
+	}
+	fetched, err := l.FetchOffsets(ctx, asked, kinds)
+	maps.Copy(result, fetched)
+	return result, err
 }
 
 func (l *lister) hasMembers(name string) bool {

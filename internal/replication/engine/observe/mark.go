@@ -2,7 +2,6 @@ package observe
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -33,17 +32,20 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 	if err := o.pair.Source.Resolve(ctx, source, expected); err != nil {
 		return nil, err
 	}
-	counts := func(topic cluster.Topic) bool {
-		t := s.Topic(topic.Name)
-		return s.Scope.Topic(topic) && (t == nil || !t.Promoted() && !t.Recreated())
+	for name := range source.Unknown {
+		if s.willCopy(cluster.Topic{Name: name}) {
+			k.Unknown = append(k.Unknown, name)
+		}
 	}
-	k.Unknown = slices.DeleteFunc(slices.Collect(maps.Keys(source.Unknown)), func(name string) bool { return !counts(cluster.Topic{Name: name}) })
 	var partitions []cluster.Partition
 	for name, t := range source.Topics {
-		if counts(t) {
-			if partitions, k.IDs[name] = append(partitions, t.Partitions()...), t.ID; s.Topic(name) == nil {
-				o.uncopied[name] = true
-			}
+		if !s.willCopy(t) {
+			continue
+		}
+		partitions = append(partitions, t.Partitions()...)
+		k.IDs[name] = t.ID
+		if s.Topic(name) == nil { // the next snapshot must ask for it, even if its list omits it
+			o.uncopied[name] = true
 		}
 	}
 	bounds, failed, err := o.source.EachBounds(ctx, partitions)
@@ -55,4 +57,13 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 	}
 	slices.Sort(k.Unknown)
 	return k, err
+}
+
+// willCopy reports whether a topic of the source is selected, and neither promoted nor recreated.
+func (s *Snapshot) willCopy(topic cluster.Topic) bool {
+	if !s.Scope.Topic(topic) {
+		return false
+	}
+	t := s.Topic(topic.Name)
+	return t == nil || (!t.Promoted() && !t.Recreated())
 }

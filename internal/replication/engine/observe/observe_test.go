@@ -49,7 +49,7 @@ func TestAgeOfAnUnknownFact(t *testing.T) {
 func TestGapWalk(t *testing.T) {
 	longest := func(timestamps ...int64) int64 {
 		last := timestamps[len(timestamps)-1]
-		w := gapWalk{last: last, next: last}
+		w := gapWalk{latest: last, earliest: last}
 		for at := last; at >= 0; at -= 10 {
 			i, _ := slices.BinarySearch(timestamps, at)
 			w.add(at, timestamps[i])

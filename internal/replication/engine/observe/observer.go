@@ -20,7 +20,7 @@ const CommandRetries = 10 * time.Second
 type Observer struct {
 	// ConfigsEvery is the age from which the source's configs are read again.
 	ConfigsEvery time.Duration
-	// Await calls the part of Groups whose time grows with their number. A run goes on copying records meanwhile.
+	// Await calls work, which reads all groups and can take long. A run replaces it to copy records meanwhile.
 	Await func(ctx context.Context, s *Snapshot, work func(context.Context) error) error
 
 	pair *pair.Pair
@@ -48,12 +48,14 @@ func New(p *pair.Pair, retries time.Duration) *Observer {
 func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot, err error) {
 	s = &Snapshot{Scope: scope, Began: time.Now()}
 	o.ages.beginRound(s.Began)
-	if s.Source, s.Target, err = o.pair.Open(ctx); err != nil {
+	s.Source, s.Target, err = o.pair.Open(ctx)
+	if err != nil {
 		return nil, err
 	}
-	for _, read := range []func(context.Context, *Snapshot) error{
+	steps := []func(context.Context, *Snapshot) error{ // invariant 4 depends on this order
 		o.readTopics, o.readTargetBounds, o.readState, o.readSourceBounds, o.readMirrors, o.readLostStarts, o.readConfigs,
-	} {
+	}
+	for _, read := range steps {
 		if err := read(ctx, s); err != nil {
 			return nil, err
 		}
@@ -64,7 +66,8 @@ func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot,
 			o.uncopied[t.Name] = true
 		}
 	}
-	s.Ended, o.last = time.Now(), s
+	s.Ended = time.Now()
+	o.last = s
 	return s, nil
 }
 
@@ -86,6 +89,7 @@ func (o *Observer) copies(ctx context.Context, target cluster.Metadata) ([]strin
 	return slices.DeleteFunc(names, func(name string) bool { return !target.MayHave(name) }), err
 }
 
+// readTopics adds the selected topics of the source, and the copies whose topic has vanished.
 func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 	copies, err := o.copies(ctx, s.Target)
 	if err != nil {
@@ -96,28 +100,39 @@ func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 	if err := o.pair.Source.Resolve(ctx, s.Source, expected); err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(s.Source.Topics)), maps.Keys(s.Source.Unknown)))) {
-		if s.Scope.Topic(cluster.Topic{Name: name, Internal: s.Source.Topics[name].Internal}) {
-			t := &Topic{Name: name, Source: o.topicOn(s.Source, "source", name), Target: o.topicOn(s.Target, "target", name)}
-			for range t.Source.Value.Leaders {
-				t.AddPartition()
-			}
-			s.Topics = append(s.Topics, t)
+	names := slices.Collect(maps.Keys(s.Source.Topics))
+	names = slices.AppendSeq(names, maps.Keys(s.Source.Unknown))
+	slices.Sort(names)
+	for _, name := range names {
+		if !s.Scope.Topic(cluster.Topic{Name: name, Internal: s.Source.Topics[name].Internal}) {
+			continue
 		}
+		t := &Topic{Name: name, Source: o.topicOn(s.Source, "source", name), Target: o.topicOn(s.Target, "target", name)}
+		for range t.Source.Value.Leaders {
+			t.AddPartition()
+		}
+		s.Topics = append(s.Topics, t)
 	}
 	s.Vanished = slices.DeleteFunc(copies, s.Source.MayHave)
 	if len(s.Topics)+len(s.Scope.Topics) > 0 {
 		return nil
 	}
-	// An empty list proves nothing if the client may not describe just any topic.
-	probe, name := cluster.Metadata{Topics: map[string]cluster.Topic{}, Unknown: map[string]error{}}, o.pair.Options.StateTopic+"-probe"
-	err = o.pair.Source.Resolve(ctx, probe, []string{name})
+	return o.probeHidden(ctx, s)
+}
+
+// probeHidden finds out whether the source shows no topics because it has none, or because the client may not
+// describe them. It asks for a topic that does not exist, and sets Hidden if the source denies that.
+func (o *Observer) probeHidden(ctx context.Context, s *Snapshot) error {
+	name := o.pair.Options.StateTopic + "-probe"
+	probe := cluster.Metadata{Topics: map[string]cluster.Topic{}, Unknown: map[string]error{}}
+	err := o.pair.Source.Resolve(ctx, probe, []string{name})
 	if cluster.Denied(probe.Unknown[name]) {
 		s.Hidden = probe.Unknown[name]
 	}
 	return err
 }
 
+// topicOn returns what the metadata of one side says about a topic.
 func (o *Observer) topicOn(m cluster.Metadata, side, name string) Fact[cluster.Topic] {
 	if t, exists := m.Topics[name]; exists {
 		return Found(t, o.ages.now)
@@ -157,8 +172,10 @@ func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 		}
 		for _, name := range t.Target.Value.Partitions() {
 			b := boundsOf(name)
-			if t.Occupied += b.Value.End - b.Value.Start; !b.Known() && o.pair.CopyOf(t.Target.Value) == nil {
-				t.Target = Fact[cluster.Topic]{Certainty: b.Certainty} // it may hold data
+			t.Occupied += b.Value.End - b.Value.Start
+			// A topic that is no copy may hold data in this partition, so no run may use it yet.
+			if !b.Known() && o.pair.CopyOf(t.Target.Value) == nil {
+				t.Target = Fact[cluster.Topic]{Certainty: b.Certainty}
 			}
 		}
 	}
@@ -169,9 +186,11 @@ func (o *Observer) readState(ctx context.Context, s *Snapshot) error {
 	if err := o.pair.ReadState(ctx, s.Target); err != nil {
 		return err
 	}
-	s.State, s.Same = o.pair.State(), o.pair.Same()
+	s.State = o.pair.State()
+	s.Same = o.pair.Same()
 	for _, t := range s.Topics {
-		if t.State = o.pair.CopyOf(t.Target.Value); s.Target.Unknown[t.Name] != nil {
+		t.State = o.pair.CopyOf(t.Target.Value)
+		if s.Target.Unknown[t.Name] != nil { // the target may still have the copy
 			t.State = s.State.Topics[t.Name]
 		}
 		if s.Same {
@@ -198,16 +217,18 @@ func (o *Observer) readSourceBounds(ctx context.Context, s *Snapshot) error {
 // readMirrors reads from the target how far each mirror has come, and which were promoted. The
 // configs are newer than the bounds, so the bounds of a mirror cover only imported records.
 func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
-	var open []string
+	var unpromoted []string
 	for _, t := range s.Topics {
-		if t.MirrorOf.Certainty = absent(s.Began); s.Same && t.Target.Present() && !t.Promoted() {
-			open = append(open, t.Name)
+		t.MirrorOf.Certainty = absent(s.Began)
+		if s.Same && t.Target.Present() && !t.Promoted() {
+			unpromoted = append(unpromoted, t.Name)
 		}
 	}
-	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, open, mirror.SourceConfig)
+	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, unpromoted, mirror.SourceConfig)
 	for name, d := range described {
 		t := s.Topic(name)
-		if t.MirrorOf = o.mirrorOf(name, d); t.State == nil {
+		t.MirrorOf = o.mirrorOf(name, d)
+		if t.State == nil {
 			continue
 		}
 		switch t.MirrorOf.Presence {
@@ -218,11 +239,7 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 				}
 			}
 		case Absent:
-			if ends, err := o.target.ImportedEnds(ctx, t.Target.Value); cluster.Fatal(ctx, err) {
-				return err
-			} else if err != nil {
-				t.MirrorOf.Certainty = o.ages.unknown("mirror "+name, err)
-			} else if err := o.pair.NotePromotion(ctx, name, ends); err != nil {
+			if err := o.notePromotion(ctx, t); err != nil {
 				return err
 			}
 		}
@@ -230,8 +247,23 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 	return err
 }
 
+// notePromotion handles a copy that is no longer a mirror on the target, although the state has it as one.
+func (o *Observer) notePromotion(ctx context.Context, t *Topic) error {
+	ends, err := o.target.ImportedEnds(ctx, t.Target.Value)
+	if cluster.Fatal(ctx, err) {
+		return err
+	}
+	if err != nil {
+		t.MirrorOf.Certainty = o.ages.unknown("mirror "+t.Name, err)
+		return nil
+	}
+	return o.pair.NotePromotion(ctx, t.Name, ends)
+}
+
+// mirrorOf returns the mirror.source in the description of a target topic.
 func (o *Observer) mirrorOf(name string, d cluster.Description) Fact[string] {
-	switch source := d.Configs[mirror.SourceConfig]; {
+	source := d.Configs[mirror.SourceConfig]
+	switch {
 	case d.Err != nil:
 		return Fact[string]{Certainty: o.ages.unknown("mirror "+name, d.Err)}
 	case source != "":
@@ -244,17 +276,21 @@ func (o *Observer) mirrorOf(name string, d cluster.Description) Fact[string] {
 func (o *Observer) readConfigs(ctx context.Context, s *Snapshot) error {
 	var due []string
 	for _, t := range s.Topics {
-		switch last := o.last.Topic(t.Name); {
-		case !t.Source.Present():
-		case last != nil && last.Source.Value.ID == t.Source.Value.ID && last.Configs.Known() && s.Began.Sub(last.Configs.Since) < o.ConfigsEvery:
+		if !t.Source.Present() {
+			continue
+		}
+		last := o.last.Topic(t.Name)
+		sameTopic := last != nil && last.Source.Value.ID == t.Source.Value.ID
+		if sameTopic && last.Configs.Known() && s.Began.Sub(last.Configs.Since) < o.ConfigsEvery {
 			t.Configs = last.Configs
-		default:
+		} else {
 			due = append(due, t.Name)
 		}
 	}
 	described, err := o.source.Describe(ctx, kmsg.ConfigResourceTypeTopic, due)
 	for name, d := range described {
-		if t := s.Topic(name); d.Err != nil {
+		t := s.Topic(name)
+		if d.Err != nil {
 			t.Configs.Certainty = o.ages.unknown("configs "+name, d.Err)
 		} else {
 			t.Configs = Found(d, s.Began)

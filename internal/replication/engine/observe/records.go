@@ -18,10 +18,10 @@ const windowRecords, windowBytes = 100_000, 16 << 20
 
 // window is the part of a mirror that is compared at a time.
 type window struct {
-	to int64
+	to int64 // the offset after the window
 	// unmatched has the mirror's records by offset, until the source shows a record there.
 	unmatched map[int64]copiedRecord
-	// damage, unless nil, is about the last batch, whose records are missing.
+	// damage is set if the window ends with an unreadable batch, whose records are not in unmatched.
 	damage error
 }
 
@@ -35,7 +35,7 @@ var errDamaged = errors.New("the copy is damaged")
 
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
-// scanTarget reads the copy, and tells its damage from that of the source.
+// scanTarget reads the copy. An unreadable batch returns errDamaged, so that callers can tell it from one of the source.
 func (c Comparer) scanTarget(ctx context.Context, from cluster.Read, end int64, visit func(*cluster.Record) bool) error {
 	err := c.Target.Scan(ctx, from, end, cluster.Uncommitted, visit)
 	if errors.As(err, new(*cluster.BatchError)) {
@@ -44,8 +44,10 @@ func (c Comparer) scanTarget(ctx context.Context, from cluster.Read, end int64, 
 	return err
 }
 
+// readWindow reads the mirror's next window, which ends at end at the latest.
 func (c Comparer) readWindow(ctx context.Context, target cluster.Ref, from, end int64) (window, error) {
-	w, size := window{to: end, unmatched: map[int64]copiedRecord{}}, 0
+	w := window{to: end, unmatched: map[int64]copiedRecord{}}
+	size := 0
 	err := c.scanTarget(ctx, cluster.Read{Ref: target, Offset: from}, end, func(r *cluster.Record) bool {
 		if len(w.unmatched) == windowRecords || size >= windowBytes {
 			w.to = r.Offset
@@ -56,13 +58,14 @@ func (c Comparer) readWindow(ctx context.Context, target cluster.Ref, from, end 
 		return true
 	})
 	if batch, damaged := errors.AsType[*cluster.BatchError](err); damaged {
-		w.to, w.damage = min(batch.Next, end), err
+		w.to = min(batch.Next, end)
+		w.damage = err
 		return w, nil
 	}
 	return w, err
 }
 
-// match reports whether the mirror has a record of the source.
+// match reports whether the mirror has a record of the source, and removes its offset from unmatched.
 func (w window) match(r *cluster.Record) bool {
 	copied := w.unmatched[r.Offset]
 	delete(w.unmatched, r.Offset)
@@ -72,15 +75,18 @@ func (w window) match(r *cluster.Record) bool {
 // Lacking visits the committed records of a source, from an offset on, that its mirror cannot serve at the same
 // offset, until visit returns false. The source's log has the given bounds.
 func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cluster.Bounds, visit func(*cluster.Record) bool) error {
-	for more := true; more && from < r.End; {
+	more := true
+	for more && from < r.End {
 		w, err := c.readWindow(ctx, r.Target, from, r.End)
 		if err != nil {
 			return err
 		}
-		if err := c.Source.ScanCommitted(ctx, cluster.Read{Ref: r.Source, Offset: from}, w.to, source, func(r *cluster.Record) bool {
-			more = w.match(r) || visit(r)
+		err = c.Source.ScanCommitted(ctx, cluster.Read{Ref: r.Source, Offset: from}, w.to, source, func(r *cluster.Record) bool {
+			copied := w.match(r)
+			more = copied || visit(r)
 			return more
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		from = w.to
@@ -107,11 +113,14 @@ type Step struct {
 	Mismatch string
 }
 
-// Advance takes the next step of a pass. It compares the offsets that were never compacted one window at a time.
-// Each side compacts at its own time, so for the others only the last record of each key must agree. That is
-// the last step, which reads the whole partition.
+// Advance takes the next step of a pass, which is one comparison of a whole mirror with its source.
+//
+// It compares the offsets that were never compacted one window at a time. Each side compacts at its own time,
+// so for the other offsets only the last record of each key must agree. That is the last step, which reads the
+// whole partition.
 func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step Step, err error) {
-	switch from := max(pass.Next, m.Start, m.CompactedBelow); {
+	from := max(pass.Next, m.Start, m.CompactedBelow)
+	switch {
 	case from < pass.End:
 		step, err = c.compareWindow(ctx, m, pass, from)
 	case pass.Gaps || m.Start < m.CompactedBelow:
@@ -125,23 +134,15 @@ func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step 
 	return step, err
 }
 
+// compareWindow compares the records of one window by their offsets.
 func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, from int64) (Step, error) {
 	step := Step{Pass: pass}
 	w, err := c.readWindow(ctx, m.Target, from, pass.End)
-	if err = errors.Join(err, w.damage); err != nil {
-		return step, err
+	if err != nil || w.damage != nil {
+		return step, errors.Join(err, w.damage)
 	}
-	lacking, changed := int64(-1), int64(-1) // the last offsets at which the mirror has no record, and another
-	if err := c.Source.Scan(ctx, cluster.Read{Ref: m.Source, Offset: from}, w.to, cluster.Committed, func(r *cluster.Record) bool {
-		_, copied := w.unmatched[r.Offset]
-		switch equal := w.match(r); {
-		case !copied:
-			lacking = r.Offset
-		case !equal:
-			changed = r.Offset
-		}
-		return true
-	}); err != nil {
+	lacking, changed, err := c.matchSource(ctx, m.Source, from, w)
+	if err != nil {
 		return step, err
 	}
 	start, err := c.commonStart(ctx, m.Source.Partition) // what a side has deleted meanwhile does not count
@@ -154,26 +155,43 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 		return step, err
 	}
 	if surplus >= 0 { // a policy that has just become compact also removes records without a key
-		if now, err := c.Source.DescribeTopic(ctx, m.Source.Topic); err != nil || now.Configs.Compacts() {
+		now, err := c.Source.DescribeTopic(ctx, m.Source.Topic)
+		if err != nil || now.Configs.Compacts() {
 			return step, cmp.Or(err, errPolicyChanged)
 		}
 	}
+	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0 // compaction may explain them, which the last step checks
 	switch {
 	case surplus >= start:
 		step.Mismatch = fmt.Sprintf("the source lacks records that the target has, as at offset %d", surplus)
 	case changed >= start:
 		step.Mismatch = fmt.Sprintf("the source has other records than those that were copied, as at offset %d", changed)
-	case lacking >= start && (pass.Gaps || len(w.unmatched) > 0):
+	case lacking >= start && sourceHasGaps:
 		step.Mismatch = fmt.Sprintf("each side lacks records that the other has, as the target does at offset %d", lacking)
 	case lacking >= start:
 		step.Mismatch = fmt.Sprintf(targetLacks+"records, as at offset %d", lacking)
+	default:
+		step.Pass.Next = w.to
+		step.Pass.Gaps = sourceHasGaps
 	}
-	if step.Mismatch != "" {
-		return step, nil
-	}
-	step.Pass.Next = w.to
-	step.Pass.Gaps = pass.Gaps || len(w.unmatched) > 0
 	return step, nil
+}
+
+// matchSource matches the source's records with a window. It returns the last offset at which the mirror lacks a
+// record, and the last at which it has a different one. Each is -1 if there is none.
+func (c Comparer) matchSource(ctx context.Context, source cluster.Ref, from int64, w window) (lacking, changed int64, err error) {
+	lacking, changed = -1, -1
+	err = c.Source.Scan(ctx, cluster.Read{Ref: source, Offset: from}, w.to, cluster.Committed, func(r *cluster.Record) bool {
+		_, copied := w.unmatched[r.Offset]
+		equal := w.match(r)
+		if !copied {
+			lacking = r.Offset
+		} else if !equal {
+			changed = r.Offset
+		}
+		return true
+	})
+	return lacking, changed, err
 }
 
 // commonStart returns the higher of the two log start offsets.
@@ -188,8 +206,9 @@ func (c Comparer) commonStart(ctx context.Context, name cluster.Partition) (star
 	return start, nil
 }
 
-// lastSurplus takes records that only the mirror shows, and returns the highest offset of one that has no key or
-// that the source has aborted, or -1. The source may have compacted the others under a policy that no run has seen.
+// lastSurplus takes records that only the mirror shows, and looks for one that compaction cannot explain: it has no
+// key, or the source has aborted it. It returns the highest such offset, or -1. The source may have compacted the
+// others under a cleanup.policy that no run has seen.
 func (c Comparer) lastSurplus(ctx context.Context, source cluster.Ref, records map[int64]copiedRecord) (int64, error) {
 	last := int64(-1)
 	if len(records) == 0 {
@@ -210,6 +229,7 @@ func (c Comparer) lastSurplus(ctx context.Context, source cluster.Ref, records m
 	return last, err
 }
 
+// compareLatest compares the last record of each key.
 func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) (Step, error) {
 	d, err := c.Keys(ctx, m.KeyRange)
 	if err != nil {
@@ -231,8 +251,8 @@ func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) 
 // targetLacks begins a mismatch in which the source lacks nothing.
 const targetLacks = "the target lacks the source's "
 
-// OnlyTargetLacks reports whether a Mismatch shows no record that only the target has. The state stores its
-// text, and the texts of earlier releases do not tell.
+// OnlyTargetLacks reports whether a Mismatch shows no record that only the target has. It has to parse the text,
+// because the state stores nothing else. For the texts of earlier releases it returns false.
 func OnlyTargetLacks(mismatch string) bool {
 	return strings.HasPrefix(mismatch, targetLacks) || strings.HasPrefix(mismatch, errDamaged.Error())
 }

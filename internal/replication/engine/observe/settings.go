@@ -31,24 +31,30 @@ type Settings struct {
 
 // Settings compares the ACLs and quotas and, if all is set, also the users and the configs.
 func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s Settings, err error) {
-	if s.ACLs, err = o.ACLs(ctx, scope); err == nil {
-		s.Quotas, err = o.Quotas(ctx)
+	s.ACLs, err = o.ACLs(ctx, scope)
+	if err != nil {
+		return s, err
 	}
+	s.Quotas, err = o.Quotas(ctx)
 	if err != nil || !all {
 		return s, err
 	}
 	users, err := o.compareUsers(ctx)
-	if s.Users, err = factOf(ctx, users, cluster.Needing(err, "DESCRIBE on the cluster")); err != nil {
+	s.Users, err = factOf(ctx, users, cluster.Needing(err, "DESCRIBE on the cluster"))
+	if err != nil {
 		return s, err
 	}
-	if s.Defaults, err = o.compareConfigs(ctx, scope, topicDefaults); err == nil {
-		s.GroupConfigs, err = o.compareConfigs(ctx, scope, groupConfigs)
+	s.Defaults, err = o.compareConfigs(ctx, scope, topicDefaults)
+	if err != nil {
+		return s, err
 	}
+	s.GroupConfigs, err = o.compareConfigs(ctx, scope, groupConfigs)
 	return s, err
 }
 
-// proving returns a view of the source whose listings prove a removal, if the run follows removals.
-func (o *Observer) proving(source *cluster.Cluster) *cluster.Cluster {
+// verified returns the client with which to list the source's settings. A replica removes what a list omits, so
+// its client checks that each response is from the source, and not from another cluster at the same address.
+func (o *Observer) verified(source *cluster.Cluster) *cluster.Cluster {
 	if o.pair.Options.Replica == nil {
 		return source
 	}
@@ -81,15 +87,16 @@ func (u User) InFile() bool {
 // UserComparison compares the users' credentials, or else their mechanisms.
 type UserComparison struct {
 	Comparison[User]
-	// Withheld is why the source does not reveal credentials, or empty. Only then does it name its SuperUsers.
-	Withheld   string
+	// Withheld is why the source does not reveal credentials, or empty.
+	Withheld string
+	// SuperUsers are the source's. It names them only if it reveals credentials.
 	SuperUsers []string
 }
 
 func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	replica := o.pair.Options.Replica
 	copies := replica != nil && replica.Users != nil
-	source, listed, err := DescribeUsers(ctx, o.proving(o.source), copies)
+	source, listed, err := DescribeUsers(ctx, o.verified(o.source), copies)
 	if err != nil {
 		return UserComparison{}, err
 	}
@@ -99,47 +106,65 @@ func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	} else {
 		target, _, err = DescribeUsers(ctx, o.target, false)
 	}
-	sorted := func(users mirror.Users) (all []User) {
-		for _, name := range slices.Sorted(maps.Keys(users)) {
-			all = append(all, User{name, users[name]})
+	sameCredential := func(a, b security.ScramCredential) bool {
+		if source.Refusal != "" { // only the mechanisms can be compared
+			return true
 		}
-		return all
+		a.Fixed = b.Fixed // it does not matter whether a credential comes from a file
+		return reflect.DeepEqual(a, b)
 	}
-	return UserComparison{Withheld: source.Refusal, SuperUsers: source.SuperUsers, Comparison: Compare(sorted(source.Users), sorted(target.Users), listed, func(a, b User) bool {
-		return maps.EqualFunc(a.Credentials, b.Credentials, func(a, b security.ScramCredential) bool {
-			a.Fixed = b.Fixed
-			return source.Refusal != "" || reflect.DeepEqual(a, b)
-		})
-	})}, err
+	sameUser := func(a, b User) bool { return maps.EqualFunc(a.Credentials, b.Credentials, sameCredential) }
+	comparison := Compare(sortedUsers(source.Users), sortedUsers(target.Users), listed, sameUser)
+	return UserComparison{Comparison: comparison, Withheld: source.Refusal, SuperUsers: source.SuperUsers}, err
 }
 
-// DescribeUsers returns all users, and whether the cluster lists them. If the export has a refusal, they have only their mechanisms.
+func sortedUsers(users mirror.Users) (all []User) {
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		all = append(all, User{name, users[name]})
+	}
+	return all
+}
+
+// DescribeUsers returns all users, and whether the cluster lists them. If credentials is true, it asks for those too.
+// Without them, the export's Refusal says why, and the users have only their mechanisms.
 func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e mirror.Export, listed bool, err error) {
-	req, resp := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), new(kmsg.DescribeUserSCRAMCredentialsResponse)
-	if e.Refusal = "only a replica inside a gateway with a user store asks for them"; credentials {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	if credentials {
 		mirror.AskForExport(req)
 	}
-	if err = c.Retry(ctx, func() (err error) {
-		if resp, err = req.RequestWith(ctx, c.AnyBroker()); err != nil {
+	resp := new(kmsg.DescribeUserSCRAMCredentialsResponse)
+	err = c.Retry(ctx, func() (err error) {
+		resp, err = req.RequestWith(ctx, c.AnyBroker())
+		if err != nil {
 			return err
 		}
 		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
-	}); cluster.Unsupported(err) {
+	})
+	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
-	} else if err == nil && credentials {
+	}
+	e.Refusal = "only a replica inside a gateway with a user store asks for them"
+	if err == nil && credentials {
 		e, err = mirror.ExportOf(resp)
 	}
 	if err != nil || e.Refusal == "" {
 		return e, true, err
 	}
-	e.Users = mirror.Users{}
+	e.Users, err = mechanismsOf(resp)
+	return e, true, err
+}
+
+// mechanismsOf returns the users of a response with an empty credential for each mechanism, and the first error of one.
+func mechanismsOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (users mirror.Users, err error) {
+	users = mirror.Users{}
 	for _, u := range resp.Results {
-		e.Users[u.User], err = map[int8]security.ScramCredential{}, cmp.Or(err, cluster.Refusal(u.ErrorCode, u.ErrorMessage))
+		err = cmp.Or(err, cluster.Refusal(u.ErrorCode, u.ErrorMessage))
+		users[u.User] = map[int8]security.ScramCredential{}
 		for _, info := range u.CredentialInfos {
-			e.Users[u.User][info.Mechanism] = security.ScramCredential{}
+			users[u.User][info.Mechanism] = security.ScramCredential{}
 		}
 	}
-	return e, true, err
+	return users, err
 }
 
 // Config is a config of a mirror or of a group or, with neither, a topic default of the cluster.
@@ -180,16 +205,22 @@ func sameValue(a, b Config) bool { return a.Value == b.Value }
 // errUnlisted says that a cluster cannot list a kind of configs.
 var errUnlisted = errors.New("the configs cannot be listed")
 
-func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list func(context.Context, *cluster.Cluster, pair.Scope) ([]Config, error)) (Fact[Comparison[Config]], error) {
+// configLister returns a cluster's configs of one kind, or errUnlisted.
+type configLister func(context.Context, *cluster.Cluster, pair.Scope) ([]Config, error)
+
+// compareConfigs compares one kind of configs. A side that cannot list them counts as having none.
+func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list configLister) (Fact[Comparison[Config]], error) {
 	var target []Config
-	source, err := list(ctx, o.proving(o.source), scope)
+	source, err := list(ctx, o.verified(o.source), scope)
 	listed := !errors.Is(err, errUnlisted)
 	if err == nil || !listed {
-		if target, err = list(ctx, o.target, scope); errors.Is(err, errUnlisted) {
-			err = nil
-		}
+		target, err = list(ctx, o.target, scope)
 	}
-	return factOf(ctx, Compare(source, target, listed, sameValue), cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster and the groups"))
+	if errors.Is(err, errUnlisted) {
+		err = nil
+	}
+	comparison := Compare(source, target, listed, sameValue)
+	return factOf(ctx, comparison, cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster and the groups"))
 }
 
 // catalog knows which broker configs are topic defaults.
@@ -198,8 +229,9 @@ var catalog, _ = topicconfig.NewCatalog(nil)
 func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all []Config, _ error) {
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeBroker, []string{""})
 	for name, value := range described[""].Configs {
+		_, isTopicDefault := catalog.LookupBroker(name)
 		// The number of replicas belongs to one cluster, and Kafka stores this default by itself.
-		if _, is := catalog.LookupBroker(name); is && name != "min.insync.replicas" {
+		if isTopicDefault && name != "min.insync.replicas" {
 			all = append(all, Config{Name: name, Value: value})
 		}
 	}
@@ -209,21 +241,26 @@ func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all [
 func groupConfigs(ctx context.Context, c *cluster.Cluster, scope pair.Scope) (all []Config, _ error) {
 	req := kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}}
 	var groups []string
-	if err := c.Retry(ctx, func() error {
+	err := c.Retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, c.AnyBroker())
-		if cluster.Unsupported(err) || err == nil && resp.Version == 0 { // that version lists only client metrics
+		switch {
+		case cluster.Unsupported(err):
 			return errUnlisted
-		} else if err != nil {
+		case err != nil:
 			return err
+		case resp.Version == 0: // that version lists only client metrics
+			return errUnlisted
 		}
 		for _, r := range resp.ConfigResources {
 			groups = append(groups, r.Name)
 		}
 		return cluster.Refusal(resp.ErrorCode, nil)
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
-	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, slices.DeleteFunc(groups, func(name string) bool { return !scope.Group(name) }))
+	groups = slices.DeleteFunc(groups, func(name string) bool { return !scope.Group(name) })
+	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
 	for group, d := range described {
 		for name, value := range d.Overrides {
 			all = append(all, Config{Group: group, Name: name, Value: value})

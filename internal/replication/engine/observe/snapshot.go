@@ -15,7 +15,7 @@ import (
 type Snapshot struct {
 	Scope pair.Scope
 	State *state.State
-	// Same says that the migration keeps offsets.
+	// Same is true if the migration keeps the same offsets, so that its copies are mirrors.
 	Same bool
 	// TargetOnly says that the source was not asked, so that nothing is known of it.
 	TargetOnly bool
@@ -26,7 +26,7 @@ type Snapshot struct {
 	Topics []*Topic
 	// Vanished are the copies whose topic the source is proven to have deleted.
 	Vanished []string
-	// Hidden is why the source may hide topics. It is asked only if it shows none.
+	// Hidden is set if the source shows no topic, and the client lacks the permission to describe some.
 	Hidden error
 
 	// Groups are those with offsets for the selected topics, and those that are unknown, by name.
@@ -56,10 +56,11 @@ func (s *Snapshot) ConfigsAsOf() time.Time {
 
 // Topic returns a selected topic, or nil.
 func (s *Snapshot) Topic(name string) *Topic {
-	if i, found := slices.BinarySearchFunc(s.Topics, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) }); found {
-		return s.Topics[i]
+	i, found := slices.BinarySearchFunc(s.Topics, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
+	if !found {
+		return nil
 	}
-	return nil
+	return s.Topics[i]
 }
 
 // Partition returns a partition of a selected topic, or nil.
@@ -73,8 +74,9 @@ func (s *Snapshot) Partition(name cluster.Partition) *Partition {
 // AllGroupsKnown reports whether the snapshot has every offset of the selected groups. The source hides
 // those for a topic that it does not describe.
 func (s *Snapshot) AllGroupsKnown() bool {
-	return s.Listing.Known() && !slices.ContainsFunc(s.Groups, func(g *Group) bool { return !g.Known() }) &&
-		!slices.ContainsFunc(s.Topics, func(t *Topic) bool { return !t.Source.Known() })
+	unknownGroup := func(g *Group) bool { return !g.Known() }
+	hiddenTopic := func(t *Topic) bool { return !t.Source.Known() }
+	return s.Listing.Known() && !slices.ContainsFunc(s.Groups, unknownGroup) && !slices.ContainsFunc(s.Topics, hiddenTopic)
 }
 
 // Topic is a source topic and its counterpart.
@@ -160,7 +162,7 @@ type Partition struct {
 	LostStart Certainty
 	// HeldUp says that the run has reached a transaction that stays open.
 	HeldUp bool
-	// Positions says that the run holds its records back as it does commits.
+	// Positions is true if its records are an application's positions, which the run holds back like commits.
 	Positions bool
 	// Expired is the target's log start offset if it has deleted records that the source still has, or 0.
 	Expired int64

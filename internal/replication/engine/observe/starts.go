@@ -37,7 +37,8 @@ func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
 	}
 	reports, err := judgeStarts(ctx, o.source, asked)
 	for i, report := range reports {
-		switch p := asked[i]; {
+		p := asked[i]
+		switch {
 		case report.Lost:
 			p.LostStart.Presence = Present
 		case report.Err != nil:
@@ -62,7 +63,7 @@ func (p *Partition) keepsMore() bool {
 	return first < p.Source.Value.Start
 }
 
-// judgeStarts returns a report for the source's start that each partition shows. Its error is fatal.
+// judgeStarts asks the source whether it has lost the records before each partition's start. It returns only a fatal error.
 func judgeStarts(ctx context.Context, source startSide, partitions []*Partition) ([]cluster.StartReport, error) {
 	refs := make([]cluster.Ref, len(partitions))
 	for i, p := range partitions {
@@ -84,8 +85,11 @@ func judgeStarts(ctx context.Context, source startSide, partitions []*Partition)
 		return nil, err
 	}
 	for i, p := range partitions {
-		switch before, now := p.Source.Value, bounds[p.Name]; {
-		case !cleared(reports[i]):
+		if !cleared(reports[i]) {
+			continue
+		}
+		before, now := p.Source.Value, bounds[p.Name]
+		switch {
 		case failed[p.Name] != nil:
 			reports[i].Err = failed[p.Name]
 		case now.Epoch != before.Epoch, now.Start < before.Start:

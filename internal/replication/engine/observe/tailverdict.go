@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// tailVerdict is what the source's records so far say of the last ones that were copied.
+// tailVerdict is the result so far of [Comparer.Ends], which compares the source's records, one at a time, with the
+// last ones that were copied.
 type tailVerdict struct {
 	Match
 	// missing are the copied records that the source has neither shown nor superseded.
@@ -30,10 +31,13 @@ type tailRules struct {
 // judge returns the verdict after the source's next record. It changes and keeps none of its arguments.
 func (rules tailRules) judge(v tailVerdict, source fingerprint) tailVerdict {
 	i := slices.IndexFunc(v.missing, func(f fingerprint) bool { return f.offset == source.offset })
+	copied := i >= 0
 	switch {
-	case i >= 0 && v.missing[i].hash == source.hash:
+	case copied && v.missing[i].hash == source.hash:
 		v.matched = source.offset
-	case i < 0 && rules.mirror && source.offset < rules.compactedBelow: // the mirror may have removed it first
+	case !copied && rules.mirror && source.offset < rules.compactedBelow:
+		// The mirror may have compacted this record before the source did. If the mirror has no later record,
+		// nothing is left that could confirm the source's tail.
 		v.Unsure = source.offset > rules.last
 	default:
 		v.Fault = replaced(source.offset)

@@ -21,7 +21,7 @@ func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pa
 	if err != nil {
 		return nil, err
 	}
-	names = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(names, maps.Keys(target.Topics)))))
+	names = union(names, slices.Collect(maps.Keys(target.Topics)))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !scope.Topic(cluster.Topic{Name: name, Internal: target.Topics[name].Internal})
 	})
@@ -29,10 +29,12 @@ func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pa
 	for _, name := range names {
 		t := &Topic{Name: name, Target: o.topicOn(target, "target", name), MirrorOf: o.mirrorOf(name, described[name])}
 		// A run may have been killed between the creation of a mirror and its entry in the state.
-		if t.Target.Known() && o.pair.CopyOf(t.Target.Value) == nil && !strings.HasPrefix(t.MirrorOf.Value, s.State.Claim.Source+"/") {
+		mirrorsSource := strings.HasPrefix(t.MirrorOf.Value, s.State.Claim.Source+"/")
+		if t.Target.Known() && o.pair.CopyOf(t.Target.Value) == nil && !mirrorsSource {
 			continue
 		}
-		if t.Mirror = t.MirrorOf.Value; t.MirrorOf.Present() { // a mirror has its source's configs
+		t.Mirror = t.MirrorOf.Value
+		if t.MirrorOf.Present() { // a mirror has its source's configs
 			t.Configs = Found(described[name], s.Began)
 		}
 		for range t.Target.Value.Leaders {

@@ -43,38 +43,49 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 	)
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Topics)) {
 		own, t := s.Target.Topics[name], s.Topic(name)
-		// The verdict on a topic of the source, and on the copy of a deleted one, covers the other cases.
-		if t.Mirrored() || t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil {
+		// Only mirrors and the target's own topics are compared. Package assess reports any other topic by itself.
+		onlyOnTarget := t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil
+		if t.Mirrored() || onlyOnTarget {
 			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)})
 		}
-		if t.Mirrored() {
-			if source = append(source, TopicShape{name, len(t.Partitions), t.Configs.Known()}); t.Configs.Known() {
-				mirrors = append(mirrors, name)
-			}
+		if !t.Mirrored() {
+			continue
+		}
+		source = append(source, TopicShape{Name: name, Partitions: len(t.Partitions), Configured: t.Configs.Known()})
+		if t.Configs.Known() {
+			mirrors = append(mirrors, name)
 		}
 	}
-	to.Topics = Found(Compare(source, target, true, func(a, b TopicShape) bool { return a.Partitions == b.Partitions }), s.Began)
+	samePartitions := func(a, b TopicShape) bool { return a.Partitions == b.Partitions }
+	to.Topics = Found(Compare(source, target, true, samePartitions), s.Began)
 	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, mirrors)
 	var wanted, present []Config
 	for _, name := range mirrors {
 		from, own := configsOf(s.Topic(name), described[name])
-		wanted, present, err = append(wanted, from...), append(present, own...), cmp.Or(err, described[name].Err)
+		wanted = append(wanted, from...)
+		present = append(present, own...)
+		err = cmp.Or(err, described[name].Err)
 	}
 	to.TopicConfigs, err = factOf(ctx, Compare(wanted, present, true, sameValue), err)
 	return err
 }
 
 // configsOf returns the overrides that a mirror needs to behave as its source does, and those that it has. It needs the
-// source's overrides, and the source's defaults where its own differ. Such a default shows once no other override hides it.
+// source's overrides, and also the source's defaults where the target's defaults differ.
 func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) {
 	source := t.Configs.Value.Configs.WithImplied()
 	item := func(name, value string) Config {
 		return Config{Topic: t.Name, Mirror: t.Mirror, Name: name, Value: value, Longer: KeepsLonger(name, target.Configs[name], source[name])}
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
-		_, set := t.Configs.Value.Overrides[name]
-		_, overridden := target.Overrides[name]
-		if value, known := target.Configs[name]; !cluster.LocalConfig(name) && (set || known && overridden == (value == source[name])) {
+		_, setOnSource := t.Configs.Value.Overrides[name]
+		_, setOnTarget := target.Overrides[name]
+		value, known := target.Configs[name]
+		defaultDiffers := known && !setOnTarget && value != source[name]
+		// An override hides the target's default. One that has the source's value stays. Any other is removed, and
+		// the next comparison then sees the default.
+		alreadyPinned := known && setOnTarget && value == source[name]
+		if !cluster.LocalConfig(name) && (setOnSource || defaultDiffers || alreadyPinned) {
 			wanted = append(wanted, item(name, source[name]))
 		}
 	}
@@ -93,9 +104,12 @@ func IsRetention(name string) bool {
 
 // KeepsLonger reports whether a config limits retention, and one value of it keeps more than another.
 func KeepsLonger(name, value, other string) bool {
-	a, failed := strconv.ParseInt(value, 10, 64)
-	b, err := strconv.ParseInt(other, 10, 64)
-	return IsRetention(name) && cmp.Or(failed, err) == nil && b >= 0 && (a < 0 || a > b)
+	limit, err := strconv.ParseInt(value, 10, 64)
+	otherLimit, otherErr := strconv.ParseInt(other, 10, 64)
+	if !IsRetention(name) || err != nil || otherErr != nil {
+		return false
+	}
+	return otherLimit >= 0 && (limit < 0 || limit > otherLimit) // a negative limit is none
 }
 
 // Commit is a group's offset in a mirror's partition, as an Item.
@@ -121,7 +135,8 @@ func (c Commit) String() string {
 func commitsOf(s *Snapshot, g *Group, offsets cluster.GroupOffsets) (all []Commit) {
 	for _, o := range offsets.Sorted() {
 		if o.At >= 0 && s.Topic(o.Topic).Mirrored() {
-			all = append(all, Commit{GroupPartition{g.Name, cluster.Partition{Topic: o.Topic, Index: o.Partition}}, o.At, !g.Active(), g.Share != nil})
+			key := GroupPartition{Group: g.Name, Partition: cluster.Partition{Topic: o.Topic, Index: o.Partition}}
+			all = append(all, Commit{GroupPartition: key, At: o.At, Copy: !g.Active(), Share: g.Share != nil})
 		}
 	}
 	return all

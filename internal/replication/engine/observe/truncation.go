@@ -46,8 +46,8 @@ func replaced(offset int64) error {
 	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, SaveAndStartOver)
 }
 
-// Epochs finds a truncation as a Kafka follower does. The offsets below read were read in an earlier
-// leader epoch, so that epoch must not end before them.
+// Epochs finds a truncation as a Kafka follower does. The caller has read the source up to the offset read, in
+// the given leader epoch. If the source now says that this epoch has ended earlier, it has lost records.
 func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, read int64, now cluster.Bounds) (fault, err error) {
 	if epoch < 0 || epoch == now.Epoch || read <= now.Start {
 		return nil, nil
@@ -63,7 +63,7 @@ func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, r
 // Match is the outcome of [Comparer.Ends].
 type Match struct {
 	Fault error
-	// Unsure says that compaction has removed the records that would tell.
+	// Unsure is true if compaction has removed the records that would show a fault.
 	Unsure bool
 }
 
@@ -102,9 +102,11 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 			return Match{}, err
 		}
 	}
-	from, last := max(source.Start, p.State.End-p.State.Records), int64(-1)
+	from := max(source.Start, p.State.End-p.State.Records)
+	last := int64(-1)
 	if len(copied) > 0 {
-		from, last = copied[0].offset, copied[len(copied)-1].offset
+		from = copied[0].offset
+		last = copied[len(copied)-1].offset
 	}
 	end := min(p.State.Next, source.Stable)
 	copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
@@ -120,26 +122,31 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	return c.explainMissing(ctx, p, verdict.missing, verdict.matched)
 }
 
-// explainMissing judges the last copied records that the source lacks. It has the one at the offset matched.
+// explainMissing decides whether retention or compaction explains why the source lacks some of the last copied
+// records. If neither does, that is a fault. matched is the last offset at which both sides agree, or -1.
 func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerprint, matched int64) (Match, error) {
 	last := missing[len(missing)-1].offset
 	bounds, err := c.Source.Bounds(ctx, []cluster.Partition{p.Source.Partition})
-	if now, exists := bounds[p.Source.Partition]; !exists || last < now.Start {
+	now, exists := bounds[p.Source.Partition]
+	if !exists || last < now.Start { // the request has failed, or retention has deleted the records
 		return Match{}, err
 	}
 	if last < p.CompactedBelow {
 		return Match{Unsure: true}, nil
 	}
 	// The policy may have changed since it was read.
-	if now, err := c.Source.DescribeTopic(ctx, p.Source.Topic); err != nil || now.Configs.Compacts() {
+	topic, err := c.Source.DescribeTopic(ctx, p.Source.Topic)
+	if err != nil || topic.Configs.Compacts() {
 		return Match{Unsure: true}, err
 	}
-	if last < matched { // the tail is there, so the policy may have changed and changed back
+	// The source has a later copied record, so it has not lost its tail. The policy may have changed and changed back.
+	if last < matched {
 		records := map[int64]copiedRecord{}
 		for _, f := range missing {
 			records[f.offset] = copiedRecord{keyed: f.key != nil}
 		}
-		if surplus, err := c.lastSurplus(ctx, p.Source, records); err != nil || surplus < 0 {
+		surplus, err := c.lastSurplus(ctx, p.Source, records)
+		if err != nil || surplus < 0 {
 			return Match{Unsure: true}, err
 		}
 	}
@@ -149,13 +156,20 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 // lastOfMirror returns the last records of a mirror from an offset on. They are on the target, and not in the state.
 func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last []fingerprint, err error) {
 	first = max(first, p.State.End-p.State.Records)
-	for end, window := p.State.End, int64(lastRecords); err == nil && len(last) == 0 && end > first; window *= lastRecords {
-		start := max(end-window, first)
+	// The log may end with offsets that have no records, so the search goes backwards in growing steps.
+	end := p.State.End
+	step := int64(lastRecords)
+	for err == nil && len(last) == 0 && end > first {
+		start := max(end-step, first)
 		err = c.scanTarget(ctx, cluster.Read{Ref: p.Target, Offset: start}, end, func(r *cluster.Record) bool {
-			last = append(last[max(0, len(last)+1-lastRecords):], fingerprint{r.Offset, state.Fingerprint(r), bytes.Clone(r.Key)})
+			if len(last) == lastRecords {
+				last = last[1:]
+			}
+			last = append(last, fingerprint{r.Offset, state.Fingerprint(r), bytes.Clone(r.Key)})
 			return true
 		})
 		end = start
+		step *= lastRecords
 	}
 	if errors.Is(err, errDamaged) {
 		err = fmt.Errorf("%w; %s", err, StartOver)

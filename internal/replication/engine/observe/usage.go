@@ -12,7 +12,7 @@ import (
 
 // Usage is what the target's retention would measure in a copy, once it applies.
 type Usage struct {
-	// Bytes is the most that the records which the source still has take in one partition.
+	// Bytes is the size on the target of the records that the source still has, in the largest partition.
 	Bytes int64
 	// OnIggy says that the target deletes single records, and not whole segments.
 	OnIggy bool
@@ -26,11 +26,12 @@ var errNoSize = errors.New("the target does not report the topic's size")
 func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	var partitions kadm.TopicsSet
 	for _, t := range s.Topics {
-		if t.Usage.Certainty = absent(s.Began); t.State == nil || t.State.Applied {
+		t.Usage.Certainty = absent(s.Began)
+		if t.State == nil || t.State.Applied {
 			continue
 		}
 		for _, p := range t.Partitions {
-			if p.Copy() != nil && (t.Configs.Value.Configs.Retention("retention.bytes") >= 0 || mayHaveExpired(s, p)) {
+			if p.Copy() != nil && (t.limitsSize() || mayHaveExpired(s, p)) {
 				t.Usage = Found(Usage{}, s.Began)
 				partitions.Add(t.Name, p.Name.Index)
 			}
@@ -39,27 +40,39 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	if len(partitions) == 0 {
 		return nil
 	}
-	storage, slowest := o.target.Storage(ctx, partitions), map[cluster.Partition]int64{}
-	for _, g := range s.Groups {
-		for _, offset := range g.Offsets {
-			if other, exists := slowest[offset.Partition]; offset.Target.At >= 0 && (!exists || offset.Target.At < other) {
-				slowest[offset.Partition] = offset.Target.At
-			}
-		}
-	}
+	storage := o.target.Storage(ctx, partitions)
+	slowest := lowestCommits(s.Groups)
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
 			if !t.Usage.Present() || p.Copy() == nil {
 				continue
 			}
-			if err := o.addUsage(ctx, s, p, storage, slowest); cluster.Fatal(ctx, err) {
+			err := o.addUsage(ctx, s, p, storage, slowest)
+			if cluster.Fatal(ctx, err) {
 				return err
-			} else if err != nil {
+			}
+			if err != nil {
 				t.Usage = Fact[Usage]{Certainty: Certainty{Since: s.Began, Reason: err}}
 			}
 		}
 	}
 	return ctx.Err()
+}
+
+func (t *Topic) limitsSize() bool { return t.Configs.Value.Configs.Retention("retention.bytes") >= 0 }
+
+// lowestCommits returns the lowest offset that any group has in each partition of the target.
+func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
+	lowest := map[cluster.Partition]int64{}
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			other, exists := lowest[o.Partition]
+			if o.Target.At >= 0 && (!exists || o.Target.At < other) {
+				lowest[o.Partition] = o.Target.At
+			}
+		}
+	}
+	return lowest
 }
 
 // mayHaveExpired reports whether a mirror has existed for longer than retention.ms, which Iggy counts from the copy.
@@ -68,32 +81,42 @@ func mayHaveExpired(s *Snapshot, p *Partition) bool {
 	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.Copy().CaughtUp > limit
 }
 
+// addUsage raises a topic's usage to that of one of its partitions.
 func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, storage map[cluster.Partition]cluster.Stored, slowest map[cluster.Partition]int64) error {
-	u, to := &p.Topic.Usage.Value, p.Target.Value
-	first := max(to.Start, p.Source.Value.Start)
+	target := p.Target.Value
+	first := max(target.Start, p.Source.Value.Start) // the target offset of the first record that the source still has
 	if !s.Same {
 		translated, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)
-		if first = translated; !reached {
+		if !reached {
 			return err
 		}
+		first = translated
+	}
+	if !p.Target.Known() {
+		return p.Target.Reason
+	}
+	kept := target.End - first
+	if kept <= 0 {
+		return nil
 	}
 	stored, reported := storage[p.Name]
-	switch kept := to.End - first; {
-	case !p.Target.Known():
-		return p.Target.Reason
-	case kept <= 0:
-		return nil
-	case !reported && p.Topic.Configs.Value.Configs.Retention("retention.bytes") >= 0:
+	if !reported && p.Topic.limitsSize() {
 		return errNoSize
-	default: // the records are taken to be of equal size
-		u.Bytes, u.OnIggy = max(u.Bytes, int64(float64(stored.Bytes)*float64(kept)/float64(max(kept, to.End-to.Start)))), stored.OnIggy
 	}
-	unread, read := slowest[p.Name]
-	if !read || !stored.OnIggy || !mayHaveExpired(s, p) {
+	total := max(kept, target.End-target.Start)
+	keptBytes := float64(stored.Bytes) * float64(kept) / float64(total) // as if all records had the same size
+	u := &p.Topic.Usage.Value
+	u.Bytes = max(u.Bytes, int64(keptBytes))
+	u.OnIggy = stored.OnIggy
+
+	commit, hasReaders := slowest[p.Name]
+	if !hasReaders || !stored.OnIggy || !mayHaveExpired(s, p) {
 		return nil
 	}
-	return o.target.Sample(ctx, cluster.Read{Ref: p.TargetRef(), Offset: max(unread, first)}, to.End, func(r *cluster.Record) bool {
-		u.UnreadAge = max(u.UnreadAge, s.Began.Sub(time.UnixMilli(max(r.Timestamp, p.Copy().CaughtUp))))
+	firstUnread := cluster.Read{Ref: p.TargetRef(), Offset: max(commit, first)}
+	return o.target.Sample(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
+		earliestStored := time.UnixMilli(max(r.Timestamp, p.Copy().CaughtUp))
+		u.UnreadAge = max(u.UnreadAge, s.Began.Sub(earliestStored))
 		return false
 	})
 }
