@@ -1,7 +1,18 @@
 // Package assess decides what is safe. [Assess] turns observations and the stored state into a
 // [Verdict], which every command, exit code, log line, metric and probe only presents.
 //
-// These invariants hold:
+// # Terms
+//
+// Package observe defines the terms for both sides, such as run, copy, mirror and lost tail. This package adds these:
+//
+//	problem  a reason why a topic or group is not safe, or deserves attention; it has a [Kind]
+//	finding  a warning or an error for the operator; every problem with a severity is one
+//	subject  what a problem or finding is about: a topic, a partition, a group or a kind of object
+//	switch   to move clients from the source to the target; safe means that they lose nothing by it
+//	mark     the source's log end offsets at one time; a copy that has reached it is at least that recent
+//	owned    a setting on the target that a replica has copied, and so may change or remove
+//
+// # Invariants
 //
 //  1. The package is pure. It does no I/O, reads no clock, and changes none of its inputs. What it
 //     must remember is in the previous verdict.
@@ -37,11 +48,11 @@ type Input struct {
 	// Previous is the last verdict of the same operation, or nil.
 	Previous *Verdict
 	Options  pair.Options
-	// Approving says that the verdict approves a switch, so that selecting nothing is an error.
+	// Approving is true if the verdict is used to approve a switch. Selecting nothing is then an error.
 	Approving bool
 	// Differences are those that a command has found, or that the replica has reported to it.
 	Differences []Problem
-	// Run is nil for a command that does not copy. That has the problems that a run has stored.
+	// Run is nil for a command that does not copy. Its verdict uses the problems that a run has stored instead.
 	Run *Run
 }
 
@@ -57,7 +68,7 @@ type Run struct {
 	Compared    time.Time
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
 	UnknownTimeout time.Duration
-	// Gate, unless nil, is the mark that commits wait for.
+	// Gate, unless nil, is the mark that the copy must reach before the run copies the commits that it has read.
 	Gate *observe.Mark
 	// Wait, unless nil, says how long topics must have been quiet.
 	Wait *Wait
@@ -69,7 +80,7 @@ type Verdict struct {
 	Time   time.Time
 	Topics []Topic
 	Groups []Group
-	// Commits is when the source had only the commits that the target has. It is zero if that is unknown.
+	// Commits is the time up to which the target has all of the source's commits. It is zero if that is unknown.
 	Commits time.Time
 	// Compared is when a run last began to compare the settings.
 	Compared time.Time
@@ -103,7 +114,8 @@ type assessor struct {
 	// readersOf has the groups with offsets for each topic, and onSource those that are active on the source.
 	readersOf map[string][]*observe.Group
 	onSource  map[string]bool
-	// leftovers are the copied commits that the source has deleted, by topic and by the subject of their group, if they are to be removed.
+	// leftovers are the copied commits that the source has deleted, and that a run has yet to remove. Each is listed
+	// under its topic and under the subject of its group.
 	leftovers map[string]observe.Commit
 }
 
@@ -140,17 +152,17 @@ func (a *assessor) withSource(v *Verdict) {
 	a.indexGroups()
 	a.commits()
 	for _, t := range a.Topics {
-		a.topic(t, a.topics[t.Name])
+		a.assessTopic(t, a.topics[t.Name])
 	}
 	a.unreliable = having(v.Topics, Recreated, Stopped, Stale, Unknown)
 	for _, g := range a.Groups {
-		v.Groups = append(v.Groups, a.group(g))
+		v.Groups = append(v.Groups, a.assessGroup(g))
 	}
 	v.Commits = a.commitsAsOf()
-	a.selection()
-	a.listing()
-	a.heldCommits()
-	a.access()
+	a.checkSelection()
+	a.checkListing()
+	a.checkHeldCommits()
+	a.checkAccess()
 	a.problems = slices.Concat(a.problems, a.run.Differences, a.Differences)
 }
 
@@ -166,7 +178,7 @@ func (a *assessor) collect(v *Verdict) {
 	var all Findings
 	all.Put(slices.Concat(FindingsOf(v.Problems), a.run.Findings)...)
 	v.Findings = all.Sorted()
-	v.general = slices.DeleteFunc(slices.Concat(FindingsOf(a.problems), a.run.Findings), func(f Finding) bool { return f.Severity != Error })
+	v.general = errorsOf(slices.Concat(FindingsOf(a.problems), a.run.Findings))
 }
 
 // Counts are the numbers of errors, of differences, and of topics and groups with problems.
@@ -174,19 +186,22 @@ type Counts struct{ Errors, Differences, StaleTopics, VanishedTopics, UnknownTop
 
 // Count returns the counts at a time. Nothing is known of any topic once the verdict is older than MaxLag.
 func (v *Verdict) Count(now time.Time) Counts {
-	one := func(problems []Problem, kind Kind) int {
+	// oneIfAny returns 1 if a problem of a kind is reported, and otherwise 0.
+	oneIfAny := func(problems []Problem, kind Kind) int {
 		return min(1, count(problems, func(p Problem) bool { return p.Kind == kind && p.Severity != "" }))
 	}
 	n := Counts{
-		Errors:         count(v.Findings, func(f Finding) bool { return f.Severity == Error }),
+		Errors:         len(errorsOf(v.Findings)),
 		Differences:    count(v.Problems, func(p Problem) bool { return p.Kind == Vanished || p.Kind == Differs }),
 		VanishedTopics: count(v.Problems, func(p Problem) bool { return p.Kind == Vanished }),
 	}
 	for _, t := range v.Topics {
-		n.StaleTopics, n.UnknownTopics = n.StaleTopics+one(t.Problems, Stale), n.UnknownTopics+one(t.Problems, Unknown)
+		n.StaleTopics += oneIfAny(t.Problems, Stale)
+		n.UnknownTopics += oneIfAny(t.Problems, Unknown)
 	}
 	for _, g := range v.Groups {
-		n.UnknownGroups, n.SkippedGroups = n.UnknownGroups+one(g.Problems, Unknown), n.SkippedGroups+one(g.Problems, Skipped)
+		n.UnknownGroups += oneIfAny(g.Problems, Unknown)
+		n.SkippedGroups += oneIfAny(g.Problems, Skipped)
 	}
 	if now.Sub(v.Time) > MaxLag {
 		n.UnknownTopics = len(v.Topics)
@@ -221,13 +236,15 @@ func (v *Verdict) News(earlier *Verdict) []Finding {
 			known[p.identity()] = true
 		}
 	}
-	return FindingsOf(slices.DeleteFunc(slices.Clone(v.Problems), func(p Problem) bool { return known[p.identity()] }))
+	added := slices.DeleteFunc(slices.Clone(v.Problems), func(p Problem) bool { return known[p.identity()] })
+	return FindingsOf(added)
 }
 
 // Safe reports whether all clients can switch to the target.
 func (v *Verdict) Safe() bool {
-	return !HasErrors(v.Findings) && !slices.ContainsFunc(v.Topics, func(t Topic) bool { return !t.Safe }) &&
-		!slices.ContainsFunc(v.Groups, func(g Group) bool { return !g.Safe })
+	unsafeTopic := slices.ContainsFunc(v.Topics, func(t Topic) bool { return !t.Safe })
+	unsafeGroup := slices.ContainsFunc(v.Groups, func(g Group) bool { return !g.Safe })
+	return !HasErrors(v.Findings) && !unsafeTopic && !unsafeGroup
 }
 
 // The steps of a cut-over.
@@ -241,19 +258,33 @@ const (
 func (v *Verdict) ReadyFor(step string) error {
 	var reasons []string
 	for _, t := range v.Topics {
-		complete := t.State == "finished" || step == StepFinish && (t.State == "copied" || t.State == "finishing")
-		if step != StepConsumers && !complete || t.hidden {
+		if t.hidden || !t.stateAllows(step) {
 			reasons = append(reasons, fmt.Sprintf("the topic %s is in the state %q", t.Name, t.State))
-		} else if p, refused := t.Refusal(); step == StepFinish && refused && p.Kind != Commits { // finish copies the commits
+			continue
+		}
+		p, refused := t.Refusal()
+		if step == StepFinish && refused && p.Kind != Commits { // finish copies the commits
 			reasons = append(reasons, t.Name+": "+p.Message)
 		}
 	}
 	for _, g := range v.Groups {
-		if step != StepFinish && (!g.Safe || g.needsFinish) || g.State == "unknown" {
+		canSwitch := g.Safe && !g.needsFinish
+		if g.State == "unknown" || (step != StepFinish && !canSwitch) {
 			reasons = append(reasons, fmt.Sprintf("the group %s is in the state %q: %s", g.Name, g.State, g.Detail))
 		}
 	}
 	return because(reasons, v.general)
+}
+
+// stateAllows reports whether the topic has come far enough for a step of the cut-over.
+func (t *Topic) stateAllows(step string) bool {
+	switch step {
+	case StepConsumers:
+		return true
+	case StepFinish:
+		return t.State == "copied" || t.State == "finishing" || t.State == "finished"
+	}
+	return t.State == "finished"
 }
 
 // Healthy returns nil if everything is being copied, and nothing is more than MaxLag behind at a time.
@@ -271,9 +302,13 @@ func (v *Verdict) Healthy(now time.Time) error {
 		return nil
 	}
 	// The warnings about what is not being copied explain the lag.
-	explains := func(p Problem) bool { return slices.Contains([]Kind{Unknown, Transaction, Held, Skipped}, p.Kind) }
-	causes := FindingsOf(slices.DeleteFunc(slices.Clone(v.Problems), func(p Problem) bool { return p.Severity != Warning || !explains(p) }))
-	return because(reasons, slices.Concat(slices.DeleteFunc(slices.Clone(v.Findings), func(f Finding) bool { return f.Severity != Error }), causes))
+	var causes []Problem
+	for _, p := range v.Problems {
+		if p.Severity == Warning && slices.Contains([]Kind{Unknown, Transaction, Held, Skipped}, p.Kind) {
+			causes = append(causes, p)
+		}
+	}
+	return because(reasons, slices.Concat(errorsOf(v.Findings), FindingsOf(causes)))
 }
 
 // because returns an error with all reasons and findings, or nil if there are none.

@@ -20,9 +20,10 @@ type brokerConfig struct {
 	key, unit string
 	// deletes, unless nil, reports whether one value can delete records that another keeps.
 	deletes func(value, other string) bool
-	// recent says that a broker without it lacks the feature.
+	// recent is true if older Kafka brokers lack it, together with its feature.
 	recent bool
-	// shared says that its key sets other limits too. They cannot all be equal, so only the highest counts, if the target's is lower.
+	// shared is true if the gateway's key sets other limits too. Those cannot all equal the source's, so only the
+	// highest is compared, and it differs only if the target's is lower.
 	shared bool
 }
 
@@ -119,12 +120,14 @@ func effective(c cluster.Configs, name string) (value string, known bool) {
 
 // retentionOf returns the milliseconds of the finest of Kafka's three configs that is set.
 func retentionOf(c cluster.Configs) (value string, known bool) {
-	for _, config := range []struct {
+	finestFirst := []struct {
 		name string
 		unit time.Duration
-	}{{retentionMillis, time.Millisecond}, {retentionMinutes, time.Minute}, {retentionHours, time.Hour}} {
+	}{{retentionMillis, time.Millisecond}, {retentionMinutes, time.Minute}, {retentionHours, time.Hour}}
+	for _, config := range finestFirst {
 		if c[config.name] != "" {
-			return strconv.FormatInt(max(-1, c.Int(config.name)*config.unit.Milliseconds()), 10), true
+			millis := c.Int(config.name) * config.unit.Milliseconds()
+			return strconv.FormatInt(max(-1, millis), 10), true
 		}
 	}
 	return "", false
@@ -170,7 +173,7 @@ func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string 
 	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 { // the memory coordinator expires none
 		remedy += " and groups.coordinator: durable"
 	}
-	// The gateway refuses to start with less. It reports neither of those keys, so they may well suffice.
+	// The gateway refuses to start with a smaller budget. It does not report its budget, so the remedy always names it.
 	if c.name == requestBytes && isLower(defaultRequestBytes, value) {
 		remedy += " and a memory_budget of at least that plus request_memory"
 	}

@@ -47,8 +47,9 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	return differences
 }
 
-// decidesKey reports whether a value of a config is the highest of those that share its key, and the first of equal ones.
-// Its remedy removes the other differences too, and a configuration file must not set a key twice.
+// decidesKey is for the configs that share one key of the gateway. It reports whether this config has the highest value,
+// and is the first of equal ones. Only its difference is reported, because its remedy removes the others too, and a
+// configuration file must not set a key twice.
 func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bool {
 	var name, highest string
 	for _, other := range brokerConfigs {
@@ -70,7 +71,8 @@ func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []Bro
 		message := fmt.Sprintf("it is unknown whether the defaults and limits differ, including %s: %v", retentionMillis, brokers[i].Err)
 		unknown = append(unknown, BrokerDifference{Message: message, Deletes: true})
 	}
-	// A Kafka broker that has all the older configs lacks the others because of its age. A hosted one may hide any.
+	// A broker that lacks only recent configs is merely old, and lacks those features. One that lacks others hides
+	// configs, as hosted ones do, and may then hide the recent ones too.
 	var names []string
 	hides, deletes := false, false
 	for _, c := range brokerConfigs {
@@ -143,8 +145,8 @@ func (r *reconciler) brokers(s observe.Settings) {
 	}
 }
 
-// withoutRemedies leaves out the dynamic defaults with which an operator has matched static ones of the source.
-// Only the target has those, but they are no difference.
+// withoutRemedies returns the topic defaults, except those that an operator has set on the target to match a static
+// config of the source's brokers. Only the target has such a dynamic default, but it is no difference.
 func (r *reconciler) withoutRemedies(s observe.Settings) []configSetting {
 	return slices.DeleteFunc(slices.Clone(s.Defaults.Value.Settings), func(c configSetting) bool {
 		if c.Source != nil || r.State.Owned[c.Target.Key()] {

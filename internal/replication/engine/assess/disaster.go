@@ -9,13 +9,16 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// withoutSource says what the target and the state tell of the copies. Nothing can be waited for or
-// repaired in a disaster, so every finding is a warning.
+// withoutSource assesses the copies from the target and the state alone, for a promotion after the source is lost.
+// Nothing can be waited for or repaired then, so every finding is a warning.
 func (a *assessor) withoutSource() {
 	mirrorsLeft := false
 	for _, t := range a.Topics {
 		v := a.topics[t.Name]
-		if mirrorsLeft = mirrorsLeft || !t.Finished(); t.State != nil {
+		if !t.Finished() {
+			mirrorsLeft = true
+		}
+		if t.State != nil {
 			a.lastKnown(t, v)
 		}
 		if !t.Finished() && (v.Complete.IsZero() || v.Commits.IsZero()) {
@@ -42,7 +45,10 @@ func (a *assessor) withoutSource() {
 	}
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
-		if p := a.State.Problems[subject]; !p.Temporary || mirrorsLeft && subject != QuotaSubject && subject != state.EndSubject {
+		p := a.State.Problems[subject]
+		// A temporary problem matters only to a mirror, and not if it is just the marker of the last quotas or of a promotion.
+		isMarker := subject == QuotaSubject || subject == state.EndSubject
+		if !p.Temporary || (mirrorsLeft && !isMarker) {
 			a.notice(Warning, subject, "%s", reported(p))
 		}
 	}
@@ -61,35 +67,50 @@ func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
 		if copied == nil {
 			continue
 		}
-		switch a.contents(p.Name, copied, v); {
-		case t.Finished():
-			continue
-		case !p.Target.Known():
-			v.Complete, v.Problems = time.Time{}, append(v.Problems, a.unknown(p.Name.String(), "its offsets cannot be listed", p.Target.Certainty))
-		case p.Target.Value.End < copied.Reached:
-			v.Complete = time.Time{}
-			v.add(Lost, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.Target.Value.End, copied.Reached-1)
-		}
-		if copied.Stopped != "" {
-			v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.Cautious(copied.Stopped))
-		}
-		for _, g := range a.Groups {
-			given, _ := copied.Given(g.Name)
-			if given < 0 || slices.Contains(t.State.Groups.LeftAlone, g.Name) {
-				continue
-			}
-			i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == p.Name })
-			if !g.Known() {
-				v.Commits = time.Time{}
-			} else if i < 0 || g.Offsets[i].Regressed {
-				v.Commits = time.Time{}
-				v.add(Lost, Warning, p.Name, "the target no longer has the offset %d that was copied for the group %s", given, g.Name)
-			}
+		a.checkContents(p.Name, copied, v)
+		if !t.Finished() {
+			a.checkRecordsKept(p, copied, v)
+			a.checkCommitsKept(p, copied, v)
 		}
 	}
 	if v.mismatch {
 		v.Complete = time.Time{}
 	}
-	a.retention(t, v)
-	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == Retention }) // promote sets the Limits
+	// Only the Limits are needed. promote applies them, so that retention is no problem.
+	a.checkRetention(t, v)
+	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == Retention })
+}
+
+// checkRecordsKept clears the topic's Complete unless the target still has the records that the last run has copied.
+func (a *assessor) checkRecordsKept(p *observe.Partition, copied *state.Partition, v *Topic) {
+	switch {
+	case !p.Target.Known():
+		v.Complete = time.Time{}
+		v.addProblem(a.unknown(p.Name.String(), "its offsets cannot be listed", p.Target.Certainty))
+	case p.Target.Value.End < copied.Reached:
+		v.Complete = time.Time{}
+		v.add(Lost, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.Target.Value.End, copied.Reached-1)
+	}
+	if copied.Stopped != "" {
+		v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.Cautious(copied.Stopped))
+	}
+}
+
+// checkCommitsKept clears the topic's Commits unless the target still has the commits that the last run has copied.
+func (a *assessor) checkCommitsKept(p *observe.Partition, copied *state.Partition, v *Topic) {
+	for _, g := range a.Groups {
+		given, _ := copied.Given(g.Name)
+		if given < 0 || slices.Contains(p.Topic.State.Groups.LeftAlone, g.Name) {
+			continue
+		}
+		if !g.Known() {
+			v.Commits = time.Time{}
+			continue
+		}
+		i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == p.Name })
+		if i < 0 || g.Offsets[i].Regressed {
+			v.Commits = time.Time{}
+			v.add(Lost, Warning, p.Name, "the target no longer has the offset %d that was copied for the group %s", given, g.Name)
+		}
+	}
 }

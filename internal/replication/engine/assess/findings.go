@@ -58,7 +58,8 @@ func (f *Findings) Update(kind string, finding Finding) {
 	key := findingKey{finding.Severity, finding.Subject, kind}
 	_, known := f.set[key]
 	delete(f.unconfirmed, key)
-	if f.set[key] = finding; !known && f.Added != nil {
+	f.set[key] = finding
+	if !known && f.Added != nil {
 		f.Added(finding)
 	}
 }
@@ -80,7 +81,8 @@ func (f *Findings) Recheck(check func() error) error {
 // Failed reports whether a subject has an error that is not left over from before Recheck.
 func (f *Findings) Failed(subject string) bool {
 	for key := range f.set {
-		if _, old := f.unconfirmed[key]; key.severity == Error && key.subject == subject && !old {
+		_, old := f.unconfirmed[key]
+		if key.severity == Error && key.subject == subject && !old {
 			return true
 		}
 	}
@@ -92,7 +94,12 @@ func HasErrors(all []Finding) bool {
 	return slices.ContainsFunc(all, func(f Finding) bool { return f.Severity == Error })
 }
 
-// Sorted returns the errors first.
+// errorsOf returns the findings that are errors.
+func errorsOf(all []Finding) []Finding {
+	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return f.Severity != Error })
+}
+
+// Sorted returns all findings, with the errors first.
 func (f *Findings) Sorted() []Finding {
 	all := slices.AppendSeq([]Finding{}, maps.Values(f.set))
 	slices.SortFunc(all, func(a, b Finding) int {

@@ -10,40 +10,66 @@ import (
 
 // This file has the problems that only matter to finishing a topic.
 
-// retention adds the limits that would delete records once they apply to the copy. Kafka deletes only
-// whole segments, so it keeps up to one more than its limits say. Iggy can also need more bytes.
-func (a *assessor) retention(t *observe.Topic, v *Topic) {
-	if t.Usage.Reason == nil && !t.Usage.Present() {
+const retentionRemedy = "; raise it on the source, or use --accept retention"
+
+// checkRetention adds a problem for each retention limit that would delete records once it applies to the copy,
+// although the source still has them. It also sets the higher limits with which the target would keep them.
+//
+// The source can have more than its limits say, because Kafka deletes only whole segments. The same records
+// can also take more bytes on Iggy.
+func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
+	if t.Usage.Reason == nil && !t.Usage.Present() { // no limit could delete anything, or nobody has measured
 		return
 	}
-	c, u := t.Configs.Value.Configs, t.Usage.Value
-	raise := func(config string, to int64) {
-		if v.Limits == nil {
-			v.Limits = cluster.Configs{}
-		}
-		v.Limits[config] = strconv.FormatInt(max(to, -1), 10) // a sum that overflows is no limit
+	a.checkSizeLimit(t, v)
+	checkTimeLimit(t, v)
+}
+
+func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
+	configs, usage := t.Configs.Value.Configs, t.Usage.Value
+	limit := configs.Retention("retention.bytes")
+	if limit < 0 {
+		return
 	}
-	const remedy = "; raise it on the source, or use --accept retention"
-	switch limit, segment := c.Retention("retention.bytes"), max(0, c.Int("segment.bytes")); {
-	case limit < 0:
-	case !t.Usage.Known():
-		raise("retention.bytes", limit+segment)
-		v.add(Retention, Warning, v, "retention.bytes=%d may delete records that the source still has: %v"+remedy, limit, t.Usage.Reason)
-	case u.Bytes > limit && (u.OnIggy || !a.Same || u.Bytes > segment):
-		raise("retention.bytes", u.Bytes+segment)
-		v.add(Retention, Warning, v, "retention.bytes=%d would delete records that the source still has, which take about %d bytes in a partition of the target"+remedy, limit, u.Bytes)
+	segment := max(0, configs.Int("segment.bytes"))
+	if !t.Usage.Known() {
+		v.raiseLimit("retention.bytes", limit+segment)
+		v.add(Retention, Warning, v, "retention.bytes=%d may delete records that the source still has: %v"+retentionRemedy, limit, t.Usage.Reason)
+		return
 	}
-	if limit := c.Retention("retention.ms"); limit >= 0 && u.UnreadAge.Milliseconds() > limit {
-		raise("retention.ms", u.UnreadAge.Milliseconds()+max(0, c.Int("segment.ms")))
-		v.add(Retention, Warning, v, "retention.ms=%d would delete records that the source still has, and that a group has yet to read"+remedy, limit)
+	// A mirror has the source's segment.bytes. Except on Iggy, it deletes nothing while it has only one segment.
+	oneSegment := a.Same && !usage.OnIggy && usage.Bytes <= segment
+	if usage.Bytes > limit && !oneSegment {
+		v.raiseLimit("retention.bytes", usage.Bytes+segment)
+		v.add(Retention, Warning, v, "retention.bytes=%d would delete records that the source still has, which take about %d bytes in a partition of the target"+retentionRemedy, limit, usage.Bytes)
 	}
+}
+
+func checkTimeLimit(t *observe.Topic, v *Topic) {
+	configs := t.Configs.Value.Configs
+	limit := configs.Retention("retention.ms")
+	unreadAge := t.Usage.Value.UnreadAge.Milliseconds()
+	if limit < 0 || unreadAge <= limit {
+		return
+	}
+	segment := max(0, configs.Int("segment.ms"))
+	v.raiseLimit("retention.ms", unreadAge+segment)
+	v.add(Retention, Warning, v, "retention.ms=%d would delete records that the source still has, and that a group has yet to read"+retentionRemedy, limit)
+}
+
+// raiseLimit sets one of Limits. A sum that has overflowed becomes -1, which means no limit.
+func (t *Topic) raiseLimit(config string, to int64) {
+	if t.Limits == nil {
+		t.Limits = cluster.Configs{}
+	}
+	t.Limits[config] = strconv.FormatInt(max(to, -1), 10)
 }
 
 // Wait says how long the topics must have received no records before they are finished.
 type Wait struct {
 	// Gaps are the longest recent times between two records, by topic. Others are unknown.
 	Gaps map[string]time.Duration
-	// Min is the time for which every topic is watched anyway, and Max the most that one must be quiet.
+	// Min is the time for which every topic is watched anyway. Max limits how long a topic must be quiet.
 	Min, Max time.Duration
 }
 
@@ -54,42 +80,61 @@ const (
 	enoughGrowth = 3
 )
 
-// pace is what the snapshots have shown of a topic's producers.
-type pace struct {
-	// end is the sum of the log end offsets. It has not changed from since to until.
-	end          int64
-	since, until time.Time
+// activity is what the snapshots have shown of a topic's producers.
+type activity struct {
+	// end is the sum of the log end offsets. It has not changed from quietSince until checkedAt. After a
+	// change, checkedAt is zero until the next snapshot.
+	end                   int64
+	quietSince, checkedAt time.Time
+	// grown is how often end has changed, and longestQuiet the longest time between two changes.
 	grown        int
-	longest      time.Duration
+	longestQuiet time.Duration
 }
 
-// pace adds that a topic has not been quiet for long enough to tell that its producers have stopped.
-func (a *assessor) pace(t *observe.Topic, v *Topic) {
-	w := a.run.Wait
+// after returns the activity after a snapshot that shows the given end.
+func (last activity) after(s *observe.Snapshot, end int64) activity {
+	switch {
+	case last.quietSince.IsZero(): // the first snapshot
+		return activity{end: end, quietSince: s.Ended, checkedAt: s.Began}
+	case end != last.end:
+		quiet := last.checkedAt.Sub(last.quietSince)
+		return activity{end: end, quietSince: s.Ended, grown: last.grown + 1, longestQuiet: max(last.longestQuiet, quiet)}
+	}
+	last.checkedAt = s.Began
+	return last
+}
+
+// checkQuiet adds a problem if a topic has not been quiet for long enough to show that its producers have
+// stopped. They may only be pausing, so the time must be well above the usual gap between their records.
+func (a *assessor) checkQuiet(t *observe.Topic, v *Topic) {
 	if last := a.previous[t.Name]; last != nil {
-		v.pace = last.pace
+		v.activity = last.activity
 	}
 	var end int64
 	for _, p := range t.Partitions {
-		if end += p.Source.Value.End; !p.Source.Present() {
+		if !p.Source.Present() {
 			return
 		}
+		end += p.Source.Value.End
 	}
-	if w == nil || t.Finished() || end == 0 {
+	wait := a.run.Wait
+	if wait == nil || t.Finished() || end == 0 {
 		return
 	}
-	p := &v.pace
-	if p.until = a.Began; p.since.IsZero() {
-		p.end, p.since = end, a.Ended
-	} else if last := a.previous[t.Name].pace; end != p.end {
-		*p = pace{end: end, since: a.Ended, grown: p.grown + 1, longest: max(p.longest, last.until.Sub(last.since))}
-	}
-	needed, why := w.Max, "the gaps between its records are unknown"
-	if gap, known := w.Gaps[t.Name]; known || p.grown >= enoughGrowth {
-		gap = max(gap, p.longest).Round(100 * time.Millisecond)
-		needed, why = min(w.Max, gapsToWait*gap), "its records were up to "+gap.String()+" apart"
-	}
-	if needed > w.Min && a.Began.Sub(p.since) < needed {
+	v.activity = v.activity.after(a.Snapshot, end)
+	needed, why := wait.needed(t.Name, v.activity)
+	quietFor := a.Began.Sub(v.activity.quietSince)
+	if needed > wait.Min && quietFor < needed {
 		v.add(Pausing, "", v, "%s, so it must be quiet for %v", why, needed)
 	}
+}
+
+// needed returns how long a topic must be quiet, and why.
+func (w *Wait) needed(topic string, seen activity) (quiet time.Duration, why string) {
+	gap, known := w.Gaps[topic]
+	if !known && seen.grown < enoughGrowth {
+		return w.Max, "the gaps between its records are unknown"
+	}
+	gap = max(gap, seen.longestQuiet).Round(100 * time.Millisecond)
+	return min(w.Max, gapsToWait*gap), "its records were up to " + gap.String() + " apart"
 }

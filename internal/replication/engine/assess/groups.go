@@ -36,7 +36,7 @@ type Offset struct {
 // anyTopic is the key in readersOf of the groups that are unknown, and so may read any topic.
 const anyTopic = ""
 
-// indexGroups fills readersOf and onSource. Consumers that assign partitions themselves show only by their commits.
+// indexGroups fills readersOf and onSource.
 func (a *assessor) indexGroups() {
 	a.readersOf, a.onSource = map[string][]*observe.Group{}, map[string]bool{}
 	earlier := map[string]*observe.Group{}
@@ -50,25 +50,37 @@ func (a *assessor) indexGroups() {
 			a.readersOf[anyTopic] = append(a.readersOf[anyTopic], g)
 			continue
 		}
-		old := earlier[g.Name]
-		a.onSource[g.Name] = g.OnSource || old != nil && old.Known() &&
-			!slices.EqualFunc(old.Offsets, g.Offsets, func(a, b observe.Offset) bool { return a.Source.At == b.Source.At })
+		// Consumers that assign partitions themselves are no members, and show only by their commits.
+		a.onSource[g.Name] = g.OnSource || committedSince(earlier[g.Name], g)
 		for _, o := range g.Offsets {
-			if readers := a.readersOf[o.Partition.Topic]; len(readers) == 0 || readers[len(readers)-1] != g {
+			readers := a.readersOf[o.Partition.Topic]
+			alreadyAdded := len(readers) > 0 && readers[len(readers)-1] == g
+			if !alreadyAdded {
 				a.readersOf[o.Partition.Topic] = append(readers, g)
 			}
 		}
 	}
 }
 
-// commits adds how the commits differ, beyond their lag. A command calls nothing safe while a replica has one to remove.
+// committedSince reports whether a group's offsets on the source differ from earlier ones. earlier may be nil.
+func committedSince(earlier, now *observe.Group) bool {
+	if earlier == nil || !earlier.Known() {
+		return false
+	}
+	return !slices.EqualFunc(earlier.Offsets, now.Offsets, func(a, b observe.Offset) bool { return a.Source.At == b.Source.At })
+}
+
+// commits adds how the commits differ, beyond their lag, and fills leftovers. No switch is approved while there are some.
 func (a *assessor) commits() {
-	removes := a.run.Removes || a.Run == nil && a.State.Claim.ByGateway()
+	// A command knows from the state whether the run is a replica, which removes commits.
+	removes := a.run.Removes || (a.Run == nil && a.State.Claim.ByGateway())
 	_, differences := ReconcileCommits(a.Snapshot, removes)
-	a.problems, a.leftovers = append(a.problems, differences...), map[string]observe.Commit{}
+	a.problems = append(a.problems, differences...)
+	a.leftovers = map[string]observe.Commit{}
 	for _, c := range a.Commits.Value.Settings {
 		if removes && c.Source == nil && c.Target.Copy {
-			a.leftovers[c.Target.Partition.Topic], a.leftovers[observe.GroupPrefix+c.Target.Group] = *c.Target, *c.Target
+			a.leftovers[c.Target.Partition.Topic] = *c.Target
+			a.leftovers[observe.GroupPrefix+c.Target.Group] = *c.Target
 		}
 	}
 	if len(a.leftovers) > 0 && a.Approving {
@@ -76,7 +88,14 @@ func (a *assessor) commits() {
 	}
 }
 
-func (a *assessor) group(g *observe.Group) Group {
+// markUnsafe gives the group a state in which it cannot switch.
+func (g *Group) markUnsafe(state, detail string) {
+	g.State, g.Detail = state, detail
+	g.Safe = false
+}
+
+// assessGroup returns the verdict on a group.
+func (a *assessor) assessGroup(g *observe.Group) Group {
 	if !g.Known() {
 		p := a.unknown(g.Subject(), "", g.Certainty)
 		if !p.Temporary {
@@ -84,62 +103,80 @@ func (a *assessor) group(g *observe.Group) Group {
 		}
 		return Group{Name: g.Name, State: "unknown", Detail: p.Message, Offsets: []Offset{}, Problems: []Problem{p}}
 	}
-	v := a.offsets(g)
-	a.skipped(g, &v)
-	var late []string
-	for _, o := range g.Offsets {
-		if o.Late {
-			late = append(late, fmt.Sprintf("offset %d of %s", o.Source.At, o.Partition))
-		}
-	}
+	v := a.judgeOffsets(g)
+	a.checkSkipped(g, &v)
 	if c, exists := a.leftovers[g.Subject()]; exists && v.Safe {
-		v.State, v.Safe, v.Detail = "behind", false, "the replica has yet to delete its offsets for "+c.Partition.Topic
+		v.markUnsafe("behind", "the replica has yet to delete its offsets for "+c.Partition.Topic)
 	}
+	late := lateCommits(g)
 	stored, failed := a.stored(g.Subject())
-	switch loss := a.loss(g); {
+	switch {
 	case len(late) > 0:
-		v.State, v.Safe, v.Detail = "diverged", false, "the source has a commit that the promoted topic lacks: "+strings.Join(late, ", ")
+		v.markUnsafe("diverged", "the source has a commit that the promoted topic lacks: "+strings.Join(late, ", "))
 		v.Problems = append(v.Problems, problem(Diverged, Error, g.Subject(), "%s", v.Detail))
 	case failed && v.State == "behind":
 		v.Detail = reported(stored)
 	case a.Same && v.State == "behind":
 		v.Detail += ", which it does once all topics have caught up"
-	case !v.Safe:
+	case v.Safe:
+		a.checkNeeds(g, &v)
+	}
+	return v
+}
+
+// lateCommits describes the offsets that a group has committed on the source after their topic's promotion.
+func lateCommits(g *observe.Group) (late []string) {
+	for _, o := range g.Offsets {
+		if o.Late {
+			late = append(late, fmt.Sprintf("offset %d of %s", o.Source.At, o.Partition))
+		}
+	}
+	return late
+}
+
+// checkNeeds is for a group whose own offsets are safe. It checks what else the group needs on the target.
+func (a *assessor) checkNeeds(g *observe.Group, v *Group) {
+	loss := a.loss(g)
+	switch {
 	case loss != "":
-		v.State, v.Safe, v.Detail = "incomplete", false, loss
+		v.markUnsafe("incomplete", loss)
 	case g.Active():
+		return // it has switched already
 	case len(g.Others) > 0:
-		v.State, v.Safe = "incomplete", false
-		v.Detail = "it also has offsets for topics that are not selected: " + strings.Join(g.Others, ", ")
+		v.markUnsafe("incomplete", "it also has offsets for topics that are not selected: "+strings.Join(g.Others, ", "))
 	case strings.HasPrefix(g.Name, sinkPrefix) && a.unfinished(g, a.ConnectTopics):
-		v.State, v.Safe, v.Detail = "waiting", false, "it is a sink connector of Kafka Connect; start the workers on the target after finish"
+		v.markUnsafe("waiting", "it is a sink connector of Kafka Connect; start the workers on the target after finish")
 	case g.Streams:
-		v.needsFinish = a.unfinished(g, slices.DeleteFunc(slices.Collect(maps.Keys(a.State.Topics)), func(name string) bool { return !strings.HasPrefix(name, g.Name+"-") }))
-		if v.Detail = "Kafka Streams: start it after finish"; !a.Same {
+		copies := slices.Collect(maps.Keys(a.State.Topics))
+		internalTopics := slices.DeleteFunc(copies, func(name string) bool { return !strings.HasPrefix(name, g.Name+"-") })
+		v.needsFinish = a.unfinished(g, internalTopics)
+		v.Detail = "Kafka Streams: start it after finish"
+		if !a.Same {
 			v.Detail += ", and without its local state"
 		}
 	case g.Share != nil:
 		v.Detail = "share group: records that it has acknowledged beyond its start offsets are delivered again"
 	}
-	return v
 }
 
 // LeftAlone describes a group that is active on the target.
 const LeftAlone = "it is active on the target, so its offsets there are left alone"
 
-// skipped adds why a run does not copy a group's commits.
-func (a *assessor) skipped(g *observe.Group, v *Group) {
+// checkSkipped adds why a run does not copy a group's commits.
+func (a *assessor) checkSkipped(g *observe.Group, v *Group) {
 	var severity Severity // a command shows it in the group's state
 	if a.Run != nil {
 		severity = Warning
 	}
 	// A commit can be newer than the bounds, so it is beyond the end only if the previous verdict had it too.
-	unreachable := slices.ContainsFunc(g.Offsets, func(o observe.Offset) bool { return o.BeyondEnd && !o.Promoted }) &&
-		slices.ContainsFunc(a.Previous.Groups, func(old Group) bool { return old.Name == g.Name && old.Detail == v.Detail })
+	beyondEnd := func(o observe.Offset) bool { return o.BeyondEnd && !o.Promoted }
+	sameVerdict := func(old Group) bool { return old.Name == g.Name && old.Detail == v.Detail }
+	unreachable := slices.ContainsFunc(g.Offsets, beyondEnd) && slices.ContainsFunc(a.Previous.Groups, sameVerdict)
+	unplaced := g.Share != nil && g.Share.Unplaced != ""
 	switch {
 	case g.Active():
 		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), LeftAlone))
-	case a.run.Following && (unreachable || g.Share != nil && g.Share.Unplaced != ""):
+	case a.run.Following && (unreachable || unplaced):
 		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), "%s", g.Unreached()))
 	}
 }
@@ -180,25 +217,26 @@ func (a *assessor) loss(g *observe.Group) string {
 	return ""
 }
 
-// offsets returns what a group's own offsets and members say.
-func (a *assessor) offsets(g *observe.Group) Group {
+// judgeOffsets returns the verdict that follows from a group's own offsets and members.
+func (a *assessor) judgeOffsets(g *observe.Group) Group {
 	v := Group{Name: g.Name, Offsets: []Offset{}}
-	var differs, earlier, early bool
+	var differs, behind, neverCopied bool // each is true if it holds for any offset
 	advice := "delete it on the target to get those"
 	for _, o := range g.Offsets {
 		if o.Promoted {
 			advice = "no run copies those after a promotion, so reset it on the target"
 		}
 		v.Offsets = append(v.Offsets, Offset{o.Partition.Topic, o.Partition.Index, o.Source.At, o.Translated, o.Target.At})
-		differs, earlier = differs || !o.InSync(), earlier || o.Translated < 0 || o.Target.At < o.Translated
-		early = early || !o.Given
+		differs = differs || !o.InSync()
+		behind = behind || o.Translated < 0 || o.Target.At < o.Translated
+		neverCopied = neverCopied || !o.Given
 	}
 	switch {
 	case g.Active() && a.onSource[g.Name]:
 		v.State, v.Detail = "active on target", "it has members on the source too"
-	case g.Active() && earlier:
+	case g.Active() && behind:
 		v.State, v.Detail = "active on target", "it is behind its offsets on the source; "+advice
-	case g.Active() && early:
+	case g.Active() && neverCopied:
 		v.State, v.Detail = "active on target", "it started before its offsets were copied, and may have skipped records; "+advice
 	case g.Active():
 		v.State, v.Safe = "active on target", true
@@ -216,8 +254,8 @@ func (a *assessor) offsets(g *observe.Group) Group {
 	return v
 }
 
-// listing adds the groups that may be missing, and the patterns that match none.
-func (a *assessor) listing() {
+// checkListing adds the groups that may be missing, and the patterns that match none.
+func (a *assessor) checkListing() {
 	if err := a.Listing.Value.Unscanned; err != nil {
 		a.notice(Warning, GroupsSubject, "%s cannot be read, so groups without members may be missed; name them with --groups: %v", observe.OffsetsTopic, err)
 	}

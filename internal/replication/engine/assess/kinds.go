@@ -17,37 +17,50 @@ type (
 	commitSetting = observe.Setting[observe.Commit]
 )
 
+// users follows the SCRAM users.
 func (r *reconciler) users(f observe.Fact[observe.UserComparison]) {
 	c := f.Value
 	if f.Reason != nil {
 		r.differs(UserSubject, "they cannot be compared: %v", f.Reason)
 	}
-	if r.Replica != nil && c.Withheld != "" && slices.ContainsFunc(c.Settings, func(s observe.Setting[observe.User]) bool { return s.Equal && r.State.Owned[s.Item().Key()] }) {
+	isCopy := func(s userSetting) bool { return s.Equal && r.State.Owned[s.Item().Key()] }
+	if r.Replica != nil && c.Withheld != "" && slices.ContainsFunc(c.Settings, isCopy) {
 		r.differs(UserSubject, "the passwords of copied users may be out of date, because the source does not reveal credentials: %s", c.Withheld)
 	}
-	r.Users = follow(r, kind[observe.User]{
-		subject: UserSubject, keys: observe.UserKeys, access: true, adoption: "it is a local user, which follows the source once migrate adopt has adopted it",
-		hold: func(s observe.Setting[observe.User]) string {
-			switch principal := security.User(s.Item().Name).String(); {
-			case s.Target != nil && s.Target.InFile():
-				return "it is in the target's sasl.users_file, so change it there"
-			case s.Source != nil && c.Withheld != "":
-				return fmt.Sprint("set its password on the target, because the source does not reveal credentials: ", c.Withheld)
-			case slices.Contains(r.Replica.SuperUsers, principal) && !slices.Contains(c.SuperUsers, principal):
-				// Whoever may alter the source's users would gain or take away all permissions on the target.
-				return "it is a super user only on the target, so it is never changed"
-			}
-			return ""
-		},
-	}, f.Presence, c.Comparison)
+	k := kind[observe.User]{
+		subject:  UserSubject,
+		keys:     observe.UserKeys,
+		access:   true,
+		adoption: "it is a local user, which follows the source once migrate adopt has adopted it",
+		hold:     func(s userSetting) string { return r.holdUser(s, c) },
+	}
+	r.Users = follow(r, k, f.Presence, c.Comparison)
 }
 
-// topics changes nothing: a run creates topics and partitions before it copies, and never deletes any.
+// holdUser returns why a replica must not change a user, or "".
+func (r *reconciler) holdUser(s userSetting, c observe.UserComparison) string {
+	principal := security.User(s.Item().Name).String()
+	switch {
+	case s.Target != nil && s.Target.InFile():
+		return "it is in the target's sasl.users_file, so change it there"
+	case s.Source != nil && c.Withheld != "":
+		return fmt.Sprint("set its password on the target, because the source does not reveal credentials: ", c.Withheld)
+	case slices.Contains(r.Replica.SuperUsers, principal) && !slices.Contains(c.SuperUsers, principal):
+		// Whoever may alter the source's users would gain or take away all permissions on the target.
+		return "it is a super user only on the target, so it is never changed"
+	}
+	return ""
+}
+
+// topics only reports differences. A run creates topics and partitions before it copies, and never deletes any.
 func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape]]) {
 	follow(r, kind[observe.TopicShape]{
 		subject: TopicsSubject,
-		elsewhere: func(s topicSetting) bool { // the target of a migration may well have topics of its own
-			return s.Source == nil && r.Replica == nil || s.Source != nil && s.Target.Partitions < s.Source.Partitions
+		elsewhere: func(s topicSetting) bool {
+			if s.Source == nil {
+				return r.Replica == nil // the target of a migration may well have topics of its own
+			}
+			return s.Target.Partitions < s.Source.Partitions // the run adds them
 		},
 		anyRun: func(topicSetting) bool { return true },
 		hold: func(s topicSetting) string {
@@ -60,44 +73,55 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 	}, f.Presence, f.Value)
 }
 
-// configs follows one kind of configs. longer, unless nil, replaces the test whether the target's value keeps more records.
-func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[observe.Config]], longer func(configSetting) bool) {
+// configs follows one kind of configs. keepsLonger reports whether an operator has made the target keep records
+// for longer than the source does. A run leaves such a config alone, because its change would delete records.
+func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[observe.Config]], keepsLonger func(configSetting) bool) {
 	if f.Reason != nil {
 		r.differs(ConfigSubject, "some cannot be compared: %v", f.Reason)
 	}
-	if longer == nil {
-		longer = func(s configSetting) bool {
-			return s.Source != nil && s.Target != nil && observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.changed(*s.Target)
-		}
-	}
-	k := kind[observe.Config]{subject: ConfigSubject, keys: keys, hold: func(s configSetting) string {
+	k := kind[observe.Config]{subject: ConfigSubject, keys: keys}
+	k.hold = func(s configSetting) string {
 		if err := r.Refused[s.Item()]; err != nil && s.Source != nil {
 			return "it is refused: " + err.Error()
-		} else if longer(s) {
+		}
+		if keepsLonger(s) {
 			return "the target keeps records for longer, so it stays until you change it there"
 		}
 		return ""
-	}}
-	if keys == observe.ConfigKeys {
+	}
+	if keys == observe.ConfigKeys { // those of mirrors
 		k.anyRun = func(configSetting) bool { return true }
-		// A mirror is created with copies, and release 0.6.0 has left it no other configs.
+		// Until a run has compared a mirror's configs, they all count as copies: a run has created the mirror with
+		// them, or release 0.6.0 has removed all others.
 		k.copied = func(c observe.Config) bool { return r.State.Topics[c.Topic].Notes[state.ConfigsOwned] == "" }
 	}
 	r.Configs = append(r.Configs, follow(r, k, f.Presence, f.Value)...)
 }
 
-// topicConfigs must follow the topic defaults, on which the overrides that a mirror needs depend.
+// raisedOnTarget reports whether a retention limit was changed on the target to keep more than the source's.
+func (r *reconciler) raisedOnTarget(s configSetting) bool {
+	if s.Source == nil || s.Target == nil {
+		return false
+	}
+	return observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.changed(*s.Target)
+}
+
+// topicConfigs follows the configs of mirrors. It must be called after the topic defaults have been followed.
 func (r *reconciler) topicConfigs(s observe.Settings) {
-	defaults := len(r.Configs)
-	ownDefault := slices.ContainsFunc(s.Defaults.Value.Settings, func(d configSetting) bool { return !d.Equal && d.Target != nil && observe.IsRetention(d.Target.Name) })
-	r.configs(observe.ConfigKeys, s.TopicConfigs, func(c configSetting) bool {
-		if c.Target == nil {
-			return c.Source.Longer && ownDefault
+	changedDefaults := len(r.Configs)
+	hasOwnRetention := slices.ContainsFunc(s.Defaults.Value.Settings, func(d configSetting) bool {
+		return !d.Equal && d.Target != nil && observe.IsRetention(d.Target.Name)
+	})
+	keepsLonger := func(c configSetting) bool {
+		if c.Target == nil { // the mirror uses the target's default
+			return c.Source.Longer && hasOwnRetention
 		}
 		return c.Target.Longer && (!r.State.Owned[c.Target.Key()] || r.changed(*c.Target))
-	})
-	if defaults > 0 {
-		r.Configs = r.Configs[:defaults]
+	}
+	r.configs(observe.ConfigKeys, s.TopicConfigs, keepsLonger)
+	// The overrides that a mirror needs depend on the defaults. While those change, the mirrors wait for the next pass.
+	if changedDefaults > 0 {
+		r.Configs = r.Configs[:changedDefaults]
 	}
 	if s.TopicConfigs.Present() {
 		for _, t := range s.Topics.Value.Settings {
@@ -115,8 +139,12 @@ func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetti
 	removals = follow(r, kind[observe.Commit]{
 		subject: GroupsSubject, access: true,
 		elsewhere: func(c commitSetting) bool {
-			waitingRewind := c.Source != nil && c.Target != nil && c.Target.Copy && c.Source.At < c.Target.At && s.State.Notes[state.LostTail] != ""
-			return c.Source != nil && !waitingRewind || c.Source == nil && !c.Target.Copy && !removes // groups switch one by one in a migration
+			if c.Source == nil {
+				return !c.Target.Copy && !removes // in a migration, groups switch one by one and then commit on the target
+			}
+			// The lag shows any other commit that differs, except a rewind that waits after a lost tail.
+			rewinds := c.Target != nil && c.Target.Copy && c.Source.At < c.Target.At
+			return !rewinds || s.State.Notes[state.LostTail] == ""
 		},
 		anyRun: func(c commitSetting) bool { return removes || c.Source != nil },
 		copied: func(c observe.Commit) bool { return c.Copy },

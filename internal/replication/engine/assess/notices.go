@@ -1,7 +1,6 @@
 package assess
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -22,8 +21,8 @@ const (
 	BrokerSubject = "broker configs"
 )
 
-// selection adds the topics that have vanished, and the patterns that match none.
-func (a *assessor) selection() {
+// checkSelection adds the topics that have vanished, and the patterns that match none.
+func (a *assessor) checkSelection() {
 	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics))
 	switch {
 	case a.Hidden != nil:
@@ -36,7 +35,8 @@ func (a *assessor) selection() {
 	for _, pattern := range pair.Unmatched(a.Scope.Topics, names) {
 		a.notice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
 	}
-	for _, pattern := range pair.Unmatched(a.Scope.ExcludeTopics, slices.AppendSeq(names, maps.Keys(a.Source.Topics))) {
+	withUnselected := slices.AppendSeq(names, maps.Keys(a.Source.Topics))
+	for _, pattern := range pair.Unmatched(a.Scope.ExcludeTopics, withUnselected) {
 		a.notice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
 	}
 	fate := "unless it was finished, its copy has no retention or compaction"
@@ -58,12 +58,13 @@ func Abandoned(topics []string) (findings []Finding) {
 	return findings
 }
 
-// access adds the ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
-func (a *assessor) access() {
+// checkAccess adds the ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
+func (a *assessor) checkAccess() {
 	if a.Same {
 		a.extraACLs(a.ACLs.Value.ExtraNames())
 	}
-	switch p, failed := a.stored(ACLSubject); {
+	p, failed := a.stored(ACLSubject)
+	switch {
 	case failed && (len(a.ACLs.Value.Missing) > 0 || a.ACLs.Reason != nil):
 		a.notice(Error, ACLSubject, "%s", reported(p))
 	case len(a.ACLs.Value.Missing) > 0:
@@ -71,11 +72,32 @@ func (a *assessor) access() {
 	case a.ACLs.Reason != nil: // the runs may leave them out for that reason
 		a.notice(Warning, ACLSubject, "they cannot be compared: %v", a.ACLs.Reason)
 	}
-	unfinished := slices.ContainsFunc(slices.Collect(maps.Keys(a.State.Topics)), func(name string) bool { return a.Source.MayHave(name) && !a.State.Topics[name].Applied })
-	if p, failed := a.stored(QuotaSubject); failed && !(p.Temporary && unfinished) && (len(a.Quotas.Value.Missing) > 0 || a.Quotas.Reason != nil) {
-		p.Temporary = false
-		a.notice(Error, QuotaSubject, "%s", reported(p))
+	a.checkQuotas()
+}
+
+// checkQuotas adds a run's error about quotas, if the target may still lack some.
+func (a *assessor) checkQuotas() {
+	p, failed := a.stored(QuotaSubject)
+	mayLack := len(a.Quotas.Value.Missing) > 0 || a.Quotas.Reason != nil
+	if !failed || !mayLack {
+		return
 	}
+	// finish sets the last quotas once all topics are finished, so they are not overdue before that.
+	if p.Temporary && a.anyUnfinished() {
+		return
+	}
+	p.Temporary = false // no run is retrying
+	a.notice(Error, QuotaSubject, "%s", reported(p))
+}
+
+// anyUnfinished reports whether finish has yet to be run for a copy whose topic the source may still have.
+func (a *assessor) anyUnfinished() bool {
+	for name, t := range a.State.Topics {
+		if a.Source.MayHave(name) && !t.Applied {
+			return true
+		}
+	}
+	return false
 }
 
 const (
@@ -91,7 +113,8 @@ func (a *assessor) extraACLs(names []string) {
 
 // ReportACLs adds what a run cannot copy of the ACLs, and what it leaves on the target. It never deletes any.
 func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings) {
-	switch d := acls.Value; {
+	d := acls.Value
+	switch {
 	case !acls.Known():
 		f.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Reason)
 	case d.Unenforced > 0:
@@ -126,12 +149,15 @@ func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.F
 
 // ReplicaDifferences returns the differences that only a replica inside the target can find. status may be nil.
 func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
-	for _, p := range cmp.Or(status, new(replicastatus.Status)).Problems {
+	if status == nil {
+		return nil
+	}
+	for _, p := range status.Problems {
 		onlyReplica := p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject == BrokerSubject
 		commandsFind := p.Subject == ACLSubject || p.Subject == GroupsSubject
 		if p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept) {
 			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
-		} else if onlyReplica || p.Difference && !commandsFind {
+		} else if onlyReplica || (p.Difference && !commandsFind) {
 			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))
 		}
 	}
@@ -152,7 +178,8 @@ func ReportStreams(s *observe.Snapshot, f *Findings) {
 		}
 	}
 	for _, t := range s.Topics {
-		if observe.IsStreamsTopic(t.Name) && !slices.ContainsFunc(s.Groups, func(g *observe.Group) bool { return strings.HasPrefix(t.Name, g.Name+"-") }) {
+		ownsTopic := func(g *observe.Group) bool { return strings.HasPrefix(t.Name, g.Name+"-") }
+		if observe.IsStreamsTopic(t.Name) && !slices.ContainsFunc(s.Groups, ownsTopic) {
 			f.Add(Warning, t.Name, "it seems to belong to a Kafka Streams application: "+streamsAdvice)
 		}
 	}

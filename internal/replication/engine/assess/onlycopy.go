@@ -9,9 +9,9 @@ import (
 
 // This file is about records that the source has lost, and that the target still has.
 
-// start adds why a mirror keeps the records before the source's log start offset. That keeps nothing from being
+// checkStart adds why a mirror keeps the records before the source's log start offset. That keeps nothing from being
 // copied, so it does not make the topic unsafe.
-func (a *assessor) start(p *observe.Partition, v *Topic) {
+func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
 	switch {
 	case p.LostStart.Present():
 		v.add(Kept, Error, p.Name, "the source has lost its first records, so the target keeps those before offset %d; %s; "+
@@ -22,7 +22,7 @@ func (a *assessor) start(p *observe.Partition, v *Topic) {
 		if unknown.Temporary && a.Run == nil { // a command cannot tell whether it lasts
 			unknown.Severity = Warning
 		}
-		v.Problems = append(v.Problems, unknown)
+		v.addProblem(unknown)
 	}
 }
 

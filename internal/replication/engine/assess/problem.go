@@ -72,7 +72,7 @@ func (p Problem) identity() Problem {
 
 // Located returns the message, after the partition if the problem is about one.
 func (p Problem) Located() string {
-	if _, index, is := strings.Cut(p.Subject, "/"); is {
+	if _, index, isPartition := strings.Cut(p.Subject, "/"); isPartition {
 		return "partition " + index + ": " + p.Message
 	}
 	return p.Message
@@ -80,7 +80,10 @@ func (p Problem) Located() string {
 
 // Passing reports whether the problem ends by itself, once the source's clients have stopped.
 func (p Problem) Passing() bool {
-	return slices.Index(byPriority, p.Kind) >= slices.Index(byPriority, Live) || p.Kind == Unknown && p.Severity != Error
+	if p.Kind == Unknown {
+		return p.Severity != Error
+	}
+	return slices.Index(byPriority, p.Kind) >= slices.Index(byPriority, Live) // Live and the kinds after it
 }
 
 // FindingsOf returns the problems that have a severity.
@@ -105,17 +108,18 @@ func (a *assessor) notice(severity Severity, subject, format string, args ...any
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknown returns the problem of an unknown fact. The text, unless empty, comes before the reason.
+// unknown returns the problem of an unknown fact. The text, unless empty, comes before the reason. If the reason
+// is temporary, a run reports nothing at first, then a warning, and after UnknownTimeout an error.
 func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
-	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: strings.TrimPrefix(fmt.Sprint(text, ": ", c.Reason), ": ")}
-	if p.Temporary = cluster.Temporary(c.Reason); !p.Temporary || a.Run == nil {
+	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Reason), ": ")
+	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Temporary: cluster.Temporary(c.Reason)}
+	age := a.Began.Sub(c.Since)
+	if !p.Temporary || a.Run == nil || age >= a.run.UnknownTimeout {
 		return p
 	}
-	switch age := a.Began.Sub(c.Since); {
-	case age >= a.run.UnknownTimeout:
-	case age >= grace:
+	if age >= grace {
 		p.Severity = Warning
-	default:
+	} else {
 		p.Severity = ""
 	}
 	return p
@@ -127,7 +131,7 @@ func (a *assessor) stored(subject string) (p state.Problem, exists bool) {
 	return p, exists && a.Run == nil
 }
 
-// kindOf returns the kind of a stored problem, given the one that it has if the run has given up.
+// kindOf returns the kind of a stored problem: Retrying if the run still retries, and otherwise final.
 func kindOf(p state.Problem, final Kind) Kind {
 	if p.Temporary {
 		return Retrying

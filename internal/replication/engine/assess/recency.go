@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
@@ -17,7 +18,8 @@ type mark struct {
 
 func (k *mark) reachedBy(t *state.Topic) bool {
 	for index := int32(0); int(index) < len(k.ends); index++ {
-		if p := t.Partitions[index]; k.ends[index] > 0 && (p == nil || p.Next < k.ends[index]) {
+		end, copied := k.ends[index], t.Partitions[index]
+		if end > 0 && (copied == nil || copied.Next < end) {
 			return false
 		}
 	}
@@ -31,22 +33,29 @@ func storedMark(t *state.Topic) *mark {
 	}
 	k := &mark{at: time.UnixMilli(t.Complete)}
 	for index, p := range t.Partitions {
-		k.ends = append(k.ends, make([]int64, max(0, int(index)+1-len(k.ends)))...)
+		for len(k.ends) <= int(index) {
+			k.ends = append(k.ends, 0)
+		}
 		k.ends[index] = p.Reached
 	}
 	return k
 }
 
-// recency says how recent a topic's copy is. The copy of a busy topic never has the latest records,
-// so it is as recent as the last mark that it has reached.
-func (a *assessor) recency(t *observe.Topic, v *Topic) {
+// setRecency sets how recent a topic's copy is. The copy of a busy topic never has the latest records, so it
+// is as recent as the last mark that it has reached. Once it has reached one, the current ends become the next.
+func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 	if t.State == nil || v.mismatch {
 		return
 	}
-	if last := a.previous[t.Name]; last == nil || last.copy != t.State {
+	last := a.previous[t.Name]
+	if last == nil || last.copy != t.State { // the first verdict on this copy
 		v.next = storedMark(t.State)
-	} else if v.next = last.next; (&mark{ends: last.Ends}).reachedBy(t.State) { // or else the target has lost its tail
-		v.Complete, v.Ends = last.Complete, last.Ends
+	} else {
+		v.next = last.next
+		reached := &mark{at: last.Complete, ends: last.Ends}
+		if reached.reachedBy(t.State) { // or else the target has lost its tail
+			v.reach(reached)
+		}
 	}
 	if v.Has(faulty...) {
 		return
@@ -55,18 +64,26 @@ func (a *assessor) recency(t *observe.Topic, v *Topic) {
 	for _, p := range t.Partitions {
 		now.ends = append(now.ends, p.Source.Value.End)
 	}
-	for _, k := range []*mark{v.next, now} {
-		if k == nil || k.reachedBy(t.State) {
-			if v.next = now; k != nil {
-				v.Complete, v.Ends = k.at, k.ends
-			}
-		}
+	if v.next == nil {
+		v.next = now
+	} else if v.next.reachedBy(t.State) {
+		v.reach(v.next)
+		v.next = now
+	}
+	if now.reachedBy(t.State) {
+		v.reach(now)
+		v.next = now
 	}
 }
 
-// commitsAsOf returns when the source had only the commits that the target has.
+func (t *Topic) reach(k *mark) { t.Complete, t.Ends = k.at, k.ends }
+
+// commitsAsOf returns the time up to which the target has all of the source's commits. That is when the groups
+// were read, unless a commit is unknown or not copied yet. Such a commit limits it to an earlier time.
 func (a *assessor) commitsAsOf() time.Time {
-	asOf, previous, wasRecreated := a.Listing.Since, a.Previous.Commits, having(a.Previous.Topics, Recreated)
+	previous := a.Previous.Commits
+	wasRecreated := having(a.Previous.Topics, Recreated)
+	asOf := a.Listing.Since
 	limit := func(to time.Time) {
 		if to.Before(asOf) {
 			asOf = to
@@ -82,9 +99,13 @@ func (a *assessor) commitsAsOf() time.Time {
 		}
 		for _, o := range g.Offsets {
 			switched := g.Active() && o.Translated >= 0 && o.Target.At >= o.Translated
+			if o.Promoted || o.InSync() || switched || a.Topic(o.Partition.Topic).Recreated() {
+				continue // there is nothing to copy
+			}
 			switch {
-			case o.Promoted, o.InSync(), switched, a.Topic(o.Partition.Topic).Recreated():
-			case o.Regressed && !g.Active(), wasRecreated[o.Partition.Topic]: // the previous time did not cover that topic
+			case o.Regressed && !g.Active(): // the target has lost a commit, so the previous time no longer holds
+				return time.Time{}
+			case wasRecreated[o.Partition.Topic]: // the previous time did not cover that topic
 				return time.Time{}
 			case o.AsOf.After(previous):
 				limit(o.AsOf)
@@ -102,15 +123,7 @@ func (a *assessor) commitsAsOf() time.Time {
 func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 	holders := slices.Clone(k.Unknown)
 	for name, end := range k.Ends {
-		t, p := s.Topic(name.Topic), s.Partition(name)
-		if end == 0 || t == nil && s.Began.After(k.At) || t != nil && (t.Promoted() || t.Recreated()) {
-			continue
-		}
-		copied := p.Copy()
-		if copied != nil && (copied.Stopped != "" || p.Positions) {
-			continue
-		}
-		if copied == nil || t.Source.Value.ID != k.IDs[t.Name] || copied.Next < end || !p.Fault.Known() || p.Fault.Present() {
+		if end != 0 && holdsBack(s, k, name) {
 			holders = append(holders, name.String())
 		}
 	}
@@ -118,33 +131,66 @@ func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 	return holders
 }
 
+// holdsBack reports whether one partition of a mark is among its Holders.
+func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) bool {
+	t := s.Topic(name.Topic)
+	if t == nil {
+		deleted := s.Began.After(k.At) // otherwise the topic is newer than the snapshot
+		return !deleted
+	}
+	if t.Promoted() || t.Recreated() {
+		return false
+	}
+	p := s.Partition(name)
+	copied := p.Copy()
+	if copied == nil {
+		return true
+	}
+	if copied.Stopped != "" || p.Positions {
+		return false
+	}
+	reached := t.Source.Value.ID == k.IDs[t.Name] && copied.Next >= k.Ends[name]
+	return !reached || p.Fault.Presence != observe.Absent
+}
+
 // Outdated reports whether a copy might never reach a mark, because a log of the source has since
 // been replaced or truncated, or because the mark is incomplete.
 func Outdated(s *observe.Snapshot, k *observe.Mark) bool {
 	for name, end := range k.Ends {
-		if t, p := s.Topic(name.Topic), s.Partition(name); s.Began.After(k.At) && t != nil && t.Source.Present() &&
-			(p == nil || t.Source.Value.ID != k.IDs[t.Name] || p.Source.Present() && p.Source.Value.End < end) {
+		t := s.Topic(name.Topic)
+		if !s.Began.After(k.At) || t == nil || !t.Source.Present() { // the snapshot knows nothing newer
+			continue
+		}
+		p := s.Partition(name)
+		if p == nil || t.Source.Value.ID != k.IDs[t.Name] { // replaced
+			return true
+		}
+		if p.Source.Present() && p.Source.Value.End < end { // truncated
 			return true
 		}
 	}
 	return len(k.Unknown) > 0
 }
 
-// heldCommits adds what the commits wait for, if that is failing or takes long.
-func (a *assessor) heldCommits() {
+// checkHeldCommits adds what the commits wait for, if that is failing or takes long.
+func (a *assessor) checkHeldCommits() {
 	if a.run.Gate == nil {
 		return
 	}
 	holders := Holders(a.Snapshot, a.run.Gate)
 	if a.Began.Sub(a.run.Gate.At) <= MaxLag {
-		holders = slices.DeleteFunc(holders, func(holder string) bool {
-			name, _, _ := strings.Cut(holder, "/")
-			return a.topics[name] == nil || !slices.ContainsFunc(a.topics[name].Problems, func(p Problem) bool {
-				return p.Severity != "" && slices.Contains(faulty, p.Kind) && p.Kind != Stale // a stale topic is still copied
-			})
-		})
+		holders = slices.DeleteFunc(holders, func(holder string) bool { return !a.failing(holder) })
 	}
 	if len(holders) > 0 {
 		a.problems = append(a.problems, problem(Held, Warning, GroupsSubject, "their commits are held back until the copy of %s has caught up", strings.Join(holders, ", ")))
 	}
+}
+
+// failing reports whether a reported problem keeps a topic, or the topic of a partition, from being copied.
+func (a *assessor) failing(subject string) bool {
+	name, _, _ := strings.Cut(subject, "/")
+	t := a.topics[name]
+	return t != nil && slices.ContainsFunc(t.Problems, func(p Problem) bool {
+		return p.Severity != "" && slices.Contains(faulty, p.Kind) && p.Kind != Stale // a stale topic is still copied
+	})
 }

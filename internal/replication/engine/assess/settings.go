@@ -18,7 +18,8 @@ import (
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
-	// Replica is nil for a run that only adds ACLs and quotas. Of those, it gets only the differences.
+	// Replica is nil for a run outside the target. Such a run adds ACLs and quotas by itself, so Reconcile only
+	// reports those that remain.
 	Replica *pair.Replica
 	// State says what the replica owns, and whether the source has lost a tail.
 	State *state.State
@@ -29,18 +30,20 @@ type SettingRules struct {
 // Changes are the next steps towards the source's settings. Each makes one setting like the source's, or
 // removes it if it has no Source. Any of them may be made, in any order. Further steps may wait for these.
 type Changes struct {
-	// Own are keys, and Notes entries, to be stored before any change. Disown are the keys of items that neither side has.
-	Own, Disown []string
-	Notes       []state.Entry
-	ACLs        []observe.Setting[observe.ACL]
-	Quotas      []observe.Setting[observe.Quota]
-	Users       []observe.Setting[observe.User]
-	Configs     []observe.Setting[observe.Config]
+	// Own are the keys that the replica begins to own. They and the Notes must be stored before any change.
+	Own   []string
+	Notes []state.Entry
+	// Disown are the owned keys of items that neither side has.
+	Disown  []string
+	ACLs    []observe.Setting[observe.ACL]
+	Quotas  []observe.Setting[observe.Quota]
+	Users   []observe.Setting[observe.User]
+	Configs []observe.Setting[observe.Config]
 	// Differences are those before the changes.
 	Differences []Problem
 }
 
-// MaxPasses is how often Changes must be made, at most, until none waits for another.
+// MaxPasses is the most rounds of Changes that it can take until no change waits for another.
 const MaxPasses = 6
 
 // reconciler holds one call of Reconcile.
@@ -62,9 +65,9 @@ func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	r.topics(s.Topics)
 	s.Defaults.Value.Settings = r.withoutRemedies(s)
 	r.brokers(s)
-	r.configs(observe.DefaultKeys, s.Defaults, nil)
+	r.configs(observe.DefaultKeys, s.Defaults, r.raisedOnTarget)
 	r.topicConfigs(s)
-	r.configs(observe.GroupKeys, s.GroupConfigs, nil)
+	r.configs(observe.GroupKeys, s.GroupConfigs, r.raisedOnTarget)
 	if r.Replica != nil {
 		r.order(s.ACLs.Value.Settings)
 	}
@@ -77,11 +80,13 @@ func (r *reconciler) differs(subject, format string, args ...any) {
 
 // kind has what differs between the kinds of items. Its functions may be nil.
 type kind[T observe.Item] struct {
-	// keys is empty for a kind that State.Owned does not cover.
-	subject, keys string
-	// access says that its changes wait after a lost tail.
+	subject string
+	// keys is the prefix of its items' keys. It is empty for a kind that State.Owned does not cover.
+	keys string
+	// access is true if its changes wait after a lost tail.
 	access bool
-	// adoption, unless empty, says how an operator makes the replica own one. Being equal is then not enough.
+	// adoption, unless empty, tells the operator how to make the replica own an item. The replica then does not
+	// own one merely because it equals the source's.
 	adoption string
 	// elsewhere reports whether another part of a run repairs and reports a difference.
 	elsewhere func(observe.Setting[T]) bool
@@ -94,7 +99,8 @@ type kind[T observe.Item] struct {
 }
 
 func accessKind[T observe.Item](r *reconciler, subject, keys string) kind[T] {
-	return kind[T]{subject: subject, keys: keys, access: true, elsewhere: func(s observe.Setting[T]) bool { return r.Replica == nil && s.Source != nil }}
+	addedByRun := func(s observe.Setting[T]) bool { return r.Replica == nil && s.Source != nil }
+	return kind[T]{subject: subject, keys: keys, access: true, elsewhere: addedByRun}
 }
 
 // AwaitsAccept ends the message of a change that waits after a lost tail.
@@ -105,60 +111,124 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 	if p != observe.Present {
 		return nil
 	}
-	exists, reported := map[string]bool{}, map[string]bool{}
+	f := kindReconciler[T]{reconciler: r, kind: k, listed: c.Listed, reported: map[string]bool{}}
+	exists := map[string]bool{}
 	for _, s := range c.Settings {
-		if k.keys == "" && s.Equal {
+		if k.keys == "" && s.Equal { // there is nothing to own or to report
 			continue
 		}
-		key, severity, why := s.Item().Key(), Warning, ""
-		acts := r.Replica != nil || k.anyRun != nil && k.anyRun(s)
-		copied := s.Target != nil && k.copied != nil && k.copied(*s.Target)
-		owned := copied || k.keys != "" && r.State.Owned[key]
-		// The state can still have the values of a deleted mirror, which say nothing about a new one.
-		edited := func() bool { return !copied && r.changed(*s.Target) }
-		if exists[key] = true; acts && k.hold != nil && !s.Equal {
-			why = k.hold(s)
-		}
-		switch {
-		case !c.Listed && !owned, !s.Equal && k.elsewhere != nil && k.elsewhere(s):
-			continue
-		case s.Equal:
-			if acts && (owned || k.adoption == "") {
-				r.own(k.keys, key, fingerprint(*s.Target))
-			}
-			continue
-		case !acts:
-			why = "change that on the target, because migrate run only adds"
-		case !c.Listed:
-			why = "the source no longer lists them, which does not prove a removal"
-		case why != "":
-		case s.Target != nil && !owned:
-			why = cmp.Or(k.adoption, "it was not copied, so it stays until you delete it on the target")
-		case s.Source == nil && edited():
-			why = "it was changed on the target, so it stays until you delete it there"
-		case k.access && r.State.Notes[state.LostTail] != "":
-			why, severity = AwaitsAccept, Error
-		default:
-			if changes, why = append(changes, s), "the change has yet to be made, has failed, or waits for another"; s.Source == nil {
-				r.own(k.keys, key, fingerprint(*s.Target))
-			} else if s.Target == nil || edited() {
-				r.own(k.keys, key, fingerprint(*s.Source))
-			} else { // either value is a copy, whenever the run is interrupted
-				r.own(k.keys, key, fingerprint(*s.Source)+fingerprint(*s.Target))
-			}
-		}
-		if message := difference(s) + "; " + why; !reported[message] {
-			reported[message], r.Differences = true, append(r.Differences, Problem{Kind: Differs, Severity: severity, Subject: k.subject, Message: message})
+		key := s.Item().Key()
+		exists[key] = true
+		if s.Equal {
+			f.keep(s, key)
+		} else {
+			f.resolve(s, key)
 		}
 	}
-	if k.keys != "" && c.Listed && (r.Replica != nil || k.anyRun != nil) {
+	mayOwn := r.Replica != nil || k.anyRun != nil
+	if k.keys != "" && c.Listed && mayOwn {
 		for key := range r.State.Owned {
 			if strings.HasPrefix(key, k.keys) && !exists[key] {
 				r.Disown = append(r.Disown, key)
 			}
 		}
 	}
-	return changes
+	return f.changes
+}
+
+// kindReconciler holds one call of follow.
+type kindReconciler[T observe.Item] struct {
+	*reconciler
+	kind     kind[T]
+	listed   bool            // see observe.Comparison
+	reported map[string]bool // the messages so far, because several settings can share one
+	changes  []observe.Setting[T]
+}
+
+// acts reports whether this run repairs such a setting.
+func (f *kindReconciler[T]) acts(s observe.Setting[T]) bool {
+	return f.Replica != nil || (f.kind.anyRun != nil && f.kind.anyRun(s))
+}
+
+// knownCopy reports whether the target's item counts as a copy, whatever the state says about its key.
+func (f *kindReconciler[T]) knownCopy(s observe.Setting[T]) bool {
+	return s.Target != nil && f.kind.copied != nil && f.kind.copied(*s.Target)
+}
+
+func (f *kindReconciler[T]) owns(s observe.Setting[T], key string) bool {
+	return f.knownCopy(s) || (f.kind.keys != "" && f.State.Owned[key])
+}
+
+// edited reports whether somebody has changed the target's item since it was copied. For a known copy, it ignores
+// the state, which can still have the values of a deleted mirror of the same name.
+func (f *kindReconciler[T]) edited(s observe.Setting[T]) bool {
+	return !f.knownCopy(s) && f.changed(*s.Target)
+}
+
+// keep handles a setting that is equal on both sides. The replica owns it from now on, unless that takes an adoption.
+func (f *kindReconciler[T]) keep(s observe.Setting[T], key string) {
+	mayOwn := f.owns(s, key) || (f.listed && f.kind.adoption == "")
+	if mayOwn && f.acts(s) {
+		f.own(f.kind.keys, key, fingerprint(*s.Target))
+	}
+}
+
+// resolve handles a setting that differs. It reports the difference, and adds the change unless something forbids that.
+func (f *kindReconciler[T]) resolve(s observe.Setting[T], key string) {
+	owned := f.owns(s, key)
+	if !f.listed && !owned { // it is the target's own, and the source has no list to compare it with
+		return
+	}
+	if f.kind.elsewhere != nil && f.kind.elsewhere(s) {
+		return
+	}
+	why, severity := f.obstacle(s, owned)
+	if why == "" {
+		why = "the change has yet to be made, has failed, or waits for another"
+		f.changes = append(f.changes, s)
+		f.own(f.kind.keys, key, f.copiedValues(s))
+	}
+	message := difference(s) + "; " + why
+	if !f.reported[message] {
+		f.reported[message] = true
+		f.Differences = append(f.Differences, Problem{Kind: Differs, Severity: severity, Subject: f.kind.subject, Message: message})
+	}
+}
+
+// obstacle returns why the run must not change a setting that differs, or "", and the severity of the difference.
+func (f *kindReconciler[T]) obstacle(s observe.Setting[T], owned bool) (why string, severity Severity) {
+	if !f.acts(s) {
+		return "change that on the target, because migrate run only adds", Warning
+	}
+	if !f.listed {
+		return "the source no longer lists them, which does not prove a removal", Warning
+	}
+	if f.kind.hold != nil {
+		why = f.kind.hold(s)
+	}
+	switch {
+	case why != "":
+		return why, Warning
+	case s.Target != nil && !owned:
+		return cmp.Or(f.kind.adoption, "it was not copied, so it stays until you delete it on the target"), Warning
+	case s.Source == nil && f.edited(s):
+		return "it was changed on the target, so it stays until you delete it there", Warning
+	case f.kind.access && f.State.Notes[state.LostTail] != "":
+		return AwaitsAccept, Error
+	}
+	return "", Warning
+}
+
+// copiedValues returns the fingerprints of the values that count as copies while a setting is being changed.
+func (f *kindReconciler[T]) copiedValues(s observe.Setting[T]) string {
+	switch {
+	case s.Source == nil:
+		return fingerprint(*s.Target)
+	case s.Target == nil || f.edited(s):
+		return fingerprint(*s.Source)
+	}
+	// The run may be interrupted before or after the change, so both the old and the new value are copies.
+	return fingerprint(*s.Source) + fingerprint(*s.Target)
 }
 
 // fingerprint identifies an item's content in the state, which must not hold credentials.
@@ -174,14 +244,16 @@ func (r *reconciler) own(keys, key, fingerprints string) {
 	if keys == "" {
 		return
 	}
-	if r.Notes = append(r.Notes, r.State.Renote("", state.CopyKey(key), fingerprints)...); !r.State.Owned[key] {
+	r.Notes = append(r.Notes, r.State.Renote("", state.CopyKey(key), fingerprints)...)
+	if !r.State.Owned[key] {
 		r.Own = append(r.Own, key)
 	}
 }
 
 // changed reports whether an item of the target is known to have another value than was copied.
 func (r *reconciler) changed(item observe.Item) bool {
-	return !strings.Contains(cmp.Or(r.State.Notes[state.CopyKey(item.Key())], fingerprint(item)), fingerprint(item))
+	copied := r.State.Notes[state.CopyKey(item.Key())]
+	return copied != "" && !strings.Contains(copied, fingerprint(item))
 }
 
 func difference[T observe.Item](s observe.Setting[T]) string {

@@ -28,11 +28,11 @@ type Topic struct {
 
 	// Finished says that the copy is open to producers.
 	Finished bool `json:"-"`
-	// Complete is when the source had only records that the target has. It is zero if that is unknown.
+	// Complete is the time up to which the target has all of the source's records. It is zero if that is unknown.
 	// Ends are the log end offsets that the source had then.
 	Complete time.Time `json:"-"`
 	Ends     []int64   `json:"-"`
-	// Commits is set only without the source. It is like that of a Verdict.
+	// Commits is Verdict.Commits for this topic. It is set only if the source was not asked.
 	Commits time.Time `json:"-"`
 	// Limits are the retention configs with which the target would delete nothing that the source keeps.
 	Limits cluster.Configs `json:"-"`
@@ -41,14 +41,18 @@ type Topic struct {
 	hidden bool
 	// mismatch says that some of its records differ, so that it has never been complete.
 	mismatch bool
-	copy     *state.Topic // that the next two are about
+	// copy is the state that the verdict is about. It is replaced if the topic is copied again.
+	copy *state.Topic
+	// next is the mark that the copy has to reach before Complete advances.
 	next     *mark
-	pace     pace
+	activity activity
 }
 
 func (t *Topic) add(kind Kind, severity Severity, subject fmt.Stringer, format string, args ...any) {
 	t.Problems = append(t.Problems, problem(kind, severity, subject.String(), format, args...))
 }
+
+func (t *Topic) addProblem(p Problem) { t.Problems = append(t.Problems, p) }
 
 // String returns the topic's name.
 func (t *Topic) String() string { return t.Name }
@@ -73,7 +77,11 @@ func having(topics []Topic, kinds ...Kind) map[string]bool {
 func (t *Topic) first(kinds []Kind) (first Problem, found bool) {
 	for _, kind := range kinds {
 		for _, p := range t.Problems {
-			if p.Kind == kind && !p.Accepted && (!found || p.Severity == Error && first.Severity != Error) {
+			if p.Kind != kind || p.Accepted {
+				continue
+			}
+			moreSevere := p.Severity == Error && first.Severity != Error
+			if !found || moreSevere {
 				first, found = p, true
 			}
 		}
@@ -104,11 +112,12 @@ func Obstacle(t *observe.Topic) string {
 	case t.Recreated():
 		return "the source topic was deleted and recreated; " + observe.SaveAndStartOver
 	case !t.Identified(), t.State != nil, !t.Target.Present():
+		return "" // the other cases are about a target topic that is not a copy
 	case t.Mirror == "" && t.Occupied > 0:
 		return fmt.Sprintf("the target topic already holds data (%d offsets); delete it there, or exclude it", t.Occupied)
 	case t.Mirror != "" && !t.MirrorOf.Present():
 		return "the target topic exists, and is not a mirror; delete it there, or exclude it"
-	case t.Mirror != t.MirrorOf.Value: // or else a run was killed after it had created the topic
+	case t.Mirror != t.MirrorOf.Value: // if they are equal, a run was killed just after it had created the topic
 		return fmt.Sprintf("the target topic is a mirror of %s, not of %s; delete it there, or exclude it", t.MirrorOf.Value, t.Mirror)
 	}
 	return ""
@@ -117,57 +126,62 @@ func Obstacle(t *observe.Topic) string {
 // Copyable reports whether a run may work on a topic.
 func Copyable(t *observe.Topic) bool { return t.Identified() && Obstacle(t) == "" }
 
-func (a *assessor) topic(t *observe.Topic, v *Topic) {
-	a.identity(t, v)
+// assessTopic fills in the verdict on a topic.
+func (a *assessor) assessTopic(t *observe.Topic, v *Topic) {
+	a.checkIdentity(t, v)
 	for _, p := range t.Partitions {
 		if copied := p.Copy(); copied != nil {
 			v.Records += copied.Records
-			a.contents(p.Name, copied, v)
+			a.checkContents(p.Name, copied, v)
 		}
 		if Copyable(t) {
-			a.fault(p, v)
-			a.position(p, v)
-			a.start(p, v)
+			a.checkFault(p, v)
+			a.checkPosition(p, v)
+			a.checkStart(p, v)
 		}
 	}
 	v.protectOnlyCopy()
 	if a.Same && !t.Finished() {
-		a.readers(v)
+		a.checkReaders(v)
 	}
-	a.retention(t, v)
-	a.pace(t, v)
+	a.checkRetention(t, v)
+	a.checkQuiet(t, v)
 	for i, p := range v.Problems {
 		if slices.Contains(Acceptable, string(p.Kind)) && slices.Contains(a.Options.Accept, string(p.Kind)) {
-			v.Problems[i].Accepted, v.Problems[i].Severity = true, Warning
+			v.Problems[i].Accepted = true
+			v.Problems[i].Severity = Warning
 		}
 	}
 	v.Lag = t.Lag()
-	a.recency(t, v)
-	a.topicState(t, v)
+	a.setRecency(t, v)
+	a.setState(t, v)
 }
 
-// identity adds the problems of the topic as a whole.
-func (a *assessor) identity(t *observe.Topic, v *Topic) {
-	switch obstacle := Obstacle(t); {
+// checkIdentity adds the problems of the topic as a whole.
+func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
+	obstacle := Obstacle(t)
+	switch {
 	case !t.Source.Known():
-		v.Problems = append(v.Problems, a.unknown(t.Name, "the source does not say whether it has this topic", t.Source.Certainty))
-		a.hidden, v.hidden = append(a.hidden, t.Name), true
+		v.addProblem(a.unknown(t.Name, "the source does not say whether it has this topic", t.Source.Certainty))
+		a.hidden = append(a.hidden, t.Name)
+		v.hidden = true
 	case t.Recreated() && t.Promoted():
 		v.add(Diverged, Error, v, "%s", obstacle)
 	case t.Recreated():
 		v.add(Recreated, Error, v, "%s", obstacle)
 		a.recreated = append(a.recreated, t)
 	case !t.Target.Known():
-		v.Problems = append(v.Problems, a.unknown(t.Name, "its copy cannot be described", t.Target.Certainty))
+		v.addProblem(a.unknown(t.Name, "its copy cannot be described", t.Target.Certainty))
 	case !t.MirrorOf.Known():
-		v.Problems = append(v.Problems, a.unknown(t.Name, "its configs on the target cannot be read", t.MirrorOf.Certainty))
+		v.addProblem(a.unknown(t.Name, "its configs on the target cannot be read", t.MirrorOf.Certainty))
 	case obstacle != "":
 		v.add(Blocked, Error, v, "%s", obstacle)
 	case !t.Configs.Known() && !t.Finished():
-		v.Problems = append(v.Problems, a.unknown(t.Name, "its configs cannot be read", t.Configs.Certainty))
+		v.addProblem(a.unknown(t.Name, "its configs cannot be read", t.Configs.Certainty))
 	}
 	// A stored problem counts only while its effect lasts, because it may have been repaired since.
-	if stored, failed := a.stored(t.Name); failed && !t.Complete() && !v.Has(faulty...) {
+	stored, failed := a.stored(t.Name)
+	if failed && !t.Complete() && !v.Has(faulty...) {
 		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored))
 	}
 	for _, f := range a.run.Findings {
@@ -177,13 +191,14 @@ func (a *assessor) identity(t *observe.Topic, v *Topic) {
 	}
 }
 
-// contents adds what the state tells of the records in a partition's copy.
-func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic) {
+// checkContents adds what the state tells of the records in a partition's copy.
+func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *Topic) {
 	if lost := p.Deleted - v.copy.Purged(name.Index); lost > 0 {
 		v.Deleted += lost
 		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", lost)
 	}
-	switch mismatch := v.copy.Notes[state.MismatchKey(name.Index)]; {
+	mismatch := v.copy.Notes[state.MismatchKey(name.Index)]
+	switch {
 	case mismatch != "" && v.Finished:
 		v.add(Notice, Warning, name, "%s", mismatch)
 	case mismatch != "":
@@ -202,49 +217,67 @@ func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic
 	case p.KeysUnknown():
 		v.add(Unknown, Warning, name, keysUnknown)
 	}
-	switch reason := v.copy.Notes[state.UncomparedKey(name.Index)]; {
-	case reason == "":
-	case v.Finished || a.TargetOnly || slices.Contains(a.Options.Accept, string(Stale)):
+	reason := v.copy.Notes[state.UncomparedKey(name.Index)]
+	if reason == "" {
+		return
+	}
+	if v.Finished || a.TargetOnly || slices.Contains(a.Options.Accept, string(Stale)) {
 		v.add(Notice, Warning, name, "its records could not be compared with the source's: %s", reason)
-	default:
+	} else {
 		v.add(Unknown, Error, name, "its records cannot be compared: %s; a following run keeps trying; if the source is damaged, %s, or finish with --accept stale; only if the target is, %s",
 			reason, observe.SaveCopy, observe.StartOver)
 	}
 }
 
-// fault adds what keeps a partition from being copied.
-func (a *assessor) fault(p *observe.Partition, v *Topic) {
-	t, copied, subject := p.Topic, p.Copy(), p.Name.String()
+// checkFault adds what keeps a partition from being copied.
+func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
+	copied := p.Copy()
+	subject := p.Name.String()
 	switch {
 	case copied != nil && copied.Stopped != "":
-		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped)) // an earlier release may have stored it
+		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped)) // an earlier release stored a less cautious remedy
 	case !p.Source.Known():
-		v.Problems = append(v.Problems, a.unknown(subject, "its offsets cannot be listed", p.Source.Certainty))
+		v.addProblem(a.unknown(subject, "its offsets cannot be listed", p.Source.Certainty))
 	case !p.Target.Known():
-		v.Problems = append(v.Problems, a.unknown(subject, "its offsets cannot be listed", p.Target.Certainty))
-	case copied == nil:
+		v.addProblem(a.unknown(subject, "its offsets cannot be listed", p.Target.Certainty))
+	case copied == nil: // it has not begun, and so has no fault
 	case p.Fault.Reason != nil:
-		v.Problems = append(v.Problems, a.unknown(subject, "", p.Fault.Certainty))
+		v.addProblem(a.unknown(subject, "", p.Fault.Certainty))
 	case !p.Fault.Known():
 		v.add(Unknown, "", p.Name, "it has yet to be checked for truncation")
-	case !p.Fault.Present():
-	case errors.Is(p.Fault.Value, observe.ErrForeign) && t.Complete() && t.Finished(): // its producers are meant to write there
-	case errors.Is(p.Fault.Value, observe.ErrForeign) && t.Complete() && a.run.Finishing:
-		v.add(Notice, Warning, p.Name, "%v, after the last copied record", p.Fault.Value)
-	default:
-		v.add(Stopped, Error, p.Name, stoppedPrefix+"%v", p.Fault.Value)
+	case p.Fault.Present():
+		a.addFault(p, v)
 	}
-	if stored, failed := a.stored(subject); failed && copied != nil && copied.Stopped == "" && !p.Fault.Present() && copied.Next < p.Source.Value.Stable {
+	// A stored problem counts only while records are left to copy, and no fault above explains that.
+	stored, failed := a.stored(subject)
+	if !failed || copied == nil || copied.Stopped != "" || p.Fault.Present() {
+		return
+	}
+	if copied.Next < p.Source.Value.Stable {
 		v.add(kindOf(stored, Stopped), "", p.Name, "%s", reported(stored))
 	}
 }
 
-// position adds what the source has, or still receives, that the copy lacks.
-func (a *assessor) position(p *observe.Partition, v *Topic) {
+// addFault adds a fault that is present. Foreign records stop nothing if they follow a complete copy.
+func (a *assessor) addFault(p *observe.Partition, v *Topic) {
+	afterCompleteCopy := errors.Is(p.Fault.Value, observe.ErrForeign) && p.Topic.Complete()
+	switch {
+	case afterCompleteCopy && p.Topic.Finished():
+		return // its producers are meant to write there
+	case afterCompleteCopy && a.run.Finishing:
+		v.add(Notice, Warning, p.Name, "%v, after the last copied record", p.Fault.Value)
+	default:
+		v.add(Stopped, Error, p.Name, stoppedPrefix+"%v", p.Fault.Value)
+	}
+}
+
+// checkPosition adds what the source has, or still receives, that the copy lacks.
+func (a *assessor) checkPosition(p *observe.Partition, v *Topic) {
 	if !p.Source.Present() {
 		return
 	}
-	from, copiedTo := p.Source.Value, int64(0)
+	from := p.Source.Value
+	var copiedTo int64
 	if p.Copy() != nil {
 		copiedTo = p.Copy().Next
 	}
@@ -254,7 +287,8 @@ func (a *assessor) position(p *observe.Partition, v *Topic) {
 		}
 		return
 	}
-	if start := p.Target.Value.Start; a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
+	start := p.Target.Value.Start
+	if a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
 		v.add(Notice, Warning, p.Name, "the target has deleted the offsets %d to %d, which the source has; trim them there, or %s", from.Start, start-1, observe.StartOver)
 	}
 	if a.Earlier != nil {
@@ -285,8 +319,8 @@ func OpenTransaction(b cluster.Bounds) string {
 	return fmt.Sprintf("a transaction is open on the source, so the %d offsets from %d on cannot be read until it ends", b.End-b.Stable, b.Stable)
 }
 
-// readers adds the commits that the promotion of a mirror would leave behind.
-func (a *assessor) readers(v *Topic) {
+// checkReaders adds the commits that the promotion of a mirror would leave behind.
+func (a *assessor) checkReaders(v *Topic) {
 	if a.Listing.Reason != nil {
 		v.add(Commits, "", v, "the groups cannot be listed")
 	}
@@ -311,22 +345,34 @@ var stateOfKind = []struct {
 	kind          Kind
 	state, detail string
 }{
-	{Diverged, "diverged", ""}, {Recreated, "blocked", ""}, {Blocked, "blocked", ""}, {Stopped, "stopped", ""}, {Stale, "stale", ""},
-	{Unknown, "unknown", ""}, {Retrying, "copying", ""},
-	{Live, "live", "producers still write to the source"}, {Transaction, "live", "a transaction is open on the source"},
+	{Diverged, "diverged", ""},
+	{Recreated, "blocked", ""},
+	{Blocked, "blocked", ""},
+	{Stopped, "stopped", ""},
+	{Stale, "stale", ""},
+	{Unknown, "unknown", ""},
+	{Retrying, "copying", ""},
+	{Live, "live", "producers still write to the source"},
+	{Transaction, "live", "a transaction is open on the source"},
 }
 
-func (a *assessor) topicState(t *observe.Topic, v *Topic) {
+// setState derives State, Detail and Safe from the topic's problems.
+func (a *assessor) setState(t *observe.Topic, v *Topic) {
 	for _, s := range stateOfKind {
-		if !v.Has(s.kind) || t.State == nil && s.state == "live" {
+		if !v.Has(s.kind) {
 			continue
 		}
-		if v.State, v.Detail = s.state, s.detail; s.detail == "" {
+		if t.State == nil && s.state == "live" { // "not started" says more
+			continue
+		}
+		v.State, v.Detail = s.state, s.detail
+		if s.detail == "" {
 			v.Detail = v.describe(s.kind)
 		}
 		return
 	}
-	connect, workers := slices.Contains(a.ConnectTopics, t.Name), a.Listing.Value.ConnectWorkers
+	connect := slices.Contains(a.ConnectTopics, t.Name)
+	workers := a.Listing.Value.ConnectWorkers
 	switch {
 	case t.State == nil:
 		v.State = "not started"
@@ -350,13 +396,16 @@ func (t *Topic) describe(kind Kind) string {
 	var messages []string
 	partitions := map[string][]string{}
 	for _, p := range t.Problems {
-		if message := strings.TrimPrefix(p.Message, stoppedPrefix); p.Kind == kind {
-			if !slices.Contains(messages, message) {
-				messages = append(messages, message)
-			}
-			if _, index, is := strings.Cut(p.Subject, "/"); is && kind != Diverged {
-				partitions[message] = append(partitions[message], index)
-			}
+		if p.Kind != kind {
+			continue
+		}
+		message := strings.TrimPrefix(p.Message, stoppedPrefix)
+		if !slices.Contains(messages, message) {
+			messages = append(messages, message)
+		}
+		_, index, isPartition := strings.Cut(p.Subject, "/")
+		if isPartition && kind != Diverged { // that message names its partition itself
+			partitions[message] = append(partitions[message], index)
 		}
 	}
 	for i, message := range messages {
