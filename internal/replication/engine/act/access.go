@@ -18,14 +18,15 @@ type accessCopier struct {
 	guard *tailguard.Guard
 	// acls and quotas count those that the run has added or changed.
 	acls, quotas int
-	// aclsCopied and quotasCopied say that this has succeeded since the last call of expire.
+	// aclsCopied and quotasCopied are true if a copy of them has succeeded since the last call of expire.
 	aclsCopied, quotasCopied bool
 }
 
 // expire makes the next copy compare both sides again.
 func (a *accessCopier) expire() { a.aclsCopied, a.quotasCopied = false, false }
 
-// mayAdd reports whether a run that only adds may add some ACLs or quotas now.
+// mayAdd reports whether the missing ACLs or quotas may be added now. If the guard holds them back,
+// mayAdd reports that as an error of the run.
 func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject string, missing int) (bool, error) {
 	if missing == 0 {
 		return true, nil
@@ -39,7 +40,8 @@ func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject 
 	return allowed, err
 }
 
-// copy copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
+// copy copies the quotas and the ACLs, unless that has succeeded already. The ACLs come last, because
+// they can take permissions from the run itself.
 func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp bool) error {
 	if a.pair.Options.Replica != nil || a.targetIsIndependent(s) {
 		return nil
@@ -61,10 +63,11 @@ func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp b
 	if err != nil {
 		return err
 	}
-	if !acls.Known() || !a.replicates() {
+	if !acls.Known() || !a.replicates() { // a replica's settingsSync reports the differences
 		assess.ReportACLs(acls, s.Same, a.findings)
 	}
-	if allowed, err := a.mayAdd(ctx, s, assess.ACLSubject, len(acls.Value.Missing)); !allowed {
+	allowed, err := a.mayAdd(ctx, s, assess.ACLSubject, len(acls.Value.Missing))
+	if !allowed {
 		return err
 	}
 	added, err := a.target.AddACLs(ctx, acls.Value.Missing, a.findings)
@@ -90,7 +93,8 @@ func (a *accessCopier) addQuotas(ctx context.Context, s *observe.Snapshot) error
 	if left := len(quotas.Value.Missing) - len(missing); left > 0 {
 		a.findings.Add(assess.Warning, assess.QuotaSubject, "%d could throttle the migration, so finish sets them once every topic is finished", left)
 	}
-	if allowed, err := a.mayAdd(ctx, s, assess.QuotaSubject, len(missing)); !allowed {
+	allowed, err := a.mayAdd(ctx, s, assess.QuotaSubject, len(missing))
+	if !allowed {
 		return err
 	}
 	added, err := a.target.AlterQuotas(ctx, a.pair.Target.Admin.AlterClientQuotas, missing, a.findings)

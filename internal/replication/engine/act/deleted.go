@@ -27,24 +27,29 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 	target := p.Target.Within(objectRetries)
 	described, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
 	for name, d := range described {
-		topic, failed := s.Target.Topics[name], d.Err
-		source, retention := d.Configs[mirror.SourceConfig], d.Configs.Retention("retention.ms")
-		if copied := p.CopyOf(topic); copied != nil && source != "" && retention >= 0 {
+		topic := s.Target.Topics[name]
+		source := d.Configs[mirror.SourceConfig]
+		retention := d.Configs.Retention("retention.ms")
+		copied := p.CopyOf(topic)
+		topicErr := d.Err
+		if copied != nil && source != "" && retention >= 0 {
 			cutoff := time.Now().UnixMilli() - retention
-			failed = expire(ctx, target, topic, source, cutoff, 0 < copied.Complete && copied.Complete < cutoff)
+			copyIsOlder := 0 < copied.Complete && copied.Complete < cutoff
+			topicErr = expire(ctx, target, topic, source, cutoff, copyIsOlder)
 		}
-		if cluster.Fatal(ctx, failed) {
-			return nil, failed
-		} else if importRefused(failed) {
-			failures = append(failures, assess.Finding{Severity: assess.Error, Subject: name, Message: "its retention cannot be applied: " + failed.Error()})
+		if cluster.Fatal(ctx, topicErr) {
+			return nil, topicErr
+		}
+		if importRefused(topicErr) {
+			failures = append(failures, assess.Finding{Severity: assess.Error, Subject: name, Message: "its retention cannot be applied: " + topicErr.Error()})
 		}
 	}
 	return failures, err
 }
 
 // expire deletes a mirror's records before the first whose timestamp has reached the cutoff. The age of
-// records without a timestamp is known only if a later one has expired, or the whole copy is that old.
-func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, old bool) error {
+// records without a timestamp is known only if a later one has expired, or the whole copy is older than the cutoff.
+func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, copyIsOlder bool) error {
 	partitions := t.Partitions()
 	bounds, failed, err := target.EachBounds(ctx, partitions)
 	if err != nil || cutoff <= 0 {
@@ -58,16 +63,20 @@ func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, sourc
 		return target.ListOffsets(ctx, lookups, cluster.Uncommitted)
 	}
 	var imports []cluster.Import
-	oldest, kept := firstFrom(0), firstFrom(cutoff)
+	firstDated := firstFrom(0)
+	firstKept := firstFrom(cutoff)
 	for i, p := range partitions {
-		b, start := bounds[p], kept[i].Offset
-		if start < 0 {
+		if unknown := errors.Join(failed[p], firstDated[i].Err, firstKept[i].Err); unknown != nil {
+			err = unknown
+			continue
+		}
+		b := bounds[p]
+		start := firstKept[i].Offset
+		if start < 0 { // no record has reached the cutoff
 			start = b.End
 		}
-		ageKnown := old || 0 <= oldest[i].Offset && oldest[i].Offset < start
-		if unknown := errors.Join(failed[p], oldest[i].Err, kept[i].Err); unknown != nil {
-			err = unknown
-		} else if start > b.Start && ageKnown {
+		datedExpired := 0 <= firstDated[i].Offset && firstDated[i].Offset < start
+		if start > b.Start && (datedExpired || copyIsOlder) {
 			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, Source: source, End: b.End, LogStart: start})
 		}
 	}

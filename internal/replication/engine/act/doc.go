@@ -12,7 +12,18 @@
 //
 // This package has the order of a review (run.go), and the parts that deal with topics, settings and access.
 //
-// These invariants hold, beside those of packages partition and state:
+// # Terms
+//
+// Package observe defines the terms for both sides, such as copy, promoted and lost tail. This package adds these:
+//
+//	job        a partition's state machine, together with what a worker needs to drive it
+//	following  a run that goes on until it is stopped; any other ends once it has caught up
+//	replica    a following run that keeps offsets; inside the target gateway, it also copies users and removals
+//	access     ACLs, quotas and users
+//
+// # Invariants
+//
+// These hold beside those of packages partition and state:
 //
 //  1. Each partition progresses by itself. A run retries one partition or group only briefly, and
 //     returns to it in the next round. It waits only for a whole side, for the state topic, and for

@@ -20,7 +20,8 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	source, target, ended, err := r.open(ctx)
 	if err != nil {
 		return nil, err
-	} else if ended {
+	}
+	if ended {
 		r.reportEnd()
 		return r.summary(), nil
 	}
@@ -35,7 +36,8 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	if r.Follow && ctx.Err() != nil {
 		err = nil
 	}
-	// A service manager would restart a run that fails, and that run would stop finish.
+	// It is no error if finish has taken over. A service manager would restart a run that fails, and the new
+	// run would take over from finish.
 	if r.Follow && errors.Is(err, state.ErrSuperseded) && p.State().Claim.Finishing {
 		r.reportEnd()
 		if p.Same() {
@@ -67,13 +69,14 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 	err = work(inner)
 	interrupted := inner.Err() != nil && ctx.Err() == nil
 	cancel()
-	switch failed := <-watched; {
-	case !interrupted:
+	watchErr := <-watched
+	if !interrupted {
 		return err
-	case failed != nil:
-		return failed
 	}
-	return r.pair.Log.Refresh(ctx)
+	if watchErr != nil {
+		return watchErr
+	}
+	return r.pair.Log.Refresh(ctx) // it finds the successor's claim, and returns state.ErrSuperseded
 }
 
 // open opens the pair. With Follow, it waits until the source responds, or the run has ended: because finish
@@ -87,20 +90,21 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 		return source, target, false, err
 	}
 	began := r.pair.State().Generation()
-	var failed error // of the target
-	err = r.pair.Source.Retry(ctx, func() (unreachable error) {
-		source, unreachable = r.probeSource(ctx)
-		target, failed = r.pair.ReadTarget(ctx)
+	var targetErr error
+	err = r.pair.Source.Retry(ctx, func() (sourceErr error) {
+		source, sourceErr = r.probeSource(ctx)
+		target, targetErr = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
-		nothingLeft := failed == nil && unreachable != nil && r.pair.AllPromoted(target)
+		nothingLeft := targetErr == nil && sourceErr != nil && r.pair.AllPromoted(target)
 		takenOver := s.Generation() > began && s.Claim.Same && s.Claim.Finishing
 		ended = nothingLeft || takenOver
-		if ended || failed != nil {
-			return nil
+		if ended || targetErr != nil {
+			return nil // stop retrying
 		}
-		return unreachable
+		return sourceErr
 	})
-	if err = cmp.Or(err, failed); err == nil && !ended {
+	err = cmp.Or(err, targetErr)
+	if err == nil && !ended {
 		err = r.pair.Join(ctx, source, target)
 	}
 	return source, target, ended, err

@@ -32,7 +32,9 @@ func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job
 	return j
 }
 
-// contentOf holds nothing back in a run that ends, because that stops at about the same moment in all topics.
+// contentOf decides whether a topic may hold an application's positions in other topics. Such records must not
+// reach the target before the records that they refer to. A run that does not follow holds nothing back,
+// because it stops at about the same moment in all topics.
 func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 	patterns := set.pair.Options.PositionTopics
 	switch {
@@ -75,7 +77,8 @@ func reportJobs(o Options, s *observe.Snapshot, jobs []*copier.Job) {
 	var remaining int64
 	now := time.Now()
 	for _, j := range jobs {
-		p, end := s.Partition(j.Name()), j.Goal()
+		p := s.Partition(j.Name())
+		end := j.Goal()
 		if o.Follow {
 			end = p.Source.Value.Stable
 		}

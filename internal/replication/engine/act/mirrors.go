@@ -41,8 +41,8 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 	return err
 }
 
-// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway
-// restarts. The target would not know the epoch of a consumer that switches.
+// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway restarts.
+// Otherwise a consumer that switches would bring an epoch that the target does not know.
 func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 	var imports []cluster.Import
 	for _, t := range s.Topics {
@@ -50,7 +50,8 @@ func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 			continue
 		}
 		for _, p := range t.Partitions { // among several gateways, each has its own epoch
-			if epoch := t.Source.Value.Epochs[p.Name.Index]; p.Target.Present() && epoch >= t.Target.Value.Epochs[p.Name.Index] {
+			epoch := t.Source.Value.Epochs[p.Name.Index]
+			if p.Target.Present() && epoch >= t.Target.Value.Epochs[p.Name.Index] {
 				imports = append(imports, cluster.Import{Ref: p.TargetRef(), Source: t.Mirror, SourceEpoch: epoch})
 			}
 		}
@@ -68,7 +69,8 @@ func importRefused(err error) bool {
 }
 
 // outdatedCommits returns each partition's lowest copied commit that is behind the source's. A group may have
-// deleted what it has processed, as Kafka Streams does. It needs that again until its commit is copied.
+// deleted on the source what it has processed, as Kafka Streams does. After a failover it would resume at the
+// outdated commit, so the mirror must keep those records until the newer commit is copied.
 func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 	lowest := map[cluster.Partition]int64{}
 	for _, g := range s.Groups {
@@ -87,16 +89,9 @@ func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 // followStarts deletes the records that the source has deleted, unless a group on the target has yet to read them.
 // It keeps those that the source has lost, or may have.
 func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
-	behind := outdatedCommits(s)
-	startOf := func(j *copier.Job) int64 {
-		start := min(s.Partition(j.Name()).Source.Value.Start, j.Stored.End)
-		if commit, exists := behind[j.Name()]; exists && !j.TargetFull() { // on a full disk, the commit would wait for ever
-			return min(start, max(commit, j.Stored.FirstRecord()))
-		}
-		return start
-	}
+	outdated := outdatedCommits(s)
 	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool {
-		return !j.Active() || !deletedOnPurpose(s, j) || startOf(j) <= j.Stored.TargetStart
+		return !j.Active() || !deletedOnPurpose(s, j) || nextStart(s, j, outdated) <= j.Stored.TargetStart
 	})
 	if len(jobs) == 0 {
 		return nil
@@ -107,11 +102,14 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	}
 	imports := make([]cluster.Import, len(jobs))
 	for i, j := range jobs {
-		imports[i] = cluster.Import{Ref: j.Target, Source: j.Mirror, End: j.Stored.End, LogStart: startOf(j)}
-		if reader, exists := readers[j.Name()]; exists && max(reader.offset, j.Stored.FirstRecord()) < startOf(j) {
-			imports[i].LogStart = max(reader.offset, j.Stored.FirstRecord())
+		start := nextStart(s, j, outdated)
+		reader, hasReader := readers[j.Name()]
+		firstUnread := max(reader.offset, j.Stored.FirstRecord())
+		if hasReader && firstUnread < start {
+			start = firstUnread
 			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
 		}
+		imports[i] = cluster.Import{Ref: j.Target, Source: j.Mirror, End: j.Stored.End, LogStart: start}
 	}
 	for i, got := range m.pair.Target.Import(ctx, imports) {
 		if importRefused(got.Err) {
@@ -121,30 +119,48 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	return ctx.Err()
 }
 
+// nextStart returns the log start offset that a mirror should have, if no group is active on the target.
+func nextStart(s *observe.Snapshot, j *copier.Job, outdated map[cluster.Partition]int64) int64 {
+	start := min(s.Partition(j.Name()).Source.Value.Start, j.Stored.End)
+	commit, exists := outdated[j.Name()]
+	// On a full disk, the newer commit cannot be copied until records are deleted, so the deletion must not wait for it.
+	if !exists || j.TargetFull() {
+		return start
+	}
+	return min(start, max(commit, j.Stored.FirstRecord()))
+}
+
 // deletedOnPurpose reports whether the source is known not to have lost the records before its log start offset.
 func deletedOnPurpose(s *observe.Snapshot, j *copier.Job) bool {
 	return s.Partition(j.Name()).LostStart.Presence == observe.Absent
 }
 
-// excusePurges returns the entries for the offsets that were never copied and are no loss, because the source has
-// deleted them on purpose, and every group had read them. Kafka Streams does that in its repartition topics.
+// excusePurges looks at the offsets that the source has deleted before they were copied. They are no loss if an
+// application has purged them after every group had read them, as Kafka Streams does in its repartition topics.
+// It returns the entries that store how many such offsets each partition has.
 func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (entries []state.Entry) {
 	for _, j := range jobs {
-		name, t := j.Name(), s.Topic(j.Source.Topic)
+		name := j.Name()
+		t := s.Topic(j.Source.Topic)
 		excused := t.State.Purged(name.Index)
 		if excused == j.Stored.Deleted || !s.AllGroupsKnown() || !t.Configs.Known() {
 			continue
 		}
-		// Offsets that the source has again were lost too.
+		// If the source's start has moved back, the skipped offsets had been lost, and not deleted.
 		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < j.Stored.SourceStart {
 			continue
 		}
-		switch c := t.Configs.Value.Configs; {
-		case !m.allHaveRead(s, name, j.Stored.SourceStart), c.Compacts(), c.Retention("retention.bytes") >= 0:
-		case c.Retention("retention.ms") < 0:
-			excused = j.Stored.Deleted
-		case s.Began.UnixMilli()-t.State.Complete < c.Retention("retention.ms"): // they were too young to expire
-			excused += j.Skipped()
+		// It was a purge only if neither compaction nor retention can have deleted the records.
+		configs := t.Configs.Value.Configs
+		onlyTimeLimit := !configs.Compacts() && configs.Retention("retention.bytes") < 0
+		if onlyTimeLimit && m.allHaveRead(s, name, j.Stored.SourceStart) {
+			retentionMs := configs.Retention("retention.ms")
+			lagMs := s.Began.UnixMilli() - t.State.Complete
+			if retentionMs < 0 {
+				excused = j.Stored.Deleted
+			} else if lagMs < retentionMs { // the latest skipped records were too young to expire
+				excused += j.Skipped()
+			}
 		}
 		j.Handle(partition.SkipsJudged{})
 		if excused > 0 {
@@ -184,14 +200,18 @@ func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (
 	if err := listing.Value.Unscanned; err != nil {
 		m.findings.Add(assess.Warning, assess.GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
-	slowest, known = map[cluster.Partition]reader{}, listing.Known()
+	slowest = map[cluster.Partition]reader{}
+	known = listing.Known()
 	for _, g := range groups {
 		known = known && g.Known()
 		if !g.Known() && !cluster.Temporary(g.Reason) {
 			m.findings.Update("reader", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: "no mirror deletes records, because " + g.Reason.Error()})
 		}
+		if !g.Active() {
+			continue
+		}
 		for _, o := range g.Offsets {
-			if other, exists := slowest[o.Partition]; g.Active() && (!exists || o.Target.At < other.offset) {
+			if other, exists := slowest[o.Partition]; !exists || o.Target.At < other.offset {
 				slowest[o.Partition] = reader{g.Name, o.Target.At}
 			}
 		}
@@ -199,8 +219,8 @@ func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (
 	return slowest, known, err
 }
 
-// forgetGroups drops the groups that neither side has from the state. While the target has a copied
-// offset, only the state shows that it is a copy, and not that of a group which has switched.
+// forgetGroups drops the groups that neither side has from the state. A group that is gone only from the source
+// stays: without the state, its copied offsets would look like those of a group that has switched to the target.
 func (m mirrorKeeper) forgetGroups(ctx context.Context, s *observe.Snapshot) error {
 	gone := s.State.Remembered()
 	for _, g := range s.Groups {

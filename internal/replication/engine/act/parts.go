@@ -18,11 +18,11 @@ import (
 const (
 	// comparisonRetries is how long a comparison waits for its partition. It is long, because the next one starts over.
 	comparisonRetries = 30 * time.Second
-	// defaultCompareRate is that of Options.CompareRate.
+	// defaultCompareRate is the default of Options.CompareRate.
 	defaultCompareRate = 2 << 20
 )
 
-// parts are those of a run that has started.
+// parts are the components of a run, which exist once it has started.
 type parts struct {
 	preparer *preparer
 	pool     *copier.Pool
@@ -36,7 +36,7 @@ type parts struct {
 	recorder recorder
 }
 
-// newParts needs the state topic. The producer ID is for the partitions that begin in this run.
+// newParts must be called after the state topic has been created. The producer ID is for the partitions that begin in this run.
 func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	keySource, keyTarget, err := comparisonClients(u.pair)
 	if err != nil {
@@ -46,7 +46,9 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	if err != nil {
 		return parts{}, err
 	}
-	pace := cmp.Or(u.CompareRate, min(defaultCompareRate, cmp.Or(u.Rate, math.MaxInt64)/2))
+	copyRate := cmp.Or(u.Rate, math.MaxInt64)
+	compareRate := cmp.Or(u.CompareRate, min(defaultCompareRate, copyRate/2))
+	paced := observe.Comparer{Source: auditSource.Paced(compareRate), Target: auditTarget.Paced(compareRate)}
 	var guardTimeout time.Duration
 	if u.replicates() {
 		guardTimeout = (settingsEvery - 1) * u.Interval // it ends before the next comparison
@@ -56,7 +58,7 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 		preparer: newPreparer(u, producer),
 		pool:     pool,
 		keys:     keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, u.pair.Log, u.Follow),
-		auditor:  audit.New(observe.Comparer{Source: auditSource.Paced(pace), Target: auditTarget.Paced(pace)}.Advance),
+		auditor:  audit.New(paced.Advance),
 		guard:    guard,
 		commits:  commits.New(u.pair, u.observer, guard, u.findings, u.Removes),
 		mirrors:  mirrorKeeper{u},

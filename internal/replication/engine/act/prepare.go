@@ -20,9 +20,11 @@ type preparer struct {
 	*setup
 	producer int64 // for partitions that begin in this run
 
-	configured map[string]cluster.Configs // the source's configs from which this run has last set a topic's; settingsSync keeps those of mirrors
-	created    map[string]bool            // topics that this run has created, and not yet adopted
-	failed     map[string]bool            // topics with an error since prepare last began
+	// configured has, by topic, the source's configs at the time when this run last set the target's. The later
+	// changes of a mirror's configs are left to settingsSync.
+	configured map[string]cluster.Configs
+	created    map[string]bool // topics that this run has created, and not yet added to the state
+	failed     map[string]bool // topics with an error since prepare last began
 	jobs       jobSet
 	missing    cluster.Outage // of topics that the target does not show yet
 }
@@ -37,20 +39,9 @@ func newPreparer(u *setup, producer int64) *preparer {
 // prepare observes both sides, creates what is missing, and returns the jobs of the partitions that are known and open.
 func (p *preparer) prepare(ctx context.Context) (s *observe.Snapshot, jobs []*copier.Job, err error) {
 	clear(p.failed)
-	if s, err = p.observer.Snapshot(ctx, p.scope); err != nil {
+	s, err = p.provisionAll(ctx)
+	if err != nil {
 		return nil, nil, err
-	}
-	grown := map[string]int{} // the partition counts that the target does not show yet
-	if err := p.each(ctx, s, func(t *observe.Topic) error { return p.shape(ctx, t, grown) }); err != nil {
-		return nil, nil, err
-	}
-	if len(grown) > 0 {
-		if _, err := p.target.AwaitTopics(ctx, grown); err != nil {
-			return nil, nil, err
-		}
-		if s, err = p.observer.Snapshot(ctx, p.scope); err != nil {
-			return nil, nil, err
-		}
 	}
 	if err := p.begin(ctx, s); err != nil {
 		return nil, nil, err
@@ -63,6 +54,24 @@ func (p *preparer) prepare(ctx context.Context) (s *observe.Snapshot, jobs []*co
 	return s, jobs, err
 }
 
+// provisionAll creates the topics and partitions that the target lacks, and returns a snapshot that has them.
+func (p *preparer) provisionAll(ctx context.Context) (*observe.Snapshot, error) {
+	s, err := p.observer.Snapshot(ctx, p.scope)
+	if err != nil {
+		return nil, err
+	}
+	grown := map[string]int{} // the partition counts that the target does not show yet
+	err = p.each(ctx, s, func(t *observe.Topic) error { return p.provision(ctx, t, grown) })
+	if err != nil || len(grown) == 0 {
+		return s, err
+	}
+	if _, err := p.target.AwaitTopics(ctx, grown); err != nil {
+		return nil, err
+	}
+	return p.observer.Snapshot(ctx, p.scope)
+}
+
+// workable reports whether a topic can be copied, and has had no error in this review.
 func (p *preparer) workable(t *observe.Topic) bool { return assess.Copyable(t) && !p.failed[t.Name] }
 
 // waiting reports whether a partition that can be copied has not begun, because a broker does not show it yet.
@@ -100,8 +109,8 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 	return nil
 }
 
-// shape gives a target topic its partitions and the configs for the copy.
-func (p *preparer) shape(ctx context.Context, t *observe.Topic, grown map[string]int) error {
+// provision gives a target topic its partitions and the configs for the copy.
+func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[string]int) error {
 	if t.Promoted() || !t.Configs.Known() {
 		return nil
 	}
@@ -112,7 +121,7 @@ func (p *preparer) shape(ctx context.Context, t *observe.Topic, grown map[string
 		return nil
 	}
 	if p.needsConfigs(t) {
-		if err := p.hold(ctx, t); err != nil {
+		if err := p.setCopyConfigs(ctx, t); err != nil {
 			return err
 		}
 	}
@@ -158,8 +167,8 @@ func (p *preparer) needsConfigs(t *observe.Topic) bool {
 	return last == nil || !maps.Equal(last, t.Configs.Value.Configs)
 }
 
-// hold gives a topic the configs that it has while it is being copied.
-func (p *preparer) hold(ctx context.Context, t *observe.Topic) error {
+// setCopyConfigs gives a topic the configs that it has while it is being copied.
+func (p *preparer) setCopyConfigs(ctx context.Context, t *observe.Topic) error {
 	c, err := p.profile.ConfigsFor(ctx, t, p.findings)
 	err = cmp.Or(t.Configs.Reason, err)
 	if err == nil {
@@ -221,8 +230,8 @@ func (p *preparer) isNewCopy(t *observe.Topic) bool {
 
 func onBothSides(p *observe.Partition) bool { return p.Source.Present() && p.Target.Present() }
 
-// adoption returns the entries that add a topic to the state. It takes the topic off the source's
-// deleted ones, or else discard would take the new copy for the old one.
+// adoption returns the entries that add a topic to the state. It also removes the name from the list of deleted
+// topics. Otherwise the command discard would delete the new copy in place of the old one.
 func adoption(t *observe.Topic, source *state.Source) (entries []state.Entry) {
 	if i := slices.Index(source.DeletedTopics, t.Name); i >= 0 {
 		source.DeletedTopics = slices.Delete(slices.Clone(source.DeletedTopics), i, i+1)
@@ -245,7 +254,7 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 			&state.Trimmed{Partition: partition.Name, Start: first},
 		}
 	}
-	// Beginning at the target's log start offset makes any records there foreign.
+	// The copy begins at the target's log start offset, so any record that is already there is reported as foreign.
 	return []state.Entry{&state.Begin{Partition: partition.Name, Next: from.Start, End: to.Start, Producer: p.producer, Time: now}}
 }
 
@@ -288,7 +297,7 @@ func (p *preparer) undoFinish(ctx context.Context, t *observe.Topic, jobs []*cop
 		return nil, fmt.Errorf("the source has received %d offsets after finish, which cannot be copied: %w", t.Lag(), jobs[i].Err())
 	}
 	p.findings.Add(assess.Warning, t.Name, "the source has received records after finish, so the topic must be finished again")
-	if err := p.hold(ctx, t); err != nil {
+	if err := p.setCopyConfigs(ctx, t); err != nil {
 		return nil, err
 	}
 	return jobs, p.pair.Log.Append(ctx, &state.Finish{Topic: t.Name})

@@ -38,16 +38,16 @@ type Run struct {
 
 	pair  *pair.Pair
 	began time.Time
-	// generation is the one that the caller of New had read.
+	// generation is that of the state when New was called; see state.Claim.
 	generation int64
 	// setup and parts are zero until the run has started.
 	setup *setup
 	parts
 
 	jobs []*copier.Job // of the last review
-	// caughtUp says that the run has at some time copied all that it can of what the source held when CatchUp began.
+	// caughtUp becomes true once the run has copied what the source held when CatchUp began, as far as it can.
 	caughtUp bool
-	// settingsAt is when the oldest of the settings that a review has last compared was read.
+	// settingsAt is the time as of which the settings were last compared.
 	settingsAt time.Time
 	// overlapped is how long the workers have copied during this review.
 	overlapped time.Duration
@@ -91,7 +91,9 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	same := r.pair.Same() // before the state can show another run's mode, so that the claim fails if they differ
+	// The mode is read before CreateState. If another run has started meanwhile in the other mode, the state
+	// shows that one afterwards. This run's claim must then fail, and not adopt it.
+	same := r.pair.Same()
 	if err := r.Target.CreateState(ctx); err != nil {
 		return err
 	}
@@ -121,8 +123,8 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	return r.pair.Log.Claim(ctx, claim)
 }
 
-// CatchUp copies until it has reached what the source held at the last review, or else at the first,
-// as far as that is possible. With Follow, it goes on until ctx ends.
+// CatchUp copies until it has reached what the source held at the last review before the call, as far as
+// that is possible. If there was none, its own first review counts. With Follow, it goes on until ctx ends.
 func (r *Run) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.keys.Wait()
@@ -132,7 +134,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 		j.Handle(partition.Aimed{End: r.Snapshot.Partition(j.Name()).Source.Value.End})
 	}
 	r.caughtUp = false
-	var lastTook time.Duration
+	var previousReview time.Duration
 	for {
 		began := time.Now()
 		if err := r.Review(ctx, nil); err != nil {
@@ -146,18 +148,25 @@ func (r *Run) CatchUp(ctx context.Context) error {
 				j.Handle(partition.Resumed{})
 			}
 		}
-		// Spend most of the time on records, however many topics and groups there are. One long review was an outage.
-		took := time.Since(began) - r.overlapped
-		phase := max(r.Interval, min(5*min(took, lastTook), 15*r.Interval))
-		lastTook = took
+		review := time.Since(began) - r.overlapped
+		phase := r.copyPhase(review, previousReview)
+		previousReview = review
 		if err := r.pool.Copy(ctx, r.Snapshot, r.jobs, phase); err != nil {
 			return err
 		}
 	}
 }
 
-// Review does everything but copy records, and publishes the verdict. With an earlier snapshot, that
-// shows the clients that have used the source since.
+// copyPhase returns how long the workers copy after a review. A run should spend most of its time on records,
+// however many topics and groups there are. Of the last two reviews, the shorter counts, because a single
+// long one only shows an outage.
+func (r *Run) copyPhase(review, previousReview time.Duration) time.Duration {
+	phase := 5 * min(review, previousReview)
+	return max(r.Interval, min(phase, 15*r.Interval))
+}
+
+// Review does everything but copy records, and publishes the verdict. If earlier is not nil, the verdict
+// also names the clients that have used the source since that snapshot.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	r.overlapped = 0
 	settingsDue := r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
@@ -166,14 +175,15 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 		r.Observer.ConfigsEvery = 0
 	}
 	var s *observe.Snapshot
-	if err := r.Findings.Recheck(func() (err error) {
+	err := r.Findings.Recheck(func() (err error) {
 		s, r.jobs, err = r.preparer.prepare(ctx)
 		if err != nil {
 			return err
 		}
 		r.guard.Watch(r.jobs)
 		return r.refresh(ctx, s, settingsDue)
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	v := r.assess(s, earlier)
@@ -196,18 +206,20 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	if r.Follow {
 		timeout = assess.MaxLag
 	}
-	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
-		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.commits.Mark(), Wait: r.Wait,
-		Differences: r.settings.differences, Compared: r.settingsAt,
-	}})
+	run := &assess.Run{
+		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes,
+		Findings: r.Findings.Sorted(), Differences: r.settings.differences, Compared: r.settingsAt,
+		UnknownTimeout: timeout, Gate: r.commits.Mark(), Wait: r.Wait,
+	}
+	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: run})
 }
 
-// refresh copies what is not records, and finds each error that still exists.
+// refresh copies everything but records. It reports each error that still exists, because Review drops the others.
 func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool) error {
 	if err := r.reviewRecords(ctx, s); err != nil {
 		return err
 	}
-	r.mirrors.raiseEpochs(ctx, s) // before the commits that tell a group to switch
+	r.mirrors.raiseEpochs(ctx, s) // first, because a group may switch as soon as its commits are copied
 	if err := r.commits.Sync(ctx, s, r.jobs); err != nil {
 		return err
 	}
@@ -235,7 +247,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 	if err != nil {
 		return err
 	}
-	if waiting && !copying && !r.Follow { // the workers will return at once
+	if waiting && !copying && !r.Follow { // the workers would return at once, and the loop would spin
 		return backoff.Sleep(ctx, copier.IdlePause)
 	}
 	return nil

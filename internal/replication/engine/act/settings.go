@@ -19,22 +19,24 @@ type settingsSync struct {
 	*setup
 	guard   *tailguard.Guard
 	refused map[observe.Config]error
-	// absent says since when neither side has had the items that the replica still owns.
+	// absent has the keys that the replica owns although neither side has their items, and since when.
 	absent map[string]time.Time
 	// differences and failures are those of the last sync.
 	differences []assess.Problem
 	failures    []assess.Finding
 	// configured has the topics whose configs the last sync has compared.
 	configured map[string]bool
-	// usersKnown says that it has compared the users.
+	// usersKnown is true if the last sync has compared the users.
 	usersKnown bool
 }
 
-// sync returns the settings as it has left them.
+// sync compares and changes the settings in passes, because one change may have to wait for another. It
+// stops after a pass that changes nothing, and returns the settings that this pass has read.
 func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings observe.Settings, err error) {
 	independent := y.targetIsIndependent(s)
 	all := y.replicates() && !independent
-	for pass, progress := 0, true; progress; pass++ {
+	progress := true
+	for pass := 0; progress; pass++ {
 		settings, err = y.read(ctx, s, all)
 		if err != nil {
 			return settings, err
@@ -74,7 +76,8 @@ func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) 
 			return settings, err
 		}
 	}
-	// This finds what an operator has adopted or accepted, and fails if the listings may be newer than a promotion.
+	// The state is read last. That shows what an operator has adopted or accepted. It also fails if promote has
+	// taken over, after which the target's settings are its own, and must not be overwritten.
 	return settings, y.pair.Log.Refresh(ctx)
 }
 
@@ -108,7 +111,7 @@ func (y *settingsSync) missed(s *observe.Snapshot) bool {
 	})
 }
 
-// changes leaves out those of access if the guard objects.
+// changes returns the changes that are due. It leaves out those of access if the guard holds them back.
 func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, settings observe.Settings) (assess.Changes, error) {
 	rules := assess.SettingRules{Replica: y.pair.Options.Replica, State: s.State, Refused: y.refused}
 	c := assess.Reconcile(settings, rules)
@@ -117,12 +120,14 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 	}
 	allowed, err := y.guard.Allows(ctx, s)
 	if !allowed {
-		c = assess.Reconcile(settings, rules)
+		c = assess.Reconcile(settings, rules) // again, because the guard may have just stored a lost tail
 		c.ACLs, c.Quotas, c.Users = nil, nil, nil
 	}
 	return c, err
 }
 
+// apply stores which items the replica owns, and then changes the target. In this order, a run that is
+// killed in between leaves no copy that the next run would take for the target's own.
 func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *assess.Findings) (progress bool, err error) {
 	gone := y.longGone(c.Disown)
 	entries := slices.Concat(state.Own(c.Own, true), c.Notes, state.Own(gone, false))
@@ -133,7 +138,8 @@ func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *as
 		return false, err
 	}
 	progress, err = y.target.Apply(ctx, c, y.refused, failures)
-	if err == nil && slices.ContainsFunc(c.Configs, func(s observe.Setting[observe.Config]) bool { return s.Item().Group+s.Item().Topic == "" }) {
+	isDefault := func(s observe.Setting[observe.Config]) bool { return s.Item().Group == "" && s.Item().Topic == "" }
+	if err == nil && slices.ContainsFunc(c.Configs, isDefault) {
 		err = y.profile.ReadDefaults(ctx) // a new topic's overrides depend on them
 	}
 	return progress, err
@@ -142,8 +148,11 @@ func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *as
 // writeBack is well above the time that an operating system takes to store a change that was not synced.
 const writeBack = 5 * time.Minute
 
-// longGone returns the keys of the absent items that a power failure can no longer bring back. The state
-// is synced, and they may not be. A user is given up at once, because a new one of its name must never change.
+// longGone takes the keys of the owned items that neither side has, and returns those that the replica can disown.
+//
+// The target syncs the state topic, but perhaps not the removal of an item. If a power failure brought a
+// disowned item back, the replica would never remove it again. So the key is kept for writeBack. A user is
+// disowned at once, because the replica must never change a new local user of the same name.
 func (y *settingsSync) longGone(keys []string) (gone []string) {
 	absent := make(map[string]time.Time, len(keys))
 	for _, key := range keys {

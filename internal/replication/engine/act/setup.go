@@ -21,9 +21,9 @@ import (
 type Options struct {
 	// Follow keeps the run going until its context ends.
 	Follow bool
-	// Finishing says that the run is that of finish.
+	// Finishing is true if the command finish has started the run.
 	Finishing bool
-	// Removes makes a run that only adds delete the commits that the source has deleted, as a replica does.
+	// Removes makes the run delete the commits that the source has deleted. A replica inside a gateway always does.
 	Removes bool
 	// Rate limits the bytes per second; with translated offsets, before compression. Zero is no limit.
 	Rate int64

@@ -80,12 +80,13 @@ func (r *Run) count(s *Summary) {
 		severity = assess.Error
 	}
 	for _, g := range r.Snapshot.Groups {
-		switch why := g.Unreached(); {
-		case g.Active():
-		case len(g.Offsets) == 0 && g.Share == nil: // the source hides its offsets
-		case g.Copied():
+		offsetsHidden := len(g.Offsets) == 0 && g.Share == nil
+		if g.Active() || offsetsHidden {
+			continue
+		}
+		if g.Copied() {
 			s.Groups++
-		case why != "":
+		} else if why := g.Unreached(); why != "" {
 			r.Findings.Add(severity, g.Subject(), "%s", why)
 		}
 	}
