@@ -20,9 +20,8 @@ import (
 
 // access is how a target is talked to. The zero value is in the clear, as nobody.
 type access struct {
-	tls    *tls.Config
-	login  sasl.Mechanism
-	cipher bool // Kafka clients speak over a cipherConn
+	tls   *tls.Config
+	login sasl.Mechanism
 }
 
 // newAccess reads an address: PROTOCOL://host:port, or without a protocol in the
@@ -35,8 +34,6 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 	switch strings.ToUpper(protocol) {
 	case "PLAINTEXT":
 		flags = cli.Connection{}
-	case "CIPHER":
-		return hostPort, access{cipher: true}, nil
 	case "SSL":
 		flags = cli.Connection{TLS: true, CA: flags.CA, Certificate: flags.Certificate, Key: flags.Key}
 	case "SASL_PLAINTEXT":
@@ -44,7 +41,7 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 	case "SASL_SSL":
 		flags.TLS = true
 	default:
-		return "", a, fmt.Errorf("%s: unknown protocol %q; use plaintext, ssl, sasl_plaintext, sasl_ssl, cipher or iggy", addr, protocol)
+		return "", a, fmt.Errorf("%s: unknown protocol %q; use plaintext, ssl, sasl_plaintext, sasl_ssl or iggy", addr, protocol)
 	}
 	a.tls, a.login, err = flags.Settle()
 	if err == nil && a.login == nil && strings.HasPrefix(strings.ToUpper(protocol), "SASL") {
@@ -58,9 +55,6 @@ func (t *target) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append(opts, kgo.SeedBrokers(t.addr))
 	if t.access.tls != nil {
 		opts = append(opts, kgo.Dialer(t.access.dialBulk))
-	}
-	if t.access.cipher {
-		opts = append(opts, kgo.Dialer(dialCipher))
 	}
 	if t.access.login != nil {
 		opts = append(opts, kgo.SASL(t.access.login))

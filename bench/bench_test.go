@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
 
@@ -22,43 +21,24 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // test's business.
 func TestMeasurements(t *testing.T) {
 	o := options{
-		rounds: 1, bytes: 256 << 10, rate: 200, duration: 100 * time.Millisecond, requests: 50,
-		groups: 20, live: 5, idle: 20, members: []int{3}, sizes: []int{100, 64 << 10}, partition: 2, clients: 2, acks: []string{"0", "1", "all"}, batch: 1 << 20,
-		records: 1000, evict: 64 << 10, kinds: []string{libraryClient, preparedBatches}, active: 1, offered: []int{1}, bystanders: true,
-		good: 3, flood: 40, stall: 50 * time.Millisecond, attackers: attackersHere,
+		rounds: 1, bytes: 256 << 10, rate: 200, duration: 100 * time.Millisecond,
+		idle: 20, sizes: []int{100, 64 << 10}, partition: 2, clients: 2, acks: []string{"0", "1", "all"}, batch: 1 << 20,
+		records: 1000, kinds: []string{libraryClient, preparedBatches}, offered: []int{1}, bystanders: true,
 	}
 	want := map[string][]string{
 		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1", "produce 100 B acks=0 prepared", "consume 64 KiB acks=all prepared", "loopback copy"},
-		"readback":     {"consume zstd JSON"},
 		"latency":      {"end to end p50 at 200/s", "end to end p99.9 at 200/s"},
-		"cleaning":     {"end to end p99 at 200/s, while a log is compacted", "compacted meanwhile", "end to end p50 at 200/s, while records are deleted"},
-		"roundtrip":    {"round trip ApiVersions p50", "round trip Heartbeat p99", "round trip Fetch p50"},
-		"groups":       {"20 groups to Stable", "ListGroups of 20 groups", "DescribeGroups of 20 groups"},
-		"kept":         {"20 groups to Empty", "ListGroups of 25 groups p99", "DescribeGroups of 25 groups p50", "OffsetFetch of 25 groups p50", "DeleteGroups of 25 groups"},
-		"rebalance":    {"3 members to Stable"},
 		"transactions": {"transactions", "transaction p99"},
-		"synced":       {"request to 200 partitions p99", "request to 200 partitions rate", "produce 200/s to 4 partitions p99", "produce 200/s to 1000 partitions p50"},
 		"overload":     {"offer 1 MB/s to 2 partitions stored", "offer 1 MB/s to 2 partitions p99", "offer 1 MB/s to 2 partitions light producer p99", "offer 1 MB/s to 2 partitions small transaction p99"},
-		"single":       {"one record p50"},
-		"queue":        {"queue 100 B", "queue 64 KiB"},
 		"idle":         {"each idle connection"},
-		"flood":        {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},
 	}
 	for _, m := range measurements() {
-		if m.name == "converge" || m.name == "sparse" {
-			continue // see TestConverge and TestSparse
-		}
-		if m.name == "startup" || m.name == "native" || m.name == "rewriting" || m.name == "stock" {
-			continue // need a program of their own; see TestStartup, TestIggy and TestRewriting
+		if m.name == "startup" || m.name == "stock" {
+			continue // they need a program of their own
 		}
 		t.Run(m.name, func(t *testing.T) {
-			on := &target{name: "A", addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
-				c.Groups.ConsumerHeartbeatInterval = 100 * time.Millisecond
-			}))}
+			on := &target{name: "A", addr: gatewaytest.Start(t)}
 			on.find()
-			if m.name == "flood" {
-				o.beside = &target{name: "beside", addr: gatewaytest.Start(t)}
-			}
 			if on.pid == 0 && m.name == "idle" {
 				t.Skip("no /proc on this system to find the server's process by")
 			}
@@ -75,13 +55,13 @@ func TestMeasurements(t *testing.T) {
 func TestCompare(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out.json")
 	require.NoError(t, run(t.Context(), []string{
-		"-only", "roundtrip", "-rounds", "2", "-requests", "20", "-json", out, gatewaytest.Start(t), gatewaytest.Start(t),
+		"-only", "throughput", "-rounds", "2", "-bytes", "10000", "-sizes", "100", "-acks", "all", "-json", out, gatewaytest.Start(t), gatewaytest.Start(t),
 	}))
 	raw, err := os.ReadFile(out)
 	require.NoError(t, err)
 	var rows []row
 	require.NoError(t, json.Unmarshal(raw, &rows))
-	require.Len(t, rows, 15)
+	require.GreaterOrEqual(t, len(rows), 4, "the rates and the CPU times of both directions")
 	for _, r := range rows {
 		require.Len(t, r.Values["A"], 2)
 		require.Len(t, r.Values["B"], 2)
@@ -93,17 +73,17 @@ func TestCompare(t *testing.T) {
 
 func TestFiguresSurviveALaterFailure(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out.json")
-	err := run(t.Context(), []string{"-only", "rebalance,native", "-members", "2", "-json", out, gatewaytest.Start(t)})
-	require.ErrorContains(t, err, "-native must name")
+	err := run(t.Context(), []string{"-only", "throughput,startup", "-bytes", "10000", "-sizes", "100", "-acks", "all", "-json", out, gatewaytest.Start(t)})
+	require.ErrorContains(t, err, "-start-a is required")
 	raw, err := os.ReadFile(out)
 	require.NoError(t, err)
-	require.Contains(t, string(raw), "2 members to Stable")
+	require.Contains(t, string(raw), "consume 100 B acks=all")
 }
 
 func TestArguments(t *testing.T) {
 	for _, args := range [][]string{{}, {"a", "b", "c"}, {"-only", "nonsense", "a"}, {"-no-such-flag"}, {"iggy://"},
-		{"iggy://127.0.0.1:1"}, {"-only", "roundtrip", "iggy://127.0.0.1:1"}, {"-only", "native", "127.0.0.1:1"}, {"-sizes", "0", "a"}, {"-clients", "4", "a"},
-		{"-client", "java", "127.0.0.1:1"}, {"-acks", "2", "127.0.0.1:1"}, {"-active", "0", "127.0.0.1:1"}, {"-records", "0", "127.0.0.1:1"}} {
+		{"iggy://127.0.0.1:1"}, {"-only", "latency", "iggy://127.0.0.1:1"}, {"-sizes", "0", "a"}, {"-clients", "4", "a"},
+		{"-client", "java", "127.0.0.1:1"}, {"-acks", "2", "127.0.0.1:1"}, {"-records", "0", "127.0.0.1:1"}} {
 		require.Errorf(t, run(t.Context(), args), "%v", args)
 	}
 	require.ErrorContains(t, run(t.Context(), []string{"-only", "startup", "127.0.0.1:1"}), "-start-a")
@@ -126,11 +106,11 @@ func TestReport(t *testing.T) {
 
 func TestTableRewordsFiguresAndJSONKeepsTheirNames(t *testing.T) {
 	rep := newReport([]*target{{name: "A"}}, 1)
-	rep.sink(rep.targets[0])("newcomers in the flood p99", "ms", 1)
+	rep.sink(rep.targets[0])("resident at rest", "MB", 1)
 	var table bytes.Buffer
 	rep.print(&table)
-	require.Contains(t, table.String(), "new connections during flood p99")
-	require.Equal(t, "newcomers in the flood p99", rep.rows()[0].Figure)
+	require.Contains(t, table.String(), "RSS when idle")
+	require.Equal(t, "resident at rest", rep.rows()[0].Figure)
 }
 
 func TestPercentile(t *testing.T) {

@@ -22,10 +22,9 @@ type deployment struct {
 	binary, iggy, stream string
 	lease                time.Duration
 	log                  io.Writer
-	secret               string  // "": a single gateway without scale_out
-	link                 float64 // bytes per second between each gateway and its clients; 0: unlimited
-	standby              bool    // iggy.standby instead of scale_out
-	detached             bool    // add does not wait for the gateway
+	secret               string
+	standby              bool // iggy.standby instead of scale_out
+	detached             bool // add does not wait for the gateway
 
 	running map[int32]*localServer // by node ID, which is never reused
 	lastID  int32
@@ -65,7 +64,7 @@ func (d *deployment) add(ctx context.Context) error {
 		return err
 	}
 	g.log, g.detached, g.cmd.Args = d.log, d.detached, append(g.cmd.Args, "--node_id", id)
-	if err := d.configure(ctx, g); err != nil {
+	if err := d.configure(g); err != nil {
 		g.stop()
 		return err
 	}
@@ -76,20 +75,10 @@ func (d *deployment) add(ctx context.Context) error {
 	return nil
 }
 
-// configure gives a gateway its secret and its link.
-func (d *deployment) configure(ctx context.Context, g *localServer) error {
-	if d.link > 0 {
-		link, err := startRelay(ctx, g.addr)
-		if err != nil {
-			return err
-		}
-		link.setBandwidth(d.link)
-		d.stops, g.cmd.Args = append(d.stops, link.close), append(g.cmd.Args, "--advertise", link.address())
-	}
+// configure gives a gateway its mode and its secret.
+func (d *deployment) configure(g *localServer) error {
 	if d.standby {
 		g.cmd.Args = append(g.cmd.Args, "--iggy.standby=true", "--iggy.lease_time", d.lease.String())
-	}
-	if d.standby || d.secret == "" {
 		return nil
 	}
 	file := filepath.Join(g.dir, "secret")
@@ -97,44 +86,17 @@ func (d *deployment) configure(ctx context.Context, g *localServer) error {
 	return os.WriteFile(file, []byte(d.secret), 0o600)
 }
 
-// signal stops a gateway, and returns a channel that is closed when it has exited.
-func (d *deployment) signal(id int32, s syscall.Signal) (exited <-chan struct{}, err error) {
+// signal stops a gateway.
+func (d *deployment) signal(id int32, s syscall.Signal) error {
 	g := d.running[id]
 	delete(d.running, id)
-	return g.exited, g.cmd.Process.Signal(s)
+	return g.cmd.Process.Signal(s)
 }
 
 func (d *deployment) ids() []int32 { return slices.Sorted(maps.Keys(d.running)) }
 
 // bootstrap returns the newest gateway.
 func (d *deployment) bootstrap() *target { return d.running[slices.Max(d.ids())].target }
-
-// cpu returns the CPU time that each gateway has used so far.
-func (d *deployment) cpu() cpuTimes {
-	used := cpuTimes{}
-	for id, g := range d.running {
-		used[id] = g.cpu()
-	}
-	return used
-}
-
-// cpuTimes has a CPU time for each node ID.
-type cpuTimes map[int32]time.Duration
-
-func (c cpuTimes) since(before cpuTimes) cpuTimes {
-	used := cpuTimes{}
-	for id := range c {
-		used[id] = c[id] - before[id]
-	}
-	return used
-}
-
-func (c cpuTimes) total() (sum time.Duration) {
-	for _, used := range c {
-		sum += used
-	}
-	return sum
-}
 
 // layout is a deployment as Metadata shows it. The deployment has at most one topic.
 type layout struct {
@@ -217,39 +179,4 @@ func (l layout) balancedAmong(ids []int32) bool {
 		led += counts[id]
 	}
 	return led == len(l.leaders) && slices.Equal(l.gateways, ids) && slices.Contains(ids, l.controller)
-}
-
-// movedSince returns the number of partitions that have another leader than before.
-func (l layout) movedSince(before layout) (n int) {
-	for p, id := range before.leaders {
-		if l.leaders[p] != id {
-			n++
-		}
-	}
-	return n
-}
-
-// departure is one way to lose a gateway.
-type departure struct {
-	name       string
-	signal     syscall.Signal
-	controller bool
-}
-
-var (
-	memberLeaves     = departure{"SIGTERM of a member", syscall.SIGTERM, false}
-	controllerLeaves = departure{"SIGTERM of the controller", syscall.SIGTERM, true}
-	memberDies       = departure{"kill -9 of a member", syscall.SIGKILL, false}
-	controllerDies   = departure{"kill -9 of the controller", syscall.SIGKILL, true}
-)
-
-// target returns the controller, or the oldest other gateway.
-func (d departure) target(l layout) int32 {
-	switch {
-	case d.controller:
-		return l.controller
-	case l.gateways[0] == l.controller:
-		return l.gateways[1]
-	}
-	return l.gateways[0]
 }

@@ -89,26 +89,3 @@ func output(program string, args ...string) (string, error) {
 	}
 	return strings.TrimSpace(string(out)), nil
 }
-
-// deviceUse syncs the file system of a directory, so that work which a server has put off counts too,
-// and returns what its device has done so far.
-func deviceUse(dir string) (used deviceWork, _ error) {
-	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return used, fmt.Errorf("%s: %w", dir, err)
-	}
-	defer unix.Close(fd)
-	var stat unix.Stat_t
-	if err := errors.Join(unix.Syncfs(fd), unix.Fstat(fd, &stat)); err != nil {
-		return used, fmt.Errorf("%s: %w", dir, err)
-	}
-	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
-	if err != nil {
-		return used, fmt.Errorf("%s is not on a block device: %w", dir, err)
-	}
-	var reads, writes, sectors, other int64 // writes include flushes
-	_, err = fmt.Sscan(string(text), &reads, &other, &other, &other, &writes, &other, &sectors)
-	return deviceWork{operations: reads + writes, written: sectors * 512}, err
-}
-
-func syncData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }

@@ -122,8 +122,7 @@ func (i *incident) start(ctx context.Context) error {
 
 func (i *incident) hit(with syscall.Signal, ids ...int32) (err error) {
 	for _, id := range ids {
-		_, failed := i.signal(id, with)
-		err = errors.Join(err, failed)
+		err = errors.Join(err, i.signal(id, with))
 	}
 	return err
 }

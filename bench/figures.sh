@@ -143,7 +143,7 @@ network() {
 }
 
 failover() {
-	"$bench" scaleout -only failover -rounds 1 -limit 10m -iggy "$IGGY_SERVER_0_9" -gateway "$gateway"
+	"$bench" scaleout -iggy "$IGGY_SERVER_0_9" -gateway "$gateway"
 }
 
 footprint() {

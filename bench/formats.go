@@ -27,12 +27,12 @@ var formatServers = []string{batchName, recordName, baselineBatchName, baselineN
 // smallRecord is the size of an uncompressed record's value.
 const smallRecord = 100
 
-var formatRows = []dataPathRow{
+var formatRows = []comparisonRow{
 	{name: "zstd-1m", run: zstdBatches("zstd 1 MB", defaults().batch)},
 	{name: "zstd-16k", run: zstdBatches("zstd 16 KiB", networkBatch), native: true},
 	{name: "100b", run: uncompressed(smallRecord)},
-	{name: "1k", run: uncompressed(dataPathRecord)},
-	{name: "partitions", run: dataPath.newPartitions, native: true},
+	{name: "1k", run: uncompressed(kibRecord)},
+	{name: "partitions", run: comparison.newPartitions, native: true},
 	{name: "latency", run: withOptions(latency)},
 	{name: "transactions", run: withOptions(transactions)},
 	{name: "stock-1", run: stockProducers(1), stock: true},
@@ -41,7 +41,7 @@ var formatRows = []dataPathRow{
 
 // formatsRun is the servers that the command formats starts.
 type formatsRun struct {
-	dataPath
+	comparison
 	servers    []string
 	production production
 	fsync      bool
@@ -49,7 +49,7 @@ type formatsRun struct {
 
 // runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build, a native client and Kafka.
 func runFormats(ctx context.Context, args []string, out io.Writer) error {
-	d := formatsRun{dataPath: dataPath{options: defaults()}, servers: formatServers}
+	d := formatsRun{comparison: comparison{options: defaults()}, servers: formatServers}
 	d.partition = 4
 	names, servers := map[string]bool{}, map[string]bool{}
 	for _, row := range formatRows {
@@ -122,9 +122,9 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 }
 
 // selectedRows returns the rows that -only names, or else all that can run.
-func (d formatsRun) selectedRows() ([]dataPathRow, error) {
+func (d formatsRun) selectedRows() ([]comparisonRow, error) {
 	canRunStock := (d.java != "" || d.librdkafka != "") && !d.production.enabled
-	var rows []dataPathRow
+	var rows []comparisonRow
 	for _, row := range formatRows {
 		named, canRun := slices.Contains(d.only, row.name), canRunStock || !row.stock
 		if named && !canRun {
@@ -137,7 +137,7 @@ func (d formatsRun) selectedRows() ([]dataPathRow, error) {
 	return rows, nil
 }
 
-func (d formatsRun) compare(ctx context.Context, rows []dataPathRow, rep *report) error {
+func (d formatsRun) compare(ctx context.Context, rows []comparisonRow, rep *report) error {
 	var targets []*target
 	for _, name := range d.servers {
 		s, err := d.start(ctx, name)
@@ -200,8 +200,8 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 }
 
 // zstdBatches produces JSON records, measures their files, and has one consumer read them when they are not cached.
-func zstdBatches(label string, batch int) func(dataPath, context.Context, *target, sink) error {
-	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+func zstdBatches(label string, batch int) func(comparison, context.Context, *target, sink) error {
+	return func(d comparison, ctx context.Context, t *target, put sink) error {
 		events, bytes := jsonEvents(d.bytes, d.records)
 		if t.iggy != nil {
 			size, batches := compressedBatches(events, batch)
@@ -239,22 +239,22 @@ func zstdBatches(label string, batch int) func(dataPath, context.Context, *targe
 	}
 }
 
-func uncompressed(size int) func(dataPath, context.Context, *target, sink) error {
-	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+func uncompressed(size int) func(comparison, context.Context, *target, sink) error {
+	return func(d comparison, ctx context.Context, t *target, put sink) error {
 		d.kinds, d.sizes, d.acks = []string{libraryClient}, []int{size}, []string{"all"}
 		return throughput(ctx, t, d.options, put)
 	}
 }
 
-func stockProducers(partitions int) func(dataPath, context.Context, *target, sink) error {
-	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+func stockProducers(partitions int) func(comparison, context.Context, *target, sink) error {
+	return func(d comparison, ctx context.Context, t *target, put sink) error {
 		d.partition = partitions
 		return stock(ctx, t, d.options, put)
 	}
 }
 
-func withOptions(measure func(context.Context, *target, options, sink) error) func(dataPath, context.Context, *target, sink) error {
-	return func(d dataPath, ctx context.Context, t *target, put sink) error {
+func withOptions(measure func(context.Context, *target, options, sink) error) func(comparison, context.Context, *target, sink) error {
+	return func(d comparison, ctx context.Context, t *target, put sink) error {
 		return measure(ctx, t, d.options, put)
 	}
 }
@@ -284,7 +284,7 @@ func (s fileSizes) growthSince(before fileSizes) (bytes int64) {
 }
 
 // printFormats writes the medians, and their ratios.
-func (d dataPath) printFormats(out io.Writer, rep *report) {
+func (d comparison) printFormats(out io.Writer, rep *report) {
 	rows := rep.rows()
 	if len(rows) == 0 {
 		return

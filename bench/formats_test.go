@@ -15,12 +15,12 @@ import (
 
 // The rows work on little load, with the embedded store as their only target.
 func TestFormatRows(t *testing.T) {
-	d := dataPath{options: defaults()}
+	d := comparison{options: defaults()}
 	d.partition, d.wide, d.bytes, d.evict, d.duration = 4, 5, 256<<10, 1, 10*time.Millisecond
 	on := &target{name: embeddedName, data: t.TempDir()}
 	on.addr = gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Storage.Backend, c.Storage.Dir = "embedded", on.data }))
 	got := map[string]float64{}
-	rows, err := formatsRun{dataPath: d}.selectedRows()
+	rows, err := formatsRun{comparison: d}.selectedRows()
 	require.NoError(t, err)
 	for _, row := range rows {
 		require.NoError(t, row.run(d, t.Context(), on, func(figure, _ string, v float64) { got[figure] = v }), row.name)
@@ -51,7 +51,7 @@ func TestFormatRatios(t *testing.T) {
 		rep.sink(&target{name: name})("read", "MB/s", v)
 	}
 	var out bytes.Buffer
-	dataPath{iggy: &localServer{target: &target{}}}.printFormats(&out, rep)
+	comparison{iggy: &localServer{target: &target{}}}.printFormats(&out, rep)
 	require.Regexp(t, `read +MB/s +60.00 +20.00 +25.00 +120 +3.00 +0.50 +0.80 +0.17`, out.String())
 }
 

@@ -3,19 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"log"
-	"math/rand/v2"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const iggyScheme = "iggy://"
@@ -127,61 +123,6 @@ func (iggySDKClient) consumer(_ context.Context, t *target, w workload, shares [
 		}
 		return nil
 	})
-}
-
-// native measures from a record's send by the SDK to its arrival at a Kafka
-// consumer of a gateway that keeps its topics in that server.
-func native(ctx context.Context, t *target, o options, put sink) error {
-	if o.native == "" {
-		return errors.New("-native must name the Iggy server behind the gateway")
-	}
-	s, err := parseIggy(o.native)
-	if err != nil {
-		return err
-	}
-	c, err := s.dial()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }()
-	topic, err := freshTopic(ctx, t, 1)
-	if err != nil {
-		return err
-	}
-	defer topic.drop(ctx)
-	consumer, err := t.client(kgo.ConsumeTopics(topic.name), kgo.FetchMaxWait(fetchMaxWait))
-	if err != nil {
-		return err
-	}
-	defer consumer.Close()
-	ctx, cancel := context.WithTimeout(ctx, o.duration+30*time.Second)
-	defer cancel()
-	var ms []float64
-	for begin := time.Now(); len(ms) == 0 || time.Since(begin) < o.duration; {
-		// Apart, and not in step with any poll.
-		time.Sleep(200*time.Millisecond + time.Duration(rand.Int64N(int64(100*time.Millisecond))))
-		value := binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano()))
-		message, err := iggcon.NewIggyMessage(value)
-		if err != nil {
-			return err
-		}
-		err = c.SendMessages(iggyName(o.stream), iggyName(topic.name), iggcon.PartitionId(0), []iggcon.IggyMessage{message})
-		if err != nil {
-			return err
-		}
-		fetches := consumer.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return err
-		}
-		now := time.Now().UnixNano()
-		fetches.EachRecord(func(r *kgo.Record) {
-			ms = append(ms, float64(now-int64(binary.BigEndian.Uint64(r.Value)))/1e6)
-		})
-	}
-	for _, p := range []float64{0.5, 0.99} {
-		put(fmt.Sprintf("native record to consumer p%v", p*100), "ms", percentile(ms, p))
-	}
-	return nil
 }
 
 // iggyName is the identifier of a name that is known to be valid.

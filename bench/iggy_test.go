@@ -5,11 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -37,17 +35,6 @@ func TestAgainstTheSDK(t *testing.T) {
 	require.Contains(t, string(raw), "ratio_a_to_b")
 }
 
-func TestNative(t *testing.T) {
-	server := iggytest.Real(t, iggytest.At(iggytest.V08))
-	target, err := newTarget("A", gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka")), "", cli.Connection{})
-	require.NoError(t, err)
-	o := defaults()
-	o.native, o.duration = iggyAddress(server), 300*time.Millisecond
-	got := map[string]float64{}
-	require.NoError(t, native(t.Context(), target, o, func(figure, _ string, v float64) { got[figure] = v }))
-	require.Positive(t, got["native record to consumer p50"])
-}
-
 func TestPreparedClientSpeaksEachProtocol(t *testing.T) {
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
 		server := start(t)
@@ -66,20 +53,4 @@ func TestPreparedClientSpeaksEachProtocol(t *testing.T) {
 		_, _, err = iggyThroughput(t.Context(), target, o, clientKinds[preparedBatches], w, 50)
 		require.ErrorContains(t, err, "authenticate to Iggy")
 	})
-}
-
-func TestRewriting(t *testing.T) {
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
-	gateway := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka"), gatewaytest.Config(func(c *app.Config) {
-		c.Iggy.Format, c.Iggy.Compaction.Interval = "batch", 100*time.Millisecond
-	}))
-	target, err := newTarget("A", gateway, "", cli.Connection{})
-	require.NoError(t, err)
-	target.pid = 0 // it is this process
-	o := defaults()
-	o.bytes, o.duration = 1<<20, 100*time.Millisecond
-	got := map[string]float64{}
-	require.NoError(t, rewriting(t.Context(), target, o, func(figure, _ string, v float64) { got[figure] = v }))
-	require.Positive(t, got["consume 1 KiB, while another topic is rewritten"])
-	require.Contains(t, got, "produce 1 KiB, lost to the rewrite")
 }

@@ -4,8 +4,6 @@
 //	go run ./bench -rounds 5 127.0.0.1:9092 127.0.0.1:19092
 //	go run ./bench -only throughput -acks all 127.0.0.1:9092 iggy://iggy:iggy@127.0.0.1:8090
 //	go run ./bench -only throughput -ca ca.pem -user u -password-file p 127.0.0.1:9092 ssl://127.0.0.1:9093 sasl_ssl://127.0.0.1:9094
-//	go run ./bench -only throughput -scrape http://127.0.0.1:9644/metrics 127.0.0.1:9092
-//	go run ./bench datapath -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench formats -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
 //	go run ./bench disk /mnt/slow
@@ -18,7 +16,7 @@
 //
 // Unreported warm-up rounds (-warmup) come before the reported rounds.
 //
-// The load is bounded: by bytes for throughput, by requests or by time
+// The load is bounded: by bytes for throughput, and by time
 // elsewhere. Topics are created under the name "bench-…" and deleted again.
 package main
 
@@ -38,6 +36,8 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 )
+
+const diskCommand = "disk"
 
 // letters name the targets.
 var letters = []string{"A", "B", "C"}
@@ -59,8 +59,6 @@ type options struct {
 	records    int64
 	evict      int64    // bytes
 	kinds      []string // keys of clientKinds
-	active     int      // partitions
-	consumer   string   // a command
 	producer   string   // a command
 	java       string   // a command
 	librdkafka string   // a command
@@ -68,42 +66,25 @@ type options struct {
 	offered    []int // MB/s
 	rate       int
 	duration   time.Duration
-	requests   int
-	groups     int
-	live       int
 	idle       int
-	members    []int
 	sizes      []int
 	partition  int
 	clients    int
 	acks       []string
 	batch      int           // bytes
-	rest       time.Duration // before memory is read
-	native     string        // the Iggy server behind the gateway
-	stream     string        // and the stream of its topics
-	good       int           // clients of the measurement flood
-	flood      int           // connections of its attackers
-	stall      time.Duration // how long each of those stalls, at most
-	metrics    string        // URL
-	disk       string        // a directory on the servers' device
-	beside     *target       // takes the flood before the server does; nil: none
-	attackers  func(context.Context, *target, options) (stop func() map[string]int64, err error)
+	rest       time.Duration // before memory is read, and before an overload
 }
 
 func defaults() options {
 	return options{
-		rounds: 1, warmup: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second, requests: 20_000,
-		groups: 10_000, live: 1000, idle: 10_000, members: []int{10, 100, 1000}, sizes: []int{100, 1 << 10, 64 << 10}, partition: 3, clients: 1,
-		acks: []string{"0", "1", "all"}, batch: 1_000_012, stream: "kafka", rest: 2 * time.Second,
-		records: 1_000_000, evict: 128 << 20, kinds: []string{libraryClient}, active: 10, offered: []int{10, 20, 40, 80},
-		good: 20, flood: 10_000, stall: 20 * time.Second,
+		rounds: 1, warmup: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second,
+		idle: 10_000, sizes: []int{100, 1 << 10, 64 << 10}, partition: 3, clients: 1,
+		acks: []string{"0", "1", "all"}, batch: 1_000_012, rest: 2 * time.Second,
+		records: 1_000_000, kinds: []string{libraryClient}, offered: []int{10, 20, 40, 80},
 	}
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) > 0 && args[0] == dataPathCommand {
-		return runDataPath(ctx, args[1:], os.Stdout)
-	}
 	if len(args) > 0 && args[0] == formatsCommand {
 		return runFormats(ctx, args[1:], os.Stdout)
 	}
@@ -119,50 +100,31 @@ func run(ctx context.Context, args []string) error {
 	o := defaults()
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.Usage = func() {
-		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench formats [flags]\n       bench scaleout [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
+		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench formats [flags]\n       bench scaleout [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
-	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, rewriting, transactions, single, stock, synced, overload, queue, converge, flood, native and startup)")
+	only := flags.String("only", "", "comma-separated measurements to run (default: throughput, latency and idle)")
 	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
-	startA := flags.String("start-a", "", "command that starts server A, for startup, kept and flood")
+	startA := flags.String("start-a", "", "command that starts server A, for startup")
 	startB := flags.String("start-b", "", "command that starts server B")
 	flags.IntVar(&o.rounds, "rounds", o.rounds, "number of reported rounds of each measurement on each server")
-	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; kept, idle, flood and startup have none")
-	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput, stock, readback, cleaning and rewriting")
-	flags.Int64Var(&o.records, "records", o.records, "maximum number of records to write per topic, for throughput and readback")
+	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; idle and startup have none")
+	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput and stock")
+	flags.Int64Var(&o.records, "records", o.records, "maximum number of records to write per topic, for throughput")
 	flags.Func("client", "comma-separated clients, for throughput: library (franz-go or the Iggy SDK; the default) and prepared", oneOrMore(&o.kinds, clientKinds))
-	flags.Int64Var(&o.evict, "evict", o.evict, "bytes to write to another topic before consuming, to empty the gateway's batch cache, for readback")
-	flags.IntVar(&o.active, "active", o.active, "number of partitions that receive records, for sparse")
-	flags.StringVar(&o.consumer, "consumer", "", "command that consumes {topic} at {address} from its start and prints each value as a line, for sparse (default: franz-go)")
 	flags.Func("offered", "comma-separated loads in MB/s, for overload (default 10,20,40,80)", positiveNumbers(&o.offered))
 	flags.StringVar(&o.producer, "producer", "", "command that produces the load of overload, such as 'python3 bench/librdkafka.py' (default: franz-go)")
 	flags.BoolVar(&o.bystanders, "bystanders", false, "also measure a light producer and small transactions, for overload")
 	flags.StringVar(&o.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock")
 	flags.StringVar(&o.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py', for stock")
-	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency, sparse, cleaning and synced")
-	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, single, sparse, transactions and native, and of each phase of cleaning, synced, overload and flood")
-	flags.IntVar(&o.requests, "requests", o.requests, "number of requests per API, for roundtrip")
-	flags.IntVar(&o.groups, "groups", o.groups, "number of groups, for groups and kept")
-	flags.IntVar(&o.live, "live", o.live, "number of additional groups with an active member, for kept")
+	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency")
+	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency and transactions, and of each load of overload")
 	flags.IntVar(&o.idle, "idle", o.idle, "number of connections, for idle")
-	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput, stock, sparse, readback, transactions and overload")
+	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput, stock, transactions and overload")
 	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput; of producers, for transactions and overload")
 	flags.Func("acks", "comma-separated acks settings, for throughput (default 0,1,all)", oneOrMore(&o.acks, acksValues))
 	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", positiveNumbers(&o.sizes))
-	flags.Func("members", "comma-separated group sizes, for rebalance; converge uses the last (default 10,100,1000)", positiveNumbers(&o.members))
-	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput and readback")
-	flags.StringVar(&o.native, "native", "", "Iggy server behind the gateway, as iggy://user:password@host:port, for native")
-	flags.StringVar(&o.stream, "stream", o.stream, "Iggy stream that holds the gateway's topics, for native")
-	scrapeURL := flags.String("scrape", "", "metrics URL: measure one ADDRESS with (A) and without (B) a scrape every second")
-	flags.IntVar(&o.good, "good", o.good, "number of well-behaved clients, for flood")
-	flags.IntVar(&o.flood, "flood", o.flood, "number of flooding connections, for flood")
-	flags.DurationVar(&o.stall, "stall", o.stall, "maximum time that a flooding connection stalls")
-	flags.StringVar(&o.metrics, "metrics", "", "metrics URL from which flood reads goroutine and heap figures")
-	flags.StringVar(&o.disk, "disk", "", "directory on the servers' device, whose operations single and synced count")
-	beside := flags.String("beside", "", "address of a control server on this machine, flooded first to measure the effect on the machine alone")
-	startBeside := flags.String("start-beside", "", "command that starts the -beside server")
-	attacks := flags.String("attack", "", "internal: run as the flooding process against server A, B, C or beside until standard input closes")
-	o.attackers = attackersBeside(args)
+	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput")
 	var login cli.Connection
 	flags.StringVar(&login.CA, "ca", "", "PEM file with the CA certificates to trust, for ssl:// and sasl_ssl:// addresses")
 	flags.StringVar(&login.Certificate, "cert", "", "PEM file with the client certificate")
@@ -187,8 +149,8 @@ func run(ctx context.Context, args []string) error {
 	if o.clients < 1 || o.clients > o.partition {
 		return fmt.Errorf("-clients must be between 1 and the number of partitions (%d)", o.partition)
 	}
-	if o.active < 1 || o.records < 1 || o.evict < 0 {
-		return errors.New("-active and -records must be positive, and -evict must not be negative")
+	if o.records < 1 {
+		return errors.New("-records must be positive")
 	}
 	chosen, err := choose(*only)
 	if err != nil {
@@ -202,26 +164,6 @@ func run(ctx context.Context, args []string) error {
 		if targets[i].iggy != nil && *only != "throughput" {
 			return errors.New("an iggy:// address requires -only throughput")
 		}
-	}
-	if *beside != "" {
-		if o.beside, err = newTarget("beside", *beside, *startBeside, login); err != nil {
-			return fmt.Errorf("-beside: %w", err)
-		}
-		if *attacks == o.beside.name {
-			return attacking(ctx, o.beside, o)
-		}
-	}
-	if i := slices.Index(letters, *attacks); i >= 0 && i < len(targets) {
-		return attacking(ctx, targets[i], o)
-	}
-	if *scrapeURL != "" {
-		if len(targets) != 1 {
-			return errors.New("-scrape requires exactly one address")
-		}
-		if err := scrape(ctx, *scrapeURL); err != nil {
-			return fmt.Errorf("-scrape: %w", err)
-		}
-		targets = scraped(targets[0], *scrapeURL)
 	}
 	quietSDK()
 

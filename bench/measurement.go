@@ -21,32 +21,16 @@ type measurement struct {
 
 // measurements lists all measurements in the order in which they run.
 //
-// kept, idle and flood are cold because they report memory: a server reuses what
-// an earlier round allocated, and its growth would look too small. A server also
-// remembers the addresses of an earlier flood. startup starts a new process in
-// every round, so there is nothing to warm up.
+// idle is cold because it reports memory: a server reuses what an earlier round allocated, and its
+// growth would look too small. startup starts a new process in every round, so there is nothing to warm up.
 func measurements() []measurement {
 	return []measurement{
 		{name: "throughput", run: throughput},
 		{name: "latency", run: latency},
-		{name: "sparse", run: sparse, optIn: true},
-		{name: "readback", run: readBack, optIn: true},
-		{name: "cleaning", run: cleaning},
-		{name: "rewriting", run: rewriting, optIn: true},
 		{name: "transactions", run: transactions, optIn: true},
-		{name: "single", run: single, optIn: true},
 		{name: "stock", run: stock, optIn: true},
-		{name: "synced", run: synced, optIn: true},
 		{name: "overload", run: overload, optIn: true},
-		{name: "queue", run: queue, optIn: true},
-		{name: "roundtrip", run: roundTrip},
-		{name: "groups", run: manyGroups},
-		{name: "kept", run: keptGroups, cold: true},
-		{name: "rebalance", run: rebalance},
-		{name: "converge", run: converge, optIn: true},
 		{name: "idle", run: idleConnections, cold: true},
-		{name: "flood", run: flood, cold: true, optIn: true},
-		{name: "native", run: native, optIn: true},
 		{name: "startup", run: startup, cold: true, optIn: true},
 	}
 }
@@ -84,10 +68,7 @@ func (m measurement) runRounds(ctx context.Context, o options, rep *report, prog
 		for _, t := range inTurn(rep.targets, number) {
 			t.find()
 			fmt.Fprintf(progress, "%s, %s, %s (%s)\n", m.name, label, t.name, t.shown)
-			stop := t.scraping(ctx)
-			err := m.run(ctx, t, o, sinkFor(t))
-			stop()
-			if err != nil {
+			if err := m.run(ctx, t, o, sinkFor(t)); err != nil {
 				return fmt.Errorf("%s against %s, %s: %w", m.name, t.shown, label, err)
 			}
 			// The server's cleanup must not slow the next round down. A broker starts it after its response.

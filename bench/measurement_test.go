@@ -50,7 +50,7 @@ func TestMemoryAndStartupAreMeasuredCold(t *testing.T) {
 			cold = append(cold, m.name)
 		}
 	}
-	require.Equal(t, []string{"kept", "idle", "flood", "startup"}, cold)
+	require.Equal(t, []string{"idle", "startup"}, cold)
 }
 
 func TestDefaultRunSkipsMeasurementsThatNeedSetup(t *testing.T) {
@@ -60,7 +60,7 @@ func TestDefaultRunSkipsMeasurementsThatNeedSetup(t *testing.T) {
 	for _, m := range chosen {
 		got = append(got, m.name)
 	}
-	require.Equal(t, []string{"throughput", "latency", "cleaning", "roundtrip", "groups", "kept", "rebalance", "idle"}, got)
+	require.Equal(t, []string{"throughput", "latency", "idle"}, got)
 }
 
 func TestNegativeWarmupIsRejected(t *testing.T) {

@@ -25,16 +25,14 @@ type meter struct {
 	client   time.Duration
 	servers  map[string]time.Duration
 	before   traffic
-	ignored  traffic
 	requests iggyRequestCounts
 }
 
 // traffic is the number of bytes that each open connection has sent and received, by socket cookie.
 type traffic map[uint64]int64
 
-// startMeter starts a meter that does not count the traffic of the ignored connections.
-func (t *target) startMeter(ignored traffic) meter {
-	return meter{target: t, ignored: ignored, requests: t.countIggyRequests(), before: trafficTo(t.port()), servers: t.cpuByRole(), client: ownCPU(), start: time.Now()}
+func (t *target) startMeter() meter {
+	return meter{target: t, requests: t.countIggyRequests(), before: trafficTo(t.port()), servers: t.cpuByRole(), client: ownCPU(), start: time.Now()}
 }
 
 // read returns the usage so far. Call it before the clients close their connections.
@@ -44,9 +42,7 @@ func (m meter) read() usage {
 		u.servers[role] -= m.servers[role]
 	}
 	for socket, bytes := range trafficTo(m.target.port()) {
-		if _, ignored := m.ignored[socket]; !ignored {
-			u.wire += bytes - m.before[socket]
-		}
+		u.wire += bytes - m.before[socket]
 	}
 	u.requests = m.target.countIggyRequests().since(m.requests)
 	return u

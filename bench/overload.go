@@ -42,9 +42,7 @@ func overload(ctx context.Context, t *target, o options, put sink) error {
 			return err
 		}
 	}
-	if _, err := o.awaitIdleDevice(ctx); err != nil {
-		return err
-	}
+	wait(ctx, o.rest) // Kafka finishes the disk work for a new topic in the background
 	for _, megabytes := range o.offered {
 		label := fmt.Sprintf("offer %d MB/s to %d partitions", megabytes, o.partition)
 		load := offeredLoad{topic: topic, rate: max(megabytes*1e6/overloadValue/o.clients, 1), settle: o.duration / 2, duration: o.duration}

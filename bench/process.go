@@ -72,12 +72,8 @@ func command(ctx context.Context, line string) (*exec.Cmd, error) {
 // launched is a server that was started here.
 type launched struct{ cmd *exec.Cmd }
 
-// launch starts the server by its command, if it has one, and waits for its first
-// answer.
+// launch starts the server by its command, and waits for its first response.
 func (t *target) launch(ctx context.Context) (*launched, error) {
-	if t.start == "" {
-		return nil, nil
-	}
 	cmd, err := command(ctx, t.start)
 	if err != nil {
 		return nil, err
@@ -105,7 +101,7 @@ func (t *target) launch(ctx context.Context) (*launched, error) {
 
 // stop ends the server and what it started, and waits for it.
 func (l *launched) stop() {
-	if l == nil || l.cmd.ProcessState != nil {
+	if l.cmd.ProcessState != nil {
 		return
 	}
 	_ = syscall.Kill(-l.cmd.Process.Pid, syscall.SIGTERM)

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/time/rate"
 )
 
 // relay forwards TCP connections to a server, and delays the server's bytes as a network would.
@@ -16,17 +14,12 @@ import (
 type relay struct {
 	listener net.Listener
 	delay    atomic.Int64 // a time.Duration
-	// All connections share the bandwidth of each direction.
-	toServer, toClient *rate.Limiter
-	stop               context.CancelFunc
-	running            sync.WaitGroup
+	stop     context.CancelFunc
+	running  sync.WaitGroup
 }
 
 // A connection holds at most relayChunks chunks, which is 8 GB/s at a delay of 2 ms.
 const relayChunkBytes, relayChunks = 64 << 10, 256
-
-// relayBurst lets a limited relay catch up after it has woken up late.
-const relayBurst = 8 * relayChunkBytes
 
 // chunk is the result of one read from the server.
 type chunk struct {
@@ -37,13 +30,13 @@ type chunk struct {
 
 var chunks sync.Pool
 
-// startRelay listens on a free loopback port, without delay or bandwidth limit at first.
+// startRelay listens on a free loopback port, without delay at first.
 func startRelay(ctx context.Context, server string) (*relay, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	r := &relay{listener: listener, toServer: rate.NewLimiter(rate.Inf, relayBurst), toClient: rate.NewLimiter(rate.Inf, relayBurst)}
+	r := &relay{listener: listener}
 	ctx, r.stop = context.WithCancel(context.WithoutCancel(ctx)) // topics are deleted through it after an interrupt
 	r.running.Go(func() {
 		for {
@@ -61,34 +54,6 @@ func (r *relay) address() string { return r.listener.Addr().String() }
 
 func (r *relay) setDelay(d time.Duration) { r.delay.Store(int64(d)) }
 
-func (r *relay) setBandwidth(bytesPerSecond float64) {
-	r.toServer.SetLimit(rate.Limit(bytesPerSecond))
-	r.toClient.SetLimit(rate.Limit(bytesPerSecond))
-}
-
-// limited returns a reader that keeps to a bandwidth. Without a limit it is the connection itself,
-// which the kernel can splice.
-func limited(ctx context.Context, c net.Conn, bandwidth *rate.Limiter) io.Reader {
-	if bandwidth.Limit() == rate.Inf {
-		return c
-	}
-	return limitedReader{ctx, c, bandwidth}
-}
-
-type limitedReader struct {
-	ctx       context.Context
-	from      io.Reader
-	bandwidth *rate.Limiter
-}
-
-func (r limitedReader) Read(p []byte) (int, error) {
-	n, err := r.from.Read(p[:min(len(p), relayChunkBytes)])
-	if err != nil {
-		return n, err
-	}
-	return n, r.bandwidth.WaitN(r.ctx, n)
-}
-
 func (r *relay) close() {
 	r.listener.Close()
 	r.stop()
@@ -105,11 +70,11 @@ func (r *relay) forward(ctx context.Context, client net.Conn, address string) {
 	defer server.Close()
 	defer context.AfterFunc(ctx, func() { client.Close(); server.Close() })()
 	r.running.Go(func() {
-		_, _ = io.Copy(server, limited(ctx, client, r.toServer))
+		_, _ = io.Copy(server, client)
 		server.Close()
 	})
 	queue := make(chan *chunk, relayChunks)
-	r.running.Go(func() { r.enqueue(limited(ctx, server, r.toClient), queue) })
+	r.running.Go(func() { r.enqueue(server, queue) })
 	if deliver(client, queue) != nil {
 		server.Close()
 		for range queue { // until enqueue has noticed

@@ -82,30 +82,10 @@ func ratio(a, b []float64) *float64 {
 // tableLabels rewords figure names for the table. The names themselves must not
 // change, because scripts select rows of the JSON output by them.
 var tableLabels = strings.NewReplacer(
-	"server CPU a second", "server CPU per second",
-	"nothing else", "baseline",
-	"while a log is compacted", "during compaction",
-	"while records are deleted", "during DeleteRecords",
-	"compacted meanwhile", "removed by compaction",
 	"start to first answer", "start to first response",
 	"resident at rest", "RSS when idle",
-	"resident after the start", "RSS after restart",
-	"resident for each", "RSS per",
 	"resident with", "RSS with",
-	"resident memory, most", "peak RSS",
 	"each idle connection", "RSS per idle connection",
-	"p99 in the flood to p99 alone", "p99 ratio, flood to baseline",
-	"p99 in the flood to p99 beside one", "p99 ratio, flood to control flood",
-	"newcomers", "new connections",
-	"alone", "before flood",
-	"as the flood comes", "at flood start",
-	"in the flood", "during flood",
-	"beside a flood", "during control flood",
-	"afterwards", "after flood",
-	"half a hello", "partial ClientHello",
-	"half a request", "partial request",
-	"after the handshake", "stalled after TLS handshake",
-	"in the login", "stalled in SASL",
 )
 
 func (r *report) print(w io.Writer) {
@@ -178,4 +158,29 @@ func percentile(values []float64, p float64) float64 {
 		return (sorted[len(sorted)/2-1] + sorted[len(sorted)/2]) / 2
 	}
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
+}
+
+// printMedians writes a tab and a cell for each target.
+func (r row) printMedians(tab io.Writer, targets []string) {
+	for _, name := range targets {
+		if v, ok := r.Median[name]; ok {
+			fmt.Fprint(tab, "\t", short(v))
+		} else {
+			fmt.Fprint(tab, "\t–")
+		}
+	}
+}
+
+// quotientText returns the ratio of two medians, and the range of the rounds' ratios, which contains it. Unlike
+// the median of those ratios, it agrees with the medians that stand beside it.
+func quotientText(a, b []float64) string {
+	r := ratios(a, b)
+	switch len(r) {
+	case 0:
+		return "–"
+	case 1:
+		return fmt.Sprintf("%.2f", r[0])
+	}
+	rounds := min(len(a), len(b)) // an interrupted round may lack a target
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", median(a[:rounds])/median(b[:rounds]), slices.Min(r), slices.Max(r))
 }

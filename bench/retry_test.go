@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"reflect"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -21,10 +19,6 @@ import (
 func refusal(req kmsg.Request, partitionError *kerr.Error) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
-	case *kmsg.JoinGroupResponse, *kmsg.SyncGroupResponse, *kmsg.HeartbeatResponse, *kmsg.LeaveGroupResponse, *kmsg.ListGroupsResponse:
-		reflect.ValueOf(r).Elem().FieldByName("ErrorCode").SetInt(int64(kerr.NotCoordinator.Code))
-	case *kmsg.OffsetCommitResponse:
-		r.Topics = []kmsg.OffsetCommitResponseTopic{{Partitions: []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: kerr.CoordinatorLoadInProgress.Code}}}}
 	case *kmsg.CreateTopicsResponse:
 		r.Topics = []kmsg.CreateTopicsResponseTopic{{Topic: req.(*kmsg.CreateTopicsRequest).Topics[0].Topic, ErrorCode: kerr.RequestTimedOut.Code}}
 	case *kmsg.ProduceResponse:
@@ -58,36 +52,18 @@ func startRefusing(t *testing.T, partitionError *kerr.Error, refuse func(kmsg.Re
 
 func smallOptions() options {
 	return options{
-		groups: 3, live: 1, members: []int{2}, requests: 10, kinds: []string{preparedBatches},
+		kinds: []string{preparedBatches},
 		bytes: 20_000, records: 200, sizes: []int{100}, acks: []string{"all"}, batch: 1000, partition: 2, clients: 1,
 	}
 }
 
-func TestMeasurementsRetryRetriableErrors(t *testing.T) {
-	chosen, err := choose("throughput,roundtrip,groups,kept,rebalance")
-	require.NoError(t, err)
-	for _, m := range chosen {
-		t.Run(m.name, func(t *testing.T) {
-			var seen sync.Map
-			on := startRefusing(t, kerr.NotLeaderForPartition, func(req kmsg.Request) bool {
-				_, again := seen.LoadOrStore(req.Key(), true)
-				return !again
-			})
-			require.NotEmpty(t, figures(t, m.run, on, smallOptions()))
-		})
-	}
-}
-
-// A new Kafka broker responds with NOT_COORDINATOR until a FindCoordinator request has created its offsets topic.
-func TestGroupsOnABrokerWithoutACoordinator(t *testing.T) {
-	var found atomic.Bool
-	on := startRefusing(t, nil, func(req kmsg.Request) bool {
-		if req.Key() == kmsg.FindCoordinator.Int16() {
-			found.Store(true)
-		}
-		return !found.Load()
+func TestThroughputRetriesRetriableErrors(t *testing.T) {
+	var seen sync.Map
+	on := startRefusing(t, kerr.NotLeaderForPartition, func(req kmsg.Request) bool {
+		_, again := seen.LoadOrStore(req.Key(), true)
+		return !again
 	})
-	require.Contains(t, figures(t, manyGroups, on, smallOptions()), "3 groups to Stable")
+	require.NotEmpty(t, figures(t, throughput, on, smallOptions()))
 }
 
 func TestPreparedClientReportsOtherErrors(t *testing.T) {

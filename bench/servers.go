@@ -145,17 +145,6 @@ func (s *iggyServer) reachable() error {
 	return c.Close()
 }
 
-// startGateway starts a gateway with streams of its own on the Iggy server at an address.
-// The flags override bench's own.
-func startGateway(ctx context.Context, name, binary, iggy string, flags ...string) (*localServer, error) {
-	s, err := newLocalServer(name, binary)
-	if err != nil {
-		return nil, err
-	}
-	s.cmd.Args = append(s.cmd.Args, flags...)
-	return s, s.runGateway(ctx, iggy, newTopicName())
-}
-
 // internalStream returns the name of the stream with the journal of the gateways on a stream.
 func internalStream(stream string) string { return stream + "-internal" }
 

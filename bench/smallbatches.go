@@ -12,20 +12,20 @@ import (
 
 const (
 	// partitionRecords is the number of records, 200 kB, that newPartitions writes to each partition.
-	partitionRecords = 200_000 / dataPathRecord
+	partitionRecords = 200_000 / kibRecord
 	// partitionFetchBytes is the default of Kafka's Java consumer.
 	partitionFetchBytes = 1 << 20
 )
 
 // newPartitions creates a topic of many partitions, writes a little to each in small batches, and reads it.
-func (d dataPath) newPartitions(ctx context.Context, t *target, put sink) error {
+func (d comparison) newPartitions(ctx context.Context, t *target, put sink) error {
 	n := int64(d.wide) * partitionRecords
 	produce, consume := fmt.Sprintf("produce to %d new partitions", d.wide), fmt.Sprintf("consume from %d partitions", d.wide)
-	w := workload{size: dataPathRecord, batch: networkBatch, acks: acksAll}
+	w := workload{size: kibRecord, batch: networkBatch, acks: acksAll}
 	if t.iggy != nil {
 		d.partition = d.wide
 		batches := int64(d.wide * len(w.spans([]share{{records: partitionRecords}})))
-		return d.nativeLimit(ctx, t, record.HeaderSize+int(n*(dataPathRecord+recordOverhead)/batches), batches, n*dataPathRecord, produce, consume, put)
+		return d.nativeLimit(ctx, t, record.HeaderSize+int(n*(kibRecord+recordOverhead)/batches), batches, n*kibRecord, produce, consume, put)
 	}
 	before := t.countIggyRequests()
 	topic, err := freshTopic(ctx, t, d.wide)
@@ -43,8 +43,8 @@ func (d dataPath) newPartitions(ctx context.Context, t *target, put sink) error 
 	}
 	consumed, err := phase{setup: franzClient{}.consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
 	if err == nil {
-		produced.putPerMB(produce, n*dataPathRecord, put)
-		consumed.putPerMB(consume, n*dataPathRecord, put)
+		produced.putPerMB(produce, n*kibRecord, put)
+		consumed.putPerMB(consume, n*kibRecord, put)
 		t.countIggyRequests().since(before).put("each partition: produce, list offsets, consume", float64(d.wide), put)
 	}
 	return err
@@ -64,7 +64,7 @@ func compressedBatches(values [][]byte, batch int) (size int, batches int64) {
 
 // nativeLimit has the native client send and poll the messages that the batch format stores for
 // valueBytes of record values. Its requests are as large as those of a gateway can be.
-func (d dataPath) nativeLimit(ctx context.Context, t *target, size int, messages, valueBytes int64, produce, consume string, put sink) error {
+func (d comparison) nativeLimit(ctx context.Context, t *target, size int, messages, valueBytes int64, produce, consume string, put sink) error {
 	w := workload{size: size, batch: record.HeaderSize + maxInFlight*(size+recordOverhead), poll: partitionFetchBytes}
 	produced, consumed, err := iggyThroughput(ctx, t, d.options, clientKinds[preparedBatches], w, messages)
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"time"
 )
 
@@ -16,11 +15,7 @@ func processCPU(int) time.Duration { return 0 }
 
 func trafficTo(int) traffic { return nil }
 
-var errNoDevices = errors.New("disk and -disk require Linux")
-
-func runDisk(context.Context, []string, io.Writer) error { return errNoDevices }
-
-func deviceUse(string) (deviceWork, error) { return deviceWork{}, errNoDevices }
+func runDisk(context.Context, []string, io.Writer) error { return errors.New("disk requires Linux") }
 
 type sleeper struct{}
 
@@ -32,5 +27,3 @@ func (sleeper) until(due time.Time) error {
 }
 
 func (sleeper) close() {}
-
-func syncData(f *os.File) error { return f.Sync() }

@@ -17,13 +17,12 @@ type target struct {
 	addr    string
 	shown   string // addr as it was given
 	access  access
-	start   string      // command that starts it, for the measurements startup and kept
+	start   string      // command that starts it, for the measurement startup
 	pid     int         // 0 when its process is not found on this machine
 	iggyPID int         // of the Iggy server behind a gateway; 0 if there is none on this machine
 	iggy    *iggyServer // set when it is an Iggy server, under its own SDK
 	data    string      // directory with its records; "": unknown
 	metrics string      // URL from which the requests to Iggy are counted; "": none
-	scrape  string      // URL of metrics that are read meanwhile; "": none
 }
 
 // port returns the target's TCP port, or 0.

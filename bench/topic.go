@@ -145,3 +145,18 @@ func (t *topic) drop(ctx context.Context) {
 	})
 	t.client.Close()
 }
+
+// primedTopic creates a topic with a record in each partition, because a first write is slow.
+func primedTopic(ctx context.Context, t *target, partitions, batch int) (*topic, workload, error) {
+	topic, err := freshTopic(ctx, t, partitions)
+	if err != nil {
+		return nil, workload{}, err
+	}
+	w := workload{topic: topic.name, size: kibRecord, batch: batch, acks: acksAll}
+	if _, _, err := fill(ctx, t, topic, preparedClient{}, w, int64(partitions), 1); err != nil {
+		topic.drop(ctx)
+		return nil, w, err
+	}
+	t.awaitIdle(ctx)
+	return topic, w, nil
+}

@@ -39,7 +39,7 @@ func transactions(ctx context.Context, t *target, o options, put sink) error {
 
 	took := make([][]float64, len(producers))
 	group, ctx := errgroup.WithContext(ctx)
-	m := t.startMeter(nil)
+	m := t.startMeter()
 	for i, producer := range producers {
 		group.Go(func() error {
 			for len(took[i]) == 0 || time.Since(m.start) < o.duration {

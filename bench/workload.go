@@ -127,7 +127,7 @@ func (p phase) measure(ctx context.Context, t *target, w workload) (usage, error
 	ctx, cancel := context.WithTimeout(ctx, 2*retryTimeout)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
-	m := t.startMeter(nil)
+	m := t.startMeter()
 	for _, one := range workers {
 		group.Go(func() error { return one.run(ctx) })
 	}

@@ -8,45 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// readBack produces JSON records with zstd, pushes them out of the gateway's batch cache, and consumes them.
-func readBack(ctx context.Context, t *target, o options, put sink) error {
-	return uncachedJSON(ctx, t, o, func(w workload, stored []int64, bytes int64, produced usage) error {
-		consumed, err := phase{setup: franzClient{}.consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
-		if err != nil {
-			return err
-		}
-		produced.putPerMB("produce zstd JSON", bytes, put)
-		consumed.putPerMB("consume zstd JSON", bytes, put)
-		if consumed.wire > 0 {
-			put("produce zstd JSON traffic", "MB", float64(produced.wire)/1e6)
-			put("consume zstd JSON traffic", "MB", float64(consumed.wire)/1e6)
-		}
-		return nil
-	})
-}
-
-// uncachedJSON calls consume with a topic of such records, the number in each partition and their size.
-func uncachedJSON(ctx context.Context, t *target, o options, consume func(w workload, stored []int64, bytes int64, produced usage) error) error {
-	topic, err := freshTopic(ctx, t, o.partition)
-	if err != nil {
-		return err
-	}
-	defer topic.drop(ctx)
-	events, bytes := jsonEvents(o.bytes, o.records)
-	w := zstdWorkload(topic.name, o.batch, events)
-	produced, stored, err := fill(ctx, t, topic, franzClient{}, w, int64(len(events)), 1)
-	if err != nil {
-		return err
-	}
-	filler, err := evictCache(ctx, t, o)
-	if err != nil {
-		return err
-	}
-	defer filler.drop(ctx)
-	t.awaitIdle(ctx)
-	return consume(w, stored, bytes, produced)
-}
-
 func zstdWorkload(topic string, batch int, values [][]byte) workload {
 	return workload{topic: topic, batch: batch, acks: acksAll, codec: kgo.ZstdCompression(), value: func(i int64) []byte { return values[i] }}
 }

@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,35 +25,6 @@ func timeEach(ctx context.Context, duration, pause time.Duration, call func() er
 func putPercentiles(label string, ms []float64, put sink) {
 	put(label+" p50", "ms", percentile(ms, 0.5))
 	put(label+" p99", "ms", percentile(ms, 0.99))
-}
-
-// single measures the acknowledgement of one record at a time, and with -disk the least that it could take.
-func single(ctx context.Context, t *target, o options, put sink) error {
-	o.rest /= 10 // one partition leaves the server little to finish
-	err := o.onPartitions(ctx, t, 1, "one record", "record", put, func(producer *kgo.Client) ([]float64, error) {
-		return timeEach(ctx, o.duration, 0, func() error { return producer.ProduceSync(ctx, smallRecordFor(0)).FirstErr() })
-	})
-	if err != nil || o.disk == "" {
-		return err
-	}
-	return plainOverwrites(ctx, o, put)
-}
-
-// plainOverwrites measures how long the device needs to sync a page that a file already has.
-func plainOverwrites(ctx context.Context, o options, put sink) error {
-	file, err := os.CreateTemp(o.disk, "bench-")
-	if err != nil {
-		return err
-	}
-	page := make([]byte, 4096)
-	ms, err := timeEach(ctx, o.duration/4, 0, func() error {
-		_, err := file.WriteAt(page, 0)
-		return errors.Join(err, syncData(file))
-	})
-	if err == nil {
-		putPercentiles("plain overwrite", ms, put)
-	}
-	return errors.Join(err, file.Close(), os.Remove(file.Name()))
 }
 
 // bystanderPause is the time between two records, or two transactions, of a bystander.
@@ -116,4 +87,16 @@ func (b *bystanders) measure(ctx context.Context, duration time.Duration, label 
 	putPercentiles(label+" light producer", records, put)
 	putPercentiles(label+" small transaction", commits, put)
 	return nil
+}
+
+func produceSmallRecords(ctx context.Context, producer *kgo.Client, partitions int) error {
+	var failed firstError
+	for p := range partitions {
+		producer.Produce(ctx, smallRecordFor(p), failed.promise)
+	}
+	return cmp.Or(producer.Flush(ctx), failed.get())
+}
+
+func smallRecordFor(partition int) *kgo.Record {
+	return &kgo.Record{Partition: int32(partition), Value: make([]byte, 200)}
 }
