@@ -37,7 +37,7 @@ var replicaMutants = []mutant{
 	},
 	{
 		frozenCommits, "isCopy",
-		"o.At > highest", "highest >= -1",
+		"o.At <= highest", "highest < -1",
 		always, "stuck: .*(lacks the commit|active on the target)|false signal: .* the commit",
 	},
 	{
