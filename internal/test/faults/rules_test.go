@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 
@@ -279,4 +280,28 @@ func TestWhileOnFeaturesAndPluginsKeepWorking(t *testing.T) {
 	for _, want := range []*kerr.Error{kerr.NotCoordinator, kerr.PolicyViolation} {
 		require.Equal(t, want.Code, call[*kmsg.HeartbeatResponse](t, g.dial(t, "client"), new(kmsg.HeartbeatRequest)).ErrorCode)
 	}
+}
+
+func TestAConsumerLosesNothingToAFailingTopic(t *testing.T) {
+	t.Parallel()
+	g := start(t)
+	failed, served := g.create(t, "failed"), g.create(t, "served")
+	conn, consumer := g.dial(t, "producer"), newClient(t, g.Addr(), kgo.ConsumeTopics("failed", "served"), kgo.FetchMaxWait(50*time.Millisecond))
+	poll := func(count int) (read []string) {
+		for len(read) < count {
+			fetches := consumer.PollFetches(t.Context())
+			require.NoError(t, fetches.Err())
+			fetches.EachRecord(func(r *kgo.Record) { read = append(read, fmt.Sprint(r.Topic, r.Offset)) })
+		}
+		return read
+	}
+	call[kmsg.Response](t, conn, produceRequest(13, oneRecord, failed, served))
+	require.ElementsMatch(t, []string{"failed0", "served0"}, poll(2))
+
+	rule := g.Add(t, fault{API: "Fetch", Topic: "failed", Error: injected})
+	awaitFired(t, rule)
+	call[kmsg.Response](t, conn, produceRequest(13, oneRecord, failed, served))
+	require.Equal(t, []string{"served1"}, poll(1))
+	rule.Clear()
+	require.Equal(t, []string{"failed1"}, poll(1))
 }
