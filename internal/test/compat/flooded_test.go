@@ -126,6 +126,35 @@ func recordPrepared(t *testing.T, p program, fixture string) {
 	require.Len(t, c.fetch(floodTopic, 0, 0), records, "the shared log restores every record")
 }
 
+// recordMarked records a power failure after large and small batches in turn. A large one is too large for
+// the shared log, so that log has a mark before the small one that follows. Only it has the last small batches.
+func recordMarked(t *testing.T, p program, fixture string) {
+	const rounds, smallBatches = 3, 2
+	large := recordtest.New(recordtest.Record{Value: make([]byte, 128<<10)}).At(futureMs)
+	dir := t.TempDir()
+	s := serveSide(t, p, append(embeddedFlags(dir), "--storage.sync=true")...)
+	c := connect(t, s.address())
+	c.createFloodTopic(1)
+	var synced map[string]string
+	for round := range rounds {
+		c.produce(floodTopic, 0, large)
+		synced = readSegments(t, dir)
+		for i := range smallBatches {
+			c.produce(floodTopic, 0, recordtest.Values(fmt.Sprint("record ", round, ".", i)).At(futureMs))
+		}
+	}
+	s.kill()
+
+	logs, _ := sizesOf(dir, "topics/wal/*.wal")
+	require.Len(t, logs, 1, "the store has begun to trim its shared log; try again")
+	for segment, content := range synced {
+		writeFile(t, segment, content)
+	}
+	recordFlooded(t, p, fixture, dir)
+	c = connect(t, serveSide(t, p, embeddedFlags(dir)...).address())
+	require.Len(t, c.fetch(floodTopic, 0, 0), rounds*(1+smallBatches), "the shared log restores every record")
+}
+
 const sizeLimit = 64 << 20
 
 func serveLimited(t *testing.T, p program, dir string) *server {

@@ -26,6 +26,7 @@ func TestRollbackToLatestRelease(t *testing.T) {
 		"iggy-record":       {recordOnFake("record"), observeFake},
 		"iggy-batch":        {recordOnFake("batch"), observeFake},
 		"follower":          {recordFollower, continueFollowing},
+		"lost-start":        {recordLostStart, observeLostStart},
 		"migration":         {recordMigration, finishMigration},
 		"registry":          {recordRegistry, observeRegistry},
 		"spellings":         {recordSpellings, observeSpellings},

@@ -18,20 +18,20 @@ const (
 	V010 = "9732b88"
 	V020 = "f83319a"
 	// V030 is the first release with several active gateways.
-	V030 = "6c5973b8"
-	V040 = "258142ec"
-	V050 = "ee15767d"
-	V060 = "a848bc3b"
-	V070 = "cd6f63e0"
-	V080 = "fe4471d2"
-	// V100RC1 is a prerelease, for which the same promises hold.
+	V030    = "6c5973b8"
+	V040    = "258142ec"
+	V050    = "ee15767d"
+	V060    = "a848bc3b"
+	V070    = "cd6f63e0"
+	V080    = "fe4471d2"
 	V100RC1 = "0899460b"
+	V100RC2 = "ee2644c0"
 	// Latest is the commit of release.Latest.
-	Latest = V100RC1
+	Latest = V100RC2
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1}
+var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {
