@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/exposure"
 	"github.com/iggykafka/gateway/internal/program/httpserver"
 	"github.com/iggykafka/gateway/internal/util/network"
+	"github.com/iggykafka/gateway/internal/util/oserr"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -188,7 +189,7 @@ func (l *Listener) URL() string {
 func explain(addr string, err error) error {
 	const none = ` (port 0 picks a free one, "" means none)`
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case oserr.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("admin.listen: %s is in use, maybe by another gateway: set admin.listen to another port%s: %w", addr, none, err)
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("admin.listen: no permission to listen on %s: set admin.listen to a port above 1023%s: %w", addr, none, err)
