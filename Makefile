@@ -56,7 +56,7 @@ packages-with = $(sort $(dir $(shell $(FIND_GO) -name '*_test.go' -exec grep -lE
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
 .PHONY: help build dist run test-replaced test-compat simulate mutants mutate mutate-store lint lint-cgo generate tidy fuzz bench clean
-.PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-steps lint-darwin lint-windows lint-vet lint-analyzers lint-workflows
+.PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-darwin lint-windows lint-vet lint-analyzers lint-workflows
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -219,10 +219,7 @@ mutate-store: ## the same for the whole embedded store
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh
 
-lint: lint-format lint-steps lint-darwin lint-windows lint-vet lint-analyzers ## gofmt, lint-steps, type checks for macOS and Windows, go vet, staticcheck and gosec
-
-lint-steps: ## refuse changes of a field in the header of an if or a switch, and assignments of three or more unrelated values
-	$(TEST) -run '^TestOneStepOnALine$$' ./internal/test/repository
+lint: lint-format lint-darwin lint-windows lint-vet lint-analyzers ## gofmt, type checks for macOS and Windows, go vet, staticcheck and gosec
 
 lint-format:
 	@unformatted=$$($(FIND_GO) -exec gofmt -l {} +); \

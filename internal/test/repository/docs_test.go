@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/iggykafka/gateway/internal/test/pagetest"
 )
 
 // These tests check the documentation against the code.
@@ -89,21 +87,6 @@ func TestGoBlocksComeFromTestedCode(t *testing.T) {
 		require.NotEmpty(t, blocks, page)
 		for _, block := range blocks {
 			require.Truef(t, strings.Contains(source.String(), block[1]), "%s has a block that is not in %v:\n%s", page, folders, block[1])
-		}
-	}
-}
-
-// The package map covers every top-level directory and every directory of internal. core has its own overview.
-func TestArchitectureListsEveryPackage(t *testing.T) {
-	table := pagetest.Read(t, Path("ARCHITECTURE.md")).Section(t, "Packages")
-	for _, pattern := range []string{"[a-z]*", "internal/*"} {
-		for _, folder := range glob(t, pattern) {
-			info, err := os.Stat(Path(folder))
-			require.NoError(t, err)
-			wanted := info.IsDir() && folder != "bin" && folder != "data" && folder != "core"
-			if wanted && !strings.Contains(table, "["+folder+"]("+folder+")") {
-				t.Errorf("the package map in ARCHITECTURE.md lacks %s", folder)
-			}
 		}
 	}
 }

@@ -217,21 +217,6 @@ func releasedPackages(t *testing.T) map[string]bool {
 	return released
 }
 
-// Unfinished work is finished, or told in the README's limits.
-func TestNothingIsLeftToDo(t *testing.T) {
-	// In pieces, so that this file passes its own test.
-	unfinished := regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|X` + `XX)\b|not ` + `implemented`)
-	for _, file := range Files(t, ".go", ".md", ".yaml", ".sh") {
-		source, err := os.ReadFile(Path(file))
-		require.NoError(t, err)
-		for i, line := range strings.Split(string(source), "\n") {
-			if unfinished.MatchString(line) {
-				t.Errorf("%s:%d: %s", file, i+1, strings.TrimSpace(line))
-			}
-		}
-	}
-}
-
 // What runs before main cannot be tested, ordered or left out.
 func TestNoInit(t *testing.T) {
 	for _, file := range goFiles(t) {

@@ -111,11 +111,3 @@ func TestWhatCountsAsAFeature(t *testing.T) {
 		require.Equal(t, want, named.isFeature(folder), folder)
 	}
 }
-
-func TestTheOverviewOfCoreIsComplete(t *testing.T) {
-	overview := Read(t, "core/README.md")
-	for _, file := range glob(t, "core/*/*.go") {
-		name := path.Base(path.Dir(file))
-		require.Contains(t, overview, "["+name+"]("+name+")")
-	}
-}

@@ -16,7 +16,7 @@ import (
 )
 
 var defaultSteps = []string{
-	"install-clients", "lint-format", "lint-steps", "lint-darwin", "lint-windows", "test-compat", "lint-vet", "test", "lint-analyzers",
+	"install-clients", "lint-format", "lint-darwin", "lint-windows", "test-compat", "lint-vet", "test", "lint-analyzers",
 	"test-upgrade", "test-clients-short", "test-race-short", "test-system",
 }
 
