@@ -90,9 +90,10 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 # Results appear in the order of the packages, so the two that wait for the whole gateway to compile are last.
 test: $(PROGRESS) ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
 	@$(call titled-test,Step 1 of 2: the unit tests and a smoke test) -short $(call select,unit) . ./internal/test/smoke
-	@$(call titled-test,Step 2 of 2: simulated failures) -run '^Test(Seeds|Disaster|Replica|MutantsApply)$$' ./clienttest/simulation -seeds 2
+	@$(call titled-test,Step 2 of 2: simulated failures) -run '^Test(Seeds|Disaster|Replica)$$' ./clienttest/simulation -seeds 2
 	@echo 'All tests passed.'
 
+# This also checks that the mutants still apply. They quote source text, so `make test` leaves them out.
 test-system: $(PROGRESS) .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go
 	@$(call titled-test,Step 1 of 3: the packages that link the whole gateway) $(call select,system)
 	@$(call titled-test,Step 2 of 3: the shortened tests in full) $(call select,long)

@@ -8,9 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/internal/test/mutate/planter"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
+// The lists quote source text, so a mere rename can outdate them. That fails CI, but not `make test`.
 func TestNamedMutantsApply(t *testing.T) {
+	tier.Long(t)
 	p, err := planter.New(root)
 	require.NoError(t, err)
 	var folders []string
