@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests check how the manual is organized. CONTRIBUTING.md describes that.
+// These tests check how the manual is organized. README.md describes that.
 
 // The logs and alerts of released gateways, name these pages and anchors.
 func TestPublishedLinksStillResolve(t *testing.T) {
@@ -57,7 +57,8 @@ func TestPagesNameNoRelease(t *testing.T) {
 	}
 	require.NotEmpty(t, releases)
 
-	others := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "deploy/helm/kafka-gateway/README.md"}
+	others := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "deploy/helm/kafka-gateway/README.md",
+		"internal/test/README.md", "internal/test/repository/README.md", "scripts/README.md"}
 	for _, page := range append(ManualPages(t), others...) {
 		forbidden := releases
 		switch page {
