@@ -11,7 +11,7 @@ enabled: true
 
 # Before an upgrade or a rollback, a pod checks the image, the configuration and the Secrets. Turn this off
 # if that pod cannot finish: with a Secret that the same upgrade creates, an injected sidecar that never exits,
-# a volume that only one pod can mount, or an image before 0.8.0.
+# or a volume that only one pod can mount.
 checkBeforeUpgrade: true
 
 # Lets the main Service's name resolve to the pods, instead of to a cluster IP. A restart can then stop clients

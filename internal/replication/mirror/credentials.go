@@ -71,7 +71,7 @@ func (e Export) AddTo(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (size int
 func ExportOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (e Export, _ error) {
 	value, exists := protocol.TaggedField(&resp.UnknownTags, exportTag)
 	if !exists {
-		return Export{Refusal: "only a gateway of a release after 0.5.0 does"}, nil
+		return Export{Refusal: "only a current gateway does"}, nil
 	}
 	return e, json.Unmarshal(value, &e)
 }

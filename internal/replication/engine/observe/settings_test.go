@@ -298,7 +298,7 @@ func TestUsers(t *testing.T) {
 	}{
 		{revealing, withStore, ""},
 		{&mirror.Export{Refusal: "it is denied"}, withStore, "it is denied"},
-		{nil, withStore, "only a gateway of a release after 0.5.0 does"},
+		{nil, withStore, "only a current gateway does"},
 		{revealing, asReplica, "only a replica inside a gateway with a user store asks for them"},
 	} {
 		source, target := &fakeBroker{users: from, export: c.export}, &fakeBroker{users: to}
