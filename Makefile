@@ -9,8 +9,8 @@ FIRST       ?= 1
 EXAMPLES    := $(patsubst %/go.mod,%,$(wildcard examples/*/go.mod))
 # The list of sources is too long for a shell's command line, so commands get it from find.
 FIND_GO     := find . -name '*.go' -not -path './.*' -not -path '*/node_modules/*'
-# The commit of the latest release.
-RELEASE     := $(firstword $(shell sed -n 's/^Commit \([0-9a-f]*\)\.$$/\1/p' CHANGELOG.md))
+# The commit of the latest release or prerelease.
+RELEASE     := $(firstword $(shell sed -n 's/^Commit \([0-9a-f]*\)\.$$/\1/p' CHANGELOG.md internal/test/compat/prereleases.md))
 
 # Go's test cache knows neither which programs are installed nor which files they read, so it would repeat a pass
 # after a change to the chart or a client's script. It does notice that a test has searched PATH. A directory that

@@ -7,7 +7,7 @@
 #
 # GITHUB_REPOSITORY is OWNER/NAME. push and announce need a token in GH_TOKEN. A tag with a
 # suffix, such as v1.2.3-rc.1, is a prerelease, and is not "latest". Neither is a release if a higher
-# one has been published. A prerelease without an entry in the changelog has the notes "Unreleased".
+# one has been published. A prerelease without an entry in the changelog has the notes of the unreleased entry.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,8 +16,18 @@ fail() {
 	exit 1
 }
 
-# notes ENTRY prints an entry of the changelog.
-notes() { awk -v entry="$1" '/^## / { inside = $2 == entry; next } inside' CHANGELOG.md; }
+# notes ENTRY prints an entry of the changelog, or of the page about the prereleases before it.
+# The entry Unreleased may also have a heading such as "1.2.3 (unreleased)".
+notes() {
+	awk -v entry="$1" '
+		FNR == 1 { inside = 0 }
+		/^## / {
+			name = ($3 == "(unreleased)") ? "Unreleased" : $2
+			inside = name == entry
+			next
+		}
+		inside' CHANGELOG.md internal/test/compat/prereleases.md
+}
 
 [[ $# -eq 2 && $1 =~ ^(build|push|announce)$ ]] || fail "usage: $0 build|push|announce TAG"
 tag=$2

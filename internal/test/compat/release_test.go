@@ -14,7 +14,8 @@ import (
 
 func TestAllNameTheSameRelease(t *testing.T) {
 	t.Parallel()
-	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(readFile(t, "../../../CHANGELOG.md"))
+	history := readFile(t, "../../../CHANGELOG.md") + readFile(t, "prereleases.md")
+	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(history)
 	require.Equal(t, []string{release.Latest, releasetest.Latest}, newest[1:])
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
 	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)

@@ -52,7 +52,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 // The manual describes the present. Only the changelog and the steps for upgrades name releases.
 func TestPagesNameNoRelease(t *testing.T) {
 	var releases []string // the newest first
-	for _, found := range releaseHeading.FindAllStringSubmatch(Read(t, "CHANGELOG.md"), -1) {
+	for _, found := range releaseHeading.FindAllStringSubmatch(Read(t, "CHANGELOG.md")+Read(t, Prereleases), -1) {
 		releases = append(releases, found[1])
 	}
 	require.NotEmpty(t, releases)
@@ -96,7 +96,8 @@ func TestWhatNamesARelease(t *testing.T) {
 }
 
 var (
-	releaseHeading = regexp.MustCompile(`(?m)^## \[?(\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)`)
+	// releaseHeading does not match a version that is marked as unreleased.
+	releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)$`)
 	// versionMention matches a version, and the word directly before it if there is one.
 	versionMention = regexp.MustCompile("(?:([A-Za-z][\\w-]*)[\\s:`]+)?\\bv?(\\d+(?:\\.\\d+)+(?:-[a-z]+\\.\\d+)?)")
 

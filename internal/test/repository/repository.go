@@ -18,6 +18,9 @@ import (
 // to it instead: go test would miss the change, and reuse its cached result after a file is edited.
 const root = "../../.."
 
+// Prereleases is the page that has the versions before the changelog's first, with their commits and upgrade steps.
+const Prereleases = "internal/test/compat/prereleases.md"
+
 // Path returns the path of a file that is named from the module's root. It leaves an absolute path as it is.
 func Path(file string) string {
 	if filepath.IsAbs(file) {
@@ -72,5 +75,5 @@ func OperatorPages(t testing.TB) []string {
 	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "clienttest/README.md", "clienttest/cli/README.md",
 		"clienttest/simulation/README.md", "bench/README.md", "admin/console/README.md", "internal/storage/format/README.md",
 		"ARCHITECTURE.md", "coordinator/README.md", "core/handler/README.md", "internal/test/README.md",
-		"internal/test/repository/README.md", "scripts/README.md")
+		"internal/test/repository/README.md", "scripts/README.md", Prereleases)
 }

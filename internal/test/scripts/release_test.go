@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/internal/program/release"
+	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
 const releaseScript = "GITHUB_REPOSITORY=Example/gateway GH_TOKEN=secret scripts/release.sh "
@@ -24,6 +25,7 @@ func newRelease(t *testing.T) checkout {
 	c := newCheckout(t, "scripts/release.sh", releaseFile, "deploy/helm/kafka-gateway/values.yaml")
 	c.write(releaseFile, strings.Replace(c.read(releaseFile), release.Latest, recorded, 1))
 	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n")
+	c.write(repository.Prereleases, "# Prereleases\n## 0.1.0-rc.1\nCommit 0a0a0a.\n")
 	c.write("internal/test/compat/testdata/abc123/api.gz", "")
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
 	c.fake("helm", `if [ $1 = package ]; then cp $2/values.yaml dist/kafka-gateway-$4.tgz; else note helm "$@"; fi`)
@@ -59,7 +61,7 @@ func TestRelease(t *testing.T) {
 
 func TestPrereleaseIsNotTheLatest(t *testing.T) {
 	c := newRelease(t)
-	c.write("CHANGELOG.md", "## Unreleased\nNext\n"+latestEntry)
+	c.write("CHANGELOG.md", "## 99.0.0 (unreleased)\nNext\n")
 	calls := c.publish("99.0.0-rc.1")
 	require.NotContains(t, calls, ":latest")
 	require.Contains(t, calls, "--latest=false --prerelease=true")
@@ -96,6 +98,7 @@ func TestWrongReleaseIsNotPublished(t *testing.T) {
 	c := newRelease(t)
 	require.Contains(t, c.run(1, releaseScript+"build main"), "the tag must look like")
 	require.Contains(t, c.run(1, releaseScript+"build v99.0.0"), "this source is not release 99.0.0")
+	require.Contains(t, c.run(1, releaseScript+"build v0.1.0-rc.1"), "this source is not release 0.1.0-rc.1")
 	require.Contains(t, c.run(1, releaseScript+"push v1.0.0-rc.1"), "is missing")
 	c.run(0, releaseScript+"build v1.0.0-rc.1")
 	c.write("dist/kafka-gateway-1.0.0-rc.1.tgz", "damaged")
@@ -107,6 +110,7 @@ func TestOnlyTheRecordedSourceIsReleased(t *testing.T) {
 	c := newRelease(t)
 	for want, changelog := range map[string]string{
 		"has unreleased changes":        "## Unreleased\nNext\n" + latestEntry,
+		"is newer than release":         "## " + recorded + " (unreleased)\nCommit abc123.\n",
 		"names no commit":               "## 0.1.0\nCommit abc123.\n",
 		"commit def456 is not recorded": "## " + recorded + "\nCommit def456.\n",
 	} {
