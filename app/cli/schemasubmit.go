@@ -127,14 +127,20 @@ func warnOfOlderVersion(ctx context.Context, notes io.Writer, registry *schemas.
 		return
 	}
 	fmt.Fprintf(notes, "kafka-gateway: warning: the subject has this schema as version %d, so version %d is still the latest; %s\n",
-		v.Version, latest.Version, adviseReturn(ctx, registry, v))
+		v.Version, latest.Version, adviseReturn(ctx, registry, v, latest))
 }
 
 // adviseReturn says how to make an older version the latest. Nothing undoes a deletion, and the version's
 // applications cannot start if the registry then refuses their schema, so it checks that first.
-func adviseReturn(ctx context.Context, registry *schemas.Registry, v schemas.Version) string {
+func adviseReturn(ctx context.Context, registry *schemas.Registry, v, latest schemas.Version) string {
 	keep := fmt.Sprintf("so keep version %d, which its applications need; "+
 		"to return to it, soft-delete the later versions once no application uses them", v.Version)
+	switch obstacle, err := registry.Obstacle(ctx, latest); {
+	case err != nil:
+		return fmt.Sprintf("the subject's settings could not be checked (%v), %s", err, keep)
+	case obstacle != "":
+		return fmt.Sprintf("the subject %s and may refuse a new version, %s", obstacle, keep)
+	}
 	switch conflicts, err := registry.Conflicts(ctx, v); {
 	case err != nil:
 		return fmt.Sprintf("its compatibility could not be checked (%v), %s", err, keep)

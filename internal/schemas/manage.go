@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -192,6 +193,27 @@ func (r *Registry) Conflicts(ctx context.Context, v Version) ([]string, error) {
 		return []string{"the registry gives no reason"}, nil
 	}
 	return result.Messages, explainFully(err)
+}
+
+// Obstacle returns why a subject with this latest version may refuse even a compatible schema, or "".
+func (r *Registry) Obstacle(ctx context.Context, latest Version) (string, error) {
+	settings, err := r.settings(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	own, err := r.settings(ctx, latest.Subject)
+	if err != nil {
+		return "", err
+	}
+	maps.Copy(settings, own)
+	if mode := settings[modeSetting]; mode != "" && mode != "READWRITE" {
+		return "is in the mode " + mode, nil
+	}
+	state := subjectState{settings: settings, versions: []Version{latest}}
+	if feature := state.unsupported(); feature != "" {
+		return "uses " + feature, nil
+	}
+	return "", nil
 }
 
 // IsSet reports whether a JSON value has any content. Clients and registries send null or empty

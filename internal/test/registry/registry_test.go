@@ -189,6 +189,38 @@ func TestAdviceOnAnEarlierSchemaKeepsItsApplicationRunning(t *testing.T) {
 	}
 }
 
+func TestNoAdviceToDeleteWhereNoVersionCanBeAdded(t *testing.T) {
+	g := start(t)
+	g.must("POST", "/subjects/s/versions", anInt)
+	g.must("POST", "/subjects/s/versions", `{"schema":"[\"int\"]"}`)
+	advice := func(registry string) string {
+		var out strings.Builder
+		args := []string{"schemas", "create", "s", "--registry", registry, g.save("s.avsc", `"int"`)}
+		require.NoError(t, cli.Run(t.Context(), args, []string{"HOME=" + g.dir}, &out, &out))
+		return out.String()
+	}
+	require.Contains(t, advice(g.url), "soft-delete version 1")
+
+	for _, c := range []struct{ path, body, reason string }{
+		{"/subjects/s/versions/latest", `{"subject":"s","version":2,"id":2,"schema":"\"int\"","metadata":{"properties":{"a":"b"}}}`, "uses metadata"},
+		{"/config", `{"defaultRuleSet":{"domainRules":[{}]}}`, "uses rule sets"},
+		{"/mode/s", `{"mode":"IMPORT"}`, "is in the mode IMPORT"},
+	} {
+		migrated := g.behind(func(r *http.Request) (int, string) {
+			if r.URL.Path == c.path {
+				return http.StatusOK, c.body
+			}
+			return 0, ""
+		})
+		require.Regexp(t, c.reason+".* so keep version 1,", advice(migrated))
+	}
+
+	g.must("PUT", "/mode?force=true", `{"mode":"IMPORT"}`)
+	require.Regexp(t, "is in the mode IMPORT.* so keep version 1,", advice(g.url))
+	g.must("PUT", "/mode/s", `{"mode":"READWRITE"}`)
+	require.Contains(t, advice(g.url), "soft-delete version 1")
+}
+
 func TestCopyKeepsIDs(t *testing.T) {
 	source, target := start(t), start(t)
 	source.save("money.proto", `syntax = "proto3"; message Money {}`)

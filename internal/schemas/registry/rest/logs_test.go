@@ -36,7 +36,7 @@ func TestSpellingThatIsNotKeptIsLoggedOnce(t *testing.T) {
 		require.Contains(t, register(`{"schema":"{\"type\":\"int\"}"}`), `"version":1,"id":1,`)
 	}
 	require.Equal(t, 1, logs.Len())
-	require.Regexp(t, `first run "schemas check": if that passes, soft-delete .* if it fails, keep`, logs.All()[0].Message)
+	require.Regexp(t, `first run "schemas check": if that passes, soft-delete .* if it fails, or .* IMPORT .*, keep`, logs.All()[0].Message)
 	require.Equal(t, map[string]any{"subject": "s", "version": int64(1), "id": int64(1)}, logs.All()[0].ContextMap())
 }
 

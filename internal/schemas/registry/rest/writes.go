@@ -59,7 +59,8 @@ func (r *request) existing(c *catalog.Catalog, posted catalog.Registration) *cat
 	if logged, _ := r.spellings.ContainsOrAdd(spelling{v.Subject, v.Version, sha256.Sum256([]byte(posted.Text))}, struct{}{}); !logged {
 		r.log.Info("a schema has the meaning of an older version, so it gets that version's ID and its spelling is not kept; "+
 			"to make it the latest version, first run \"schemas check\": if that passes, soft-delete the older version and register the schema again; "+
-			"if it fails, keep that version, and soft-delete the later ones once no application uses them",
+			"if it fails, or the subject is in the mode IMPORT or has metadata or rule sets, "+
+			"keep that version, and soft-delete the later ones once no application uses them",
 			zap.String("subject", v.Subject), zap.Int("version", v.Version), zap.Int("id", v.ID))
 	}
 	return v
