@@ -40,7 +40,9 @@ jobs:
           go-version: 1.26.x
       - run: .ci/run ${{ matrix.steps }}
 
+  # A release does not wait for these two, because it promises no more than a build for their systems.
   macos:
+    if: github.ref_type != 'tag'
     runs-on: macos-15
     timeout-minutes: 60
     steps:
@@ -53,6 +55,7 @@ jobs:
       - run: make test VERBOSE=1
 
   windows:
+    if: github.ref_type != 'tag'
     runs-on: windows-2025
     timeout-minutes: 30
     steps:
