@@ -41,16 +41,16 @@ type LossBounds interface {
 	Rewind(message.Position)
 }
 
-// Loss does the I/O for package loss, which has the rules and the invariants. It gathers the facts of
-// one partition and repairs what it can: tail.go for the log, and bases.go for its base. accept.go gives
-// records up.
+// Loss finds out whether one partition has lost records, and acts on that. It sends the requests, and package
+// loss decides from their results; read that package's comment first. tail.go handles a truncated log,
+// bases.go a missing or damaged base, and accept.go an operator's consent to a loss.
 //
 // Only Loss truncates a log, which resets state in the journal, such as the log end offset. If other
 // code read that state before a truncation and stored it afterwards, it would bring the lost offsets
 // back. So such code runs within BetweenTruncations or Checkpoints.Exclusively, or holds the lock of
 // txn.Index.BetweenCheckpoints.
 //
-// The lock order is: Measuring or base.busy, recreating, truncating, the lock of txn.Index, and that of Checkpoints.
+// Locks are taken in this order: Measuring or base.busy, recreating, truncating, txn.Index's, Checkpoints'.
 type Loss struct {
 	Partition        *part.Identity
 	Bounds           LossBounds
@@ -65,12 +65,12 @@ type Loss struct {
 	AcceptTruncation bool
 	Checkpoints      *Checkpoints
 	RaiseEpoch       func(context.Context) error
-	// Confirm returns nil if the topic's name has not passed to another topic.
+	// Confirm returns an error if the topic was deleted, because a response may then be about a new one of its name.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
 	// SaveState replaces the compaction state; see cleaner.Log.
 	SaveState     func(ctx context.Context, old, next *cleaner.State) error
-	ReportOverrun func(context.Context)
+	ReportOverrun func(context.Context) // warns operators of a loss.Overrun
 
 	Measuring  part.Mutex   // held while holes are measured or accepted
 	recreating iolock.Mutex // held while a new incarnation is handled
@@ -89,7 +89,7 @@ func (r *Loss) Open() {
 	}
 }
 
-// diagnose returns the verdict on some facts. Its requests change no record and no known bound.
+// diagnose asks package loss for its verdict, and answers its questions. That changes no record and no known bound.
 func (r *Loss) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
 	return loss.Inquire(f, func(q loss.Question) (loss.Answer, error) { return r.answer(ctx, q) })
 }
@@ -136,11 +136,11 @@ func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional b
 	return loss.Answer{}, err
 }
 
-// Known returns the most serious finding that needs no request.
+// Known returns the most serious loss that has been found so far, or the zero Finding. It sends no request.
 func (r *Loss) Known() (found loss.Finding) {
 	s := r.Bounds.Snapshot()
 	if s.Lineage.Lost {
-		last, _ := errors.AsType[loss.Refusal](s.Loss) // there is none before the first poll
+		last, _ := errors.AsType[loss.Refusal](s.Loss) // after a restart, the offsets are unknown until the first poll
 		return loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: last.Finding.From, To: last.Finding.To}, Refused: true}
 	}
 	if refused := r.base.refusal.Load(); refused != nil {
@@ -159,8 +159,8 @@ func (r *Loss) Known() (found loss.Finding) {
 	return found
 }
 
-// Checkpoints orders the checkpoints of all partitions with their accepted truncations. An end
-// offset from before a truncation must not be stored after it.
+// Checkpoints is a lock that all partitions share. A checkpoint holds it while it stores their log end offsets in
+// the journal, and so does an accepted truncation. Otherwise an end from before the truncation could be stored after it.
 type Checkpoints struct{ busy *semaphore.Weighted }
 
 // NewCheckpoints returns the Checkpoints that all partitions of a gateway share.
@@ -182,12 +182,12 @@ func (r *Loss) BetweenTruncations(do func() error) error {
 	return do()
 }
 
-// pausePartition is BetweenTruncations, and keeps the transaction index from being stored.
+// pausePartition calls do while no other truncation runs, and the transaction index is not being stored.
 func (r *Loss) pausePartition(do func() error) error {
 	return r.BetweenTruncations(func() error { return r.Txns.BetweenCheckpoints(do) })
 }
 
-// pauseAll is pausePartition, and keeps log end offsets from being stored.
+// pauseAll is like pausePartition, and also keeps the log end offsets of all partitions from being stored.
 func (r *Loss) pauseAll(ctx context.Context, do func() error) error {
 	return r.pausePartition(func() error { return r.Checkpoints.Exclusively(ctx, do) })
 }
