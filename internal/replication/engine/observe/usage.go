@@ -10,19 +10,20 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// Usage is what the target's retention would measure in a copy, once it applies.
+// Usage is the size and the age of a copy. Retention applies to a copy once it is finished, and package assess
+// uses these figures to warn if it would then delete records that the source still has.
 type Usage struct {
 	// Bytes is the size on the target of the records that the source still has, in the largest partition.
 	Bytes int64
-	// OnIggy says that the target deletes single records, and not whole segments.
+	// OnIggy is true if the target stores the topic in Iggy, where retention deletes single records, not whole segments.
 	OnIggy bool
-	// UnreadAge is how long ago Iggy stored the oldest record that a group has yet to read, at most.
+	// UnreadAge is an upper limit on how long Iggy has held the oldest record that a group has yet to read.
 	UnreadAge time.Duration
 }
 
 var errNoSize = errors.New("the target does not report the topic's size")
 
-// Usage adds the usage of the unfinished topics to a snapshot with groups.
+// Usage measures the unfinished topics that a retention limit could affect. The snapshot must have its groups already.
 func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	var partitions kadm.TopicsSet
 	for _, t := range s.Topics {
@@ -75,13 +76,14 @@ func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
 	return lowest
 }
 
-// mayHaveExpired reports whether a mirror has existed for longer than retention.ms, which Iggy counts from the copy.
+// mayHaveExpired reports whether a mirror has existed for longer than retention.ms. Iggy counts a record's age from
+// when it was copied, and not from its timestamp. CaughtUp stands for the time at which the copy began.
 func mayHaveExpired(s *Snapshot, p *Partition) bool {
 	limit := p.Topic.Configs.Value.Configs.Retention("retention.ms")
 	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.Copy().CaughtUp > limit
 }
 
-// addUsage raises a topic's usage to that of one of its partitions.
+// addUsage measures one partition, and keeps the highest figures in its topic's Usage. slowest is from lowestCommits.
 func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, storage map[cluster.Partition]cluster.Stored, slowest map[cluster.Partition]int64) error {
 	target := p.Target.Value
 	first := max(target.Start, p.Source.Value.Start) // the target offset of the first record that the source still has
