@@ -9,7 +9,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has what is special about users, topics, configs and commits, as kinds for follow.
+// The function follow (settings.go) takes the comparison of one kind of item, reports the differences, and returns
+// the changes that make the target like the source. This file calls it for users, topics, configs and commits, each
+// with its own rules. The type kind explains those rules: elsewhere, anyRun, copied and hold.
 
 type (
 	topicSetting  = observe.Setting[observe.TopicShape]
@@ -17,7 +19,7 @@ type (
 	commitSetting = observe.Setting[observe.Commit]
 )
 
-// users follows the SCRAM users.
+// users finds the changes and differences of the SCRAM users.
 func (r *reconciler) users(f observe.Fact[observe.UserComparison]) {
 	c := f.Value
 	if f.Reason != nil {
@@ -73,8 +75,9 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 	}, f.Presence, f.Value)
 }
 
-// configs follows one kind of configs. keepsLonger reports whether an operator has made the target keep records
-// for longer than the source does. A run leaves such a config alone, because its change would delete records.
+// configs finds the changes of topic defaults, group configs or mirrors' configs, as the prefix keys says.
+// keepsLonger reports whether an operator has made the target keep records for longer than the source does.
+// A run leaves such a config alone, because its change would delete records.
 func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[observe.Config]], keepsLonger func(configSetting) bool) {
 	if f.Reason != nil {
 		r.differs(ConfigSubject, "some cannot be compared: %v", f.Reason)
@@ -91,8 +94,8 @@ func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[obse
 	}
 	if keys == observe.ConfigKeys { // those of mirrors
 		k.anyRun = func(configSetting) bool { return true }
-		// Until a run has compared a mirror's configs, they all count as copies: a run has created the mirror with
-		// them, or release 0.6.0 has removed all others.
+		// Until the note ConfigsOwned is stored, the state does not list which of a mirror's configs are copies. They
+		// all are, because a run has just created the mirror, or a run of release 0.6.0 has removed all others.
 		k.copied = func(c observe.Config) bool { return r.State.Topics[c.Topic].Notes[state.ConfigsOwned] == "" }
 	}
 	r.Configs = append(r.Configs, follow(r, k, f.Presence, f.Value)...)
@@ -106,7 +109,7 @@ func (r *reconciler) raisedOnTarget(s configSetting) bool {
 	return observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.changed(*s.Target)
 }
 
-// topicConfigs follows the configs of mirrors. It must be called after the topic defaults have been followed.
+// topicConfigs finds the changes of mirrors' configs. r.Configs must so far have only the changes of the topic defaults.
 func (r *reconciler) topicConfigs(s observe.Settings) {
 	changedDefaults := len(r.Configs)
 	hasOwnRetention := slices.ContainsFunc(s.Defaults.Value.Settings, func(d configSetting) bool {
@@ -123,7 +126,7 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 	if changedDefaults > 0 {
 		r.Configs = r.Configs[:changedDefaults]
 	}
-	if s.TopicConfigs.Present() {
+	if s.TopicConfigs.Present() { // from now on, the state lists the copied configs of these mirrors
 		for _, t := range s.Topics.Value.Settings {
 			if t.Source != nil && t.Source.Configured {
 				r.Notes = append(r.Notes, r.State.Renote(t.Source.Name, state.ConfigsOwned, "yes")...)
@@ -132,8 +135,8 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 	}
 }
 
-// ReconcileCommits returns the copied commits that the source has deleted, if the run removes them now, and reports
-// the differences that the lag does not show.
+// ReconcileCommits returns the copied commits to remove, because the source has deleted them. There are none unless
+// removes is true. It also returns the differences between commits, except those that already show as a group's lag.
 func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetting, differences []Problem) {
 	r := &reconciler{SettingRules: SettingRules{State: s.State}}
 	removals = follow(r, kind[observe.Commit]{
@@ -142,7 +145,7 @@ func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetti
 			if c.Source == nil {
 				return !c.Target.Copy && !removes // in a migration, groups switch one by one and then commit on the target
 			}
-			// The lag shows any other commit that differs, except a rewind that waits after a lost tail.
+			// A run copies this commit, unless it would move the group back after the source has lost a tail.
 			rewinds := c.Target != nil && c.Target.Copy && c.Source.At < c.Target.At
 			return !rewinds || s.State.Notes[state.LostTail] == ""
 		},

@@ -16,6 +16,7 @@ type mark struct {
 	ends []int64
 }
 
+// reachedBy reports whether every partition of a copy has come as far as the mark.
 func (k *mark) reachedBy(t *state.Topic) bool {
 	for index := int32(0); int(index) < len(k.ends); index++ {
 		end, copied := k.ends[index], t.Partitions[index]
@@ -41,8 +42,9 @@ func storedMark(t *state.Topic) *mark {
 	return k
 }
 
-// setRecency sets how recent a topic's copy is. The copy of a busy topic never has the latest records, so it
-// is as recent as the last mark that it has reached. Once it has reached one, the current ends become the next.
+// setRecency sets Complete, the time up to which a topic's copy has all records. The copy of a busy topic never has
+// the latest ones. So a verdict keeps the source's log end offsets as a mark, in next. When a later verdict finds that
+// the copy has reached this mark, Complete becomes the mark's time, and the present offsets become the next mark.
 func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 	if t.State == nil || v.mismatch {
 		return
@@ -91,10 +93,10 @@ func (a *assessor) commitsAsOf() time.Time {
 	}
 	limit(a.Began) // the groups are read later, but only for the topics that existed then
 	if !a.AllGroupsKnown() || len(a.leftovers) > 0 {
-		limit(previous)
+		limit(previous) // a commit may be missing, or has yet to be removed
 	}
 	for _, g := range a.Groups {
-		if g.Share != nil && g.Share.Unplaced != "" && !g.Active() {
+		if g.Share != nil && g.Share.Unplaced != "" && !g.Active() { // the share group cannot be copied yet
 			limit(previous)
 		}
 		for _, o := range g.Offsets {
@@ -107,7 +109,7 @@ func (a *assessor) commitsAsOf() time.Time {
 				return time.Time{}
 			case wasRecreated[o.Partition.Topic]: // the previous time did not cover that topic
 				return time.Time{}
-			case o.AsOf.After(previous):
+			case o.AsOf.After(previous): // the target has an earlier commit, which was current at AsOf
 				limit(o.AsOf)
 			default:
 				limit(previous)
@@ -117,9 +119,11 @@ func (a *assessor) commitsAsOf() time.Time {
 	return asOf
 }
 
-// Holders names the topics and partitions whose copies are not known to have reached a mark. Topics
-// that are promoted, or proven to be deleted or recreated, never will, and do not count. Neither do
-// partitions whose source has lost its tail, or that wait for the mark themselves.
+// Holders names the topics and partitions that hold commits back. A run copies a commit only once all mirrors
+// are known to have reached the mark that it took after reading that commit; see package commits.
+//
+// It does not wait for a copy that can never reach the mark: one that is promoted, or whose source is deleted,
+// recreated or has lost its tail. Nor does it wait for an application's positions, which are held back like commits.
 func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 	holders := slices.Clone(k.Unknown)
 	for name, end := range k.Ends {
@@ -172,7 +176,7 @@ func Outdated(s *observe.Snapshot, k *observe.Mark) bool {
 	return len(k.Unknown) > 0
 }
 
-// checkHeldCommits adds what the commits wait for, if that is failing or takes long.
+// checkHeldCommits warns of the Holders that are failing, and of all Holders once the commits have waited for MaxLag.
 func (a *assessor) checkHeldCommits() {
 	if a.run.Gate == nil {
 		return
