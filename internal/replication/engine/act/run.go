@@ -38,7 +38,7 @@ type Run struct {
 
 	pair  *pair.Pair
 	began time.Time
-	// generation is that of the state when New was called; see state.Claim.
+	// generation is the state's when New was called. With it, a replica's claim notices a takeover since then.
 	generation int64
 	// setup and parts are zero until the run has started.
 	setup *setup
@@ -123,8 +123,8 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	return r.pair.Log.Claim(ctx, claim)
 }
 
-// CatchUp copies until it has reached what the source held at the last review before the call, as far as
-// that is possible. If there was none, its own first review counts. With Follow, it goes on until ctx ends.
+// CatchUp alternates reviews and copying until each partition has reached its goal, or cannot get further. The goal is
+// the source's log end offset at the previous review, or else at the first one. With Follow, it goes on until ctx ends.
 func (r *Run) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.keys.Wait()
@@ -143,7 +143,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 		if r.caughtUp && !r.Follow {
 			return nil
 		}
-		if r.setup.replicates() { // nobody restarts a replica when the cause of an error has gone
+		if r.setup.replicates() { // nobody restarts a replica after an error, so it retries its stopped partitions itself
 			for _, j := range r.jobs {
 				j.Handle(partition.Resumed{})
 			}
@@ -214,7 +214,8 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: run})
 }
 
-// refresh copies everything but records. It reports each error that still exists, because Review drops the others.
+// refresh copies the commits, settings and access, and decides whether the run has caught up. It must report every
+// error again in each call, because Review drops the errors that are not repeated.
 func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool) error {
 	if err := r.reviewRecords(ctx, s); err != nil {
 		return err
@@ -271,7 +272,7 @@ func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
 	return nil
 }
 
-// reviewSettings copies access, and the settings of mirrors. Unless they are due, it only repeats what was missed.
+// reviewSettings copies access, and the settings of mirrors. If due is false, it only does what earlier calls have missed.
 func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool) error {
 	if due {
 		r.access.expire()
@@ -295,7 +296,7 @@ func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) error {
 	return r.recorder.storeSource(ctx, s, settings.ACLs, settings.Quotas)
 }
 
-// SetLastQuotas sets the quotas that finish leaves to the end, and stores the outcome.
+// SetLastQuotas sets the quotas that were left out because they could throttle the migration, and stores the outcome.
 func (r *Run) SetLastQuotas(ctx context.Context) error {
 	if err := r.access.addQuotas(ctx, r.Snapshot); err != nil {
 		return err
@@ -308,7 +309,8 @@ func (r *Run) SetLastQuotas(ctx context.Context) error {
 	return r.recorder.storeQuotaProblem(ctx)
 }
 
-// waiting reports whether the run has yet to catch up for another reason than records that it can copy now.
+// waiting reports whether the run must go on even if its workers have nothing to fetch. For example, a partition
+// has not begun, a transaction still hides records, or keys have yet to be compared.
 func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 	waiting, err := r.preparer.waiting(s)
 	if waiting || r.caughtUp {
@@ -323,10 +325,11 @@ func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 	return r.assess(s, nil).Waiting() || slices.ContainsFunc(r.jobs, unfinished), nil
 }
 
-// shortPhase is how long a review waits for the groups before the workers resume, and how long they then work at a time.
+// shortPhase is how long whileCopying waits before it starts the workers, and how long they then copy at a time.
 const shortPhase = 250 * time.Millisecond
 
-// whileCopying calls work, and copies records while that takes long. work must not use what the workers change in the state.
+// whileCopying calls work, which sends requests about groups. If that is slow, the workers copy records meanwhile,
+// so work must not use the parts of the state that they change.
 func (r *Run) whileCopying(ctx context.Context, s *observe.Snapshot, work func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	working, done := context.WithCancel(ctx)

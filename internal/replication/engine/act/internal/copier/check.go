@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// check looks for a lost tail in the partitions that ask for it. After the deadline, it ends with the first that passes.
+// check looks for a lost tail in the partitions that ask for it. After the deadline, it stops as soon as one has passed.
 func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) error {
 	var due []*task
 	for _, t := range tasks {

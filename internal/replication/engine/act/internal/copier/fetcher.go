@@ -12,28 +12,29 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// fetcher reads from the source. The first partitions of a fetch can fill its response, so they take turns.
+// fetcher reads from the source. The first partitions of a fetch can fill its response, so it rotates their order.
 type fetcher struct {
 	*link
 	roundBytes int
 	turn       int // the task that the next fetch begins with
 }
 
-// backlog is a task for which the source had records from one offset to another.
+// backlog describes the records that a task had yet to copy at a fetch: those from the offset from up to end.
 type backlog struct {
 	task      *task
 	from, end int64
-	// crowdedOut says that the response had no space for any of them.
+	// crowdedOut is true if the task got no records, and other partitions may have filled the response.
 	crowdedOut bool
 }
 
-// pressing reports whether more records are waiting, and the task is not failing.
+// pressing reports whether the worker should fetch again without a pause, because the task has records left.
+// A task whose position has not moved since the fetch is failing, and does not count.
 func (b backlog) pressing() bool {
 	position := b.task.Stored.Next
 	return b.crowdedOut || b.from < position && position < b.end
 }
 
-// fetch gives new chunks to the tasks that are copying.
+// fetch sends one fetch for all tasks that are copying, and gives each its chunk. It returns their backlogs.
 func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog, err error) {
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return t.State() != partition.Copying })
 	if len(tasks) == 0 {
@@ -51,7 +52,7 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 		return nil, ctx.Err()
 	}
 
-	served := 0 // the tasks up to the last that got records
+	served := 0 // the next fetch begins after the last task that got records
 	for i, got := range results {
 		if got.Err == nil {
 			receive(ctx, tasks[i], sent, got.Chunk)
@@ -62,7 +63,7 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 	}
 	f.turn += served
 	if served == 0 && slices.ContainsFunc(results, throttled) {
-		f.turn++ // the first partition's batch may be above the quota
+		f.turn++ // the first partition's batch may exceed the source's quota, and must not block the others
 	}
 
 	var outOfRange []*task
@@ -90,7 +91,8 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 
 func throttled(got cluster.Fetched) bool { return errors.Is(got.Err, cluster.ErrThrottled) }
 
-// receive cuts off the records that must wait, and gives the task the rest if that leads beyond its position.
+// receive gives a task its chunk, unless that would not move its position. If the partition holds an application's
+// positions, which its first record may have to show, receive cuts off the records that are not released yet.
 func receive(ctx context.Context, t *task, sent time.Time, chunk *cluster.Chunk) {
 	t.Handle(partition.Fetched{Sent: sent, Stable: chunk.End})
 	if t.NeedsSample() {
@@ -107,7 +109,8 @@ func receive(ctx context.Context, t *task, sent time.Time, chunk *cluster.Chunk)
 	}
 }
 
-// skipDeleted lists the source's bounds for the tasks whose position it has refused.
+// skipDeleted handles the tasks whose fetch got OFFSET_OUT_OF_RANGE. If the source has deleted the records at a
+// task's position, the task continues at the source's log start offset.
 func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []backlog, err error) {
 	if len(tasks) == 0 {
 		return nil, nil
@@ -125,7 +128,7 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 		case partition.ImportSkip:
 			t.chunk = &cluster.Chunk{Next: b.Start}
 		case partition.FetchAgain:
-			f.progress.Remaining.Add(t.Stored.Next - b.Start)
+			f.progress.Remaining.Add(t.Stored.Next - b.Start) // subtracts the skipped offsets
 		default:
 			continue
 		}

@@ -1,5 +1,8 @@
 // Package copier hosts the state machines of package partition. It reads the clock, sends the requests, reports
 // their outcomes as events, and stores the entries that come back. It holds the records, which the machines never see.
+//
+// A [Job] is one machine, and a task is a job while a worker has it. A chunk is the records of one fetch for one task.
+// A worker (worker.go) alternates between its fetcher, which gives chunks to the tasks, and a writer, which empties them.
 package copier
 
 import (
@@ -19,7 +22,7 @@ type Job struct {
 	Waiting func(error)
 }
 
-// Handle applies an event now, and makes the report. The other actions are the caller's.
+// Handle applies an event at the present time, and passes Actions.Report to Waiting. The caller must do the other actions.
 func (j *Job) Handle(e partition.Event) partition.Actions {
 	actions := j.Step(time.Now(), e)
 	if actions.Report != nil && j.Waiting != nil {

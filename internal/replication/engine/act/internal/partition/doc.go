@@ -5,6 +5,7 @@
 // # Terms
 //
 //   - A run is one process that copies. It has a Copy of each partition, which ends with it.
+//   - A review is the phase in which a run copies no records, and inspects both sides (review.go).
 //   - The stored state is what the state topic holds of the partition. It outlives the run. A Copy only reads it,
 //     and returns the entries that change it.
 //   - The position is the source offset to copy next. The copy passes an offset when the position moves beyond it.

@@ -17,7 +17,7 @@ func (e CompactionNoted) apply(c *Copy, _ time.Time) Actions {
 	return Actions{}
 }
 
-// CompactedBelow returns that offset.
+// CompactedBelow returns the offset of the last CompactionNoted.
 func (c *Copy) CompactedBelow() int64 { return c.tombstones.compactedBelow }
 
 // beforePassing returns the entries that must be stored before the copy passes offsets, with or without a gap.
@@ -37,7 +37,7 @@ func (c *Copy) suspectKeys(below int64) []state.Entry {
 	return c.keysUnknown()
 }
 
-// keysUnknown returns the entry that says so. In the stored format, that is a CaughtUp without a time.
+// keysUnknown returns the entry that marks the partition's keys as unknown: a CaughtUp without a time.
 func (c *Copy) keysUnknown() []state.Entry {
 	return []state.Entry{&state.CaughtUp{Partition: c.Name()}}
 }

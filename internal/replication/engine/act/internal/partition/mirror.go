@@ -18,7 +18,7 @@ import (
 // refused, with the log end offset 20. It continues there, but checks the source first, because it does not know in
 // which leader epoch those records were read.
 
-// Packed says that fetched batches are ready for an import. Gap says that they pass one.
+// Packed says that fetched batches are ready for an import. Gap is true if their offsets include a gap.
 type Packed struct{ Gap bool }
 
 func (e Packed) apply(c *Copy, now time.Time) Actions {
@@ -65,7 +65,7 @@ func (c *Copy) skipInMirror(start int64) Actions {
 	return Actions{Store: []state.Entry{&state.Trimmed{Partition: c.Name(), Start: start, Deleted: p.Deleted + skipped}}, Do: ImportSkip}
 }
 
-// Skipped returns the number of such offsets since the last SkipsJudged.
+// Skipped returns how many offsets the source has deleted before they were copied, since the last SkipsJudged.
 func (c *Copy) Skipped() int64 { return c.source.skipped }
 
 // SkipsJudged says that a review has decided whether the skipped offsets are a loss.

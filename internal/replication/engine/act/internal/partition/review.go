@@ -29,7 +29,7 @@ func (e Aimed) apply(c *Copy, _ time.Time) Actions {
 	return Actions{}
 }
 
-// Aim returns that offset.
+// Aim returns the source offset that the copy must reach to have caught up.
 func (c *Copy) Aim() int64 { return c.goal.end }
 
 // Goal returns as much of the Aim as no open transaction hides.

@@ -21,8 +21,9 @@ import (
 // The copy therefore trusts a response only if one batch is pending. Otherwise the host reads the target's tail, and
 // the hashes of the pending batches show which one is there.
 
-// TargetListed has the target's bounds in a review. It asks for the tail if that can hold a batch that an earlier run
-// has sent without noting it, or foreign records, or if it may be lost.
+// TargetListed brings the target's bounds in a review. The copy asks the host to read the target's tail the first time,
+// because an earlier run may have left a pending batch there. It asks again if the log ends at an unexpected offset,
+// because another producer has then written to the target, or the target has lost records.
 type TargetListed struct{ Target cluster.Bounds }
 
 func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
@@ -42,7 +43,7 @@ func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
 	return Actions{Do: ReadTail}
 }
 
-// TailRead is what a review has found on the target, between the last copied record and End.
+// TailRead brings what the host has found in the target's log, between the last copied record and the offset End.
 type TailRead struct {
 	Tail observe.Tail
 	End  int64
@@ -50,7 +51,7 @@ type TailRead struct {
 
 func (e TailRead) apply(c *Copy, _ time.Time) Actions {
 	if c.target.resending && e.Tail.Copied == nil && errors.Is(e.Tail.Problem, observe.ErrForeign) {
-		return Actions{} // it may be a part of the batch, which sending that again finds out
+		return Actions{} // the unknown records may be a part of the failed batch, which the resend will show
 	}
 	c.target.reconciledAt = e.End
 	c.stopped = e.Tail.Problem
@@ -69,7 +70,7 @@ func (e TailUnreadable) apply(c *Copy, now time.Time) Actions {
 	return c.tolerate(now, ofTarget(e.Err))
 }
 
-// Batched says that a batch is ready to be sent. Gap says that it passes one.
+// Batched says that a batch is ready, so the copy announces it. Gap is true if its source offsets include a gap.
 type Batched struct {
 	Batch state.Batch
 	Gap   bool
@@ -93,7 +94,7 @@ func (e Passed) apply(c *Copy, now time.Time) Actions {
 	return Actions{Store: append(c.beforePassing(now, e.Gap), &state.Skip{Partition: c.Name(), Next: e.Next})}
 }
 
-// Produced is the response to a batch. One that was not stored stays pending, and the next fetch brings it again.
+// Produced is the target's response to a batch. If the batch was not stored, it stays pending and is fetched again.
 type Produced struct {
 	Batch state.Batch
 	cluster.Written
@@ -119,7 +120,7 @@ func sequenceTaken(err error) bool {
 	return errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.DuplicateSequenceNumber)
 }
 
-// Resolved is the target's tail after a response that did not tell what was stored.
+// Resolved brings the target's tail, which the host has read because a response did not tell what was stored.
 type Resolved struct {
 	Tail observe.Tail
 	// SendErr is the error of that response. ReadErr says why the tail is unknown.
@@ -140,7 +141,7 @@ func (e Resolved) apply(c *Copy, now time.Time) Actions {
 	case cluster.Temporary(e.SendErr):
 		return c.resend(now, e.SendErr)
 	}
-	// A batch may be stored, and not yet visible.
+	// The response says that the target has a batch, but its log does not show one yet.
 	return c.resend(now, fmt.Errorf("an earlier batch for %s does not appear in its log: %w", c.Name(), cluster.ErrAgain))
 }
 
