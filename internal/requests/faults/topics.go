@@ -2,6 +2,7 @@ package faults
 
 import (
 	"context"
+	"reflect"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,51 +47,36 @@ func (x exchange) failTopics(ctx context.Context, a *Added, selected func(int) b
 	return served, nil
 }
 
+// topicsOf returns the field Topics, which the requests and the responses of those APIs all have.
+func topicsOf(message interface{ Key() int16 }) reflect.Value {
+	return reflect.ValueOf(message).Elem().FieldByName("Topics")
+}
+
 // takeTopics moves the selected topics of req to a copy of it, and returns how many are left.
-func takeTopics(req kmsg.Request, selected func(int) bool) (_ kmsg.Request, left int) {
-	switch req := req.(type) {
-	case *kmsg.ProduceRequest:
-		taken := *req
-		taken.Topics, req.Topics = split(req.Topics, selected)
-		return &taken, len(req.Topics)
-	case *kmsg.FetchRequest:
-		taken := *req
-		taken.Topics, req.Topics = split(req.Topics, selected)
-		return &taken, len(req.Topics)
-	case *kmsg.ListOffsetsRequest:
-		taken := *req
-		taken.Topics, req.Topics = split(req.Topics, selected)
-		return &taken, len(req.Topics)
-	case *kmsg.OffsetCommitRequest:
-		taken := *req
-		taken.Topics, req.Topics = split(req.Topics, selected)
-		return &taken, len(req.Topics)
-	}
-	return req, 0
-}
-
-func split[T any](all []T, selected func(int) bool) (taken, left []T) {
-	for i, item := range all {
+func takeTopics(req kmsg.Request, selected func(int) bool) (taken kmsg.Request, left int) {
+	taken = kmsg.RequestForKey(req.Key())
+	reflect.ValueOf(taken).Elem().Set(reflect.ValueOf(req).Elem())
+	all := reflect.ValueOf(topicsOf(req).Interface()) // a copy of the field, which is cleared next
+	topicsOf(req).SetZero()
+	topicsOf(taken).SetZero()
+	for i := range all.Len() {
+		to := topicsOf(req)
 		if selected(i) {
-			taken = append(taken, item)
-		} else {
-			left = append(left, item)
+			to = topicsOf(taken)
 		}
+		to.Set(reflect.Append(to, all.Index(i)))
 	}
-	return taken, left
+	return taken, topicsOf(req).Len()
 }
 
-// mergeTopics adds the topics of failed to served, which is nil for a Produce request with acks=0.
+// mergeTopics adds the topics of failed to served.
 func mergeTopics(served, failed kmsg.Response) {
 	switch served := served.(type) {
-	case *kmsg.ProduceResponse:
-		served.Topics = append(served.Topics, failed.(*kmsg.ProduceResponse).Topics...)
+	case nil: // a Produce request with acks=0
 	case *kmsg.FetchResponse:
 		mergeFetched(served, failed.(*kmsg.FetchResponse))
-	case *kmsg.ListOffsetsResponse:
-		served.Topics = append(served.Topics, failed.(*kmsg.ListOffsetsResponse).Topics...)
-	case *kmsg.OffsetCommitResponse:
-		served.Topics = append(served.Topics, failed.(*kmsg.OffsetCommitResponse).Topics...)
+	default:
+		topicsOf(served).Set(reflect.AppendSlice(topicsOf(served), topicsOf(failed)))
 	}
 }
 

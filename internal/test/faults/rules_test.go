@@ -187,6 +187,20 @@ func TestAConnectionClosesBeforeOrAfterTheRequest(t *testing.T) {
 	}
 }
 
+func TestARequestWithoutAcksStoresItsOtherTopics(t *testing.T) {
+	t.Parallel()
+	g := start(t)
+	failed := g.create(t, "failed")
+	served := g.create(t, "served")
+	g.Add(t, fault{API: "Produce", Topic: failed.name, Error: injected})
+	req := produceRequest(13, oneRecord, failed, served)
+	req.Acks = 0
+	_, err := g.dial(t, "client").Call(req)
+	require.ErrorIs(t, err, io.EOF)
+	require.Empty(t, g.stored(t, failed))
+	require.Equal(t, []string{"a"}, g.stored(t, served))
+}
+
 func TestClearingARuleEndsItsDelay(t *testing.T) {
 	t.Parallel()
 	g := start(t)
