@@ -39,7 +39,7 @@ func faultCommands(o *options) *cobra.Command {
 
 func faultsAdd(o *options, admin *faultClient) *cobra.Command {
 	var rule faults.Rule
-	c := &cobra.Command{Use: "add API", Short: "Add a rule for the requests of an API", Args: requireOneName("API"),
+	c := &cobra.Command{Use: "add API", Short: "Add a rule for the requests of an API", Args: requireOneName("Kafka API"),
 		Example: "  kafka-gateway faults add OffsetCommit --group billing --error NOT_COORDINATOR\n" +
 			"  kafka-gateway faults add Produce --close --after --skip 2 --times 1\n" +
 			"  kafka-gateway faults add Fetch --topic orders --delay 2s",
@@ -151,7 +151,7 @@ func askFaults[T result](ctx context.Context, admin *faultClient, method, path s
 	case err != nil:
 		return nil, err
 	case resp.StatusCode == http.StatusMethodNotAllowed, resp.StatusCode == http.StatusNotFound && path == "":
-		return nil, fmt.Errorf("%s has no fault rules; start the gateway with --faults", admin.url)
+		return nil, fmt.Errorf("fault injection is off at %s; start the gateway with --faults", admin.url)
 	case resp.StatusCode >= http.StatusMultipleChoices:
 		return nil, fmt.Errorf("%s: %.500s", resp.Status, text)
 	case json.Unmarshal(body, &decoded) != nil:

@@ -66,13 +66,6 @@ func (f *Faults) Add(t testing.TB, fault Fault) *FaultRule {
 	return &FaultRule{rules, added}
 }
 
-// Clear removes all rules.
-func (f *Faults) Clear() {
-	if rules := f.rules.Load(); rules != nil {
-		rules.Clear(rules.All()...)
-	}
-}
-
 // FaultRule is a [Fault] that has been added to a gateway.
 type FaultRule struct {
 	rules *faults.Rules

@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -76,8 +77,12 @@ func (a api) withRule(do func(*Added)) http.HandlerFunc {
 func readRule(body io.Reader) (rule Rule, err error) {
 	decoder := json.NewDecoder(body)
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&rule); err != nil {
-		return rule, fmt.Errorf(`the body is not a rule such as {"api": "Fetch", "delay": "2s", "times": 1}: %w`, err)
+	err = decoder.Decode(&rule)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text names Go's types
+		err = fmt.Errorf("%s must not be a JSON %s", cmp.Or(wrong.Field, "it"), wrong.Value)
+	}
+	if err != nil {
+		return rule, fmt.Errorf(`the body is not a rule such as {"api": "Fetch", "delay": "2s", "error": "NOT_LEADER_OR_FOLLOWER", "times": 1}: %w`, err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return rule, errors.New("the body has more than one rule; add each with its own request")

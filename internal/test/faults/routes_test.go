@@ -89,7 +89,7 @@ func TestTheConsoleIsExempt(t *testing.T) {
 	send(t, http.StatusOK, "POST", url+"/console/produce?name=orders", "value=hello", "Content-Type", "application/x-www-form-urlencoded")
 	require.Contains(t, send(t, http.StatusOK, "GET", url+"/console/messages?name=orders", ""), "hello")
 	require.Zero(t, produce.Fired()+fetch.Fired())
-	g.Clear()
+	fetch.Clear()
 	require.Equal(t, []string{"hello"}, g.stored(t, orders))
 }
 
@@ -112,7 +112,9 @@ func TestARuleThatCannotFireIsRefused(t *testing.T) {
 		`{"api": "Fetch", "close": true, "times": -1}`:               "must not be negative",
 		`{"api": "Fetch", "delay": "-1s"}`:                           "must not be negative",
 		`{"api": "Fetch", "delay": "500"}`:                           "has no unit",
-		`{"api": "Fetch", "delay": 500}`:                             `"delay": "2s"`,
+		`{"api": "Fetch", "delay": 500}`:                             "delay must not be a JSON number",
+		`{"api": "Fetch", "error": 6}`:                               "error must not be a JSON number",
+		`[]`:                                                         "it must not be a JSON array",
 		`{"api": "Fetch", "close": true, "topics": ["a"]}`:           `unknown field "topics"`,
 		closeHeartbeats + closeHeartbeats:                            "more than one rule",
 		``:                                                           "the body is not a rule",
@@ -205,6 +207,7 @@ func TestTheCommand(t *testing.T) {
 
 	for line, reason := range map[string]string{
 		"add Heartbeat --topic a --close": "cannot select a topic",
+		"add":                             "needs the name of a Kafka API",
 		"clear 7":                         `there is no fault rule "7"`,
 		"clear all":                       "not the ID of a rule",
 		"list --user a":                   "need each other",
