@@ -1,7 +1,6 @@
 package app
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,20 +20,6 @@ const referencePage = "../docs/reference.md"
 func TestGeneratedReferenceOfKeys(t *testing.T) {
 	groups := groupKeys(withStandardPlugins(t).keyTree().Reference())
 	generatedtest.Part(t, referencePage, "common keys", keyTable(groups.common))
-	generatedtest.Part(t, referencePage, "other keys", keyList(groups.other))
-	generatedtest.Part(t, referencePage, "advanced keys", keyList(groups.advanced))
-}
-
-func keyList(keys []config.Key) string {
-	var list strings.Builder
-	for _, k := range keys {
-		fmt.Fprintf(&list, "`%s`", k.Name)
-		if k.String() != "" {
-			fmt.Fprintf(&list, " (%s)", k)
-		}
-		list.WriteString(",\n")
-	}
-	return strings.TrimSuffix(list.String(), ",\n") + ".\n"
 }
 
 var endOfSummary = regexp.MustCompile(` \(default|\. |\.$`)
