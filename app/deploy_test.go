@@ -78,9 +78,9 @@ func requireIggyStarts(t *testing.T, version, variables string) {
 }
 
 func TestIggyEnvironments(t *testing.T) {
-	for version, page := range map[string]string{"0.8": "reference/iggy.md", "0.9": "tasks/run-on-iggy.md"} {
+	for version, page := range map[string]string{"0.8": "../core/backend/iggy/IGGY-0.8.md", "0.9": "../docs/tasks/run-on-iggy.md"} {
 		requireIggyStarts(t, version, deployFile(t, "production/iggy-"+version+".env"))
-		command := regexp.MustCompile(`(?s)docker run .*? apache/iggy:` + regexp.QuoteMeta(version)).FindString(manualPage(t, page))
+		command := regexp.MustCompile(`(?s)docker run .*? apache/iggy:` + regexp.QuoteMeta(version)).FindString(deployFile(t, page))
 		requireIggyStarts(t, version, command)
 		require.Contains(t, command, " -v iggy-"+version+":", "Iggy 0.9 destroys the data of 0.8")
 	}
