@@ -46,7 +46,7 @@
 //     topic, add a Produce function that returns nil.
 //   - One Produce request has 30 seconds in each filter, after which the function's context ends.
 //   - Searches by timestamp and consumer lag refer to the stored records.
-//   - Filtering has a cost (docs/performance.md) only for the filter's topics.
+//   - Filtering has a cost (bench/README.md) only for the filter's topics.
 //
 // # Middleware
 //
