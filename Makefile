@@ -248,7 +248,7 @@ lint-cgo: ## go vet and staticcheck on the tests that need a C compiler
 	$(GO) vet -tags $(TAGS),clients $(call packages-with,^//go:build .*cgo)
 	$(GO) run $(STATICCHECK) -tags $(TAGS),clients $(call packages-with,^//go:build .*cgo)
 
-generate: ## regenerate config.example.yaml, the --help text and the tables of docs/reference.md
+generate: ## regenerate config.example.yaml, the --help text and the tables of docs/reference.md and admin/metrics/README.md
 	$(GO) generate ./...
 
 tidy: ## go mod tidy, here and in the examples

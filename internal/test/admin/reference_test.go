@@ -62,7 +62,7 @@ func TestGeneratedReferenceOfMetrics(t *testing.T) {
 		}
 		rows = append(rows, []string{"`" + series + "`", m.help})
 	}
-	generatedtest.Part(t, "../../../docs/reference.md", "metrics", generatedtest.Table(rows))
+	generatedtest.Part(t, "../../../admin/metrics/README.md", "metrics", generatedtest.Table(rows))
 }
 
 type metric struct {
