@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Usage: KAFKA_HOME=DIRECTORY IGGY_SERVER_0_9=PROGRAM bench/figures.sh [PART...]
 #
-# Repeats the figures of docs/performance.md, and prints bench's tables. It starts all servers
-# itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, and one gateway 19095.
+# Repeats the figures of docs/performance.md and bench/README.md, and prints bench's tables. It starts all servers
+# itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
 #
 #   defaults    throughput and latency without fsync or TLS
 #   production  the same with fsync, TLS and SCRAM, and the CPU times
@@ -10,6 +10,7 @@
 #   network     Iggy 2 ms away from the gateway
 #   failover    takeovers between gateways
 #   footprint   memory, startup, and the cost of filters and of schema validation
+#   partitions  memory, open files, CPU time and disk with up to 10,000 partitions
 #
 # Without a PART, all run, which takes about 45 minutes on two cores. ROUNDS is 5 by default.
 # BASELINE may name another kafka-gateway program, which then also runs on Iggy in the batch format.
@@ -17,7 +18,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production volume network failover footprint)
+all=(defaults production volume network failover footprint partitions)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -154,6 +155,61 @@ footprint() {
 	"$bench" -only idle 127.0.0.1:19095
 	go test -run '^$' -bench Filter -count 3 ./internal/test/plugins
 	go test -run '^$' -bench Validation -count 3 ./bench
+}
+
+# resources STEP prints what each server holds after a step, and the CPU time that it has used since its start.
+resources() {
+	for pid in "${running[@]}"; do
+		local files=("/proc/$pid/fd/"*)
+		awk -v step="$1" -v files=${#files[@]} -v tick="$(getconf CLK_TCK)" -v page="$(getconf PAGESIZE)" \
+			'{ printf "%-10s %-18s %7.1f MB %6d files %7.2f s\n", step, $2, $24 * page / 1e6, files, ($14 + $15) / tick }' "/proc/$pid/stat"
+	done
+}
+
+# start_backend BACKEND DIRECTORY starts a gateway, and for the backend iggy its server.
+start_backend() {
+	local storage=(--storage.dir "$2")
+	if [ "$1" = iggy ]; then
+		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096)
+		start iggy 'server running' IGGY_ROOT_USERNAME=iggy IGGY_ROOT_PASSWORD=iggy IGGY_TCP_ADDRESS=127.0.0.1:19096 \
+			IGGY_HTTP_ENABLED=false IGGY_QUIC_ENABLED=false IGGY_WEBSOCKET_ENABLED=false IGGY_SYSTEM_PATH="$2" \
+			IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false \
+			IGGY_SYSTEM_LOGGING_FILE_ENABLED=false IGGY_SYSTEM_SHARDING_CPU_ALLOCATION=1 IGGY_SYSTEM_SHARDING_PIN_CORES=false \
+			env -u IGGY_SERVER_0_9 "$IGGY_SERVER_0_9" # it refuses variables that it does not know
+	fi
+	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn "${storage[@]}"
+}
+
+# fill_partitions BACKEND COUNT gives new servers COUNT partitions, in topics of 100, with one record in each.
+fill_partitions() {
+	local data=$work/$1-$2 client=(-b 127.0.0.1:19095 --timeout 5m) topics
+	mapfile -t topics < <(seq -f 'topic-%g' $(($2 / 100)))
+	printf '\n%s, %d partitions\n' "$1" "$2"
+	start_backend "$1" "$data"
+	resources started
+	for topic in "${topics[@]}"; do
+		"$gateway" topics create "$topic" --partitions 100 "${client[@]}" >/dev/null
+		seq -f '%g value' 0 99 | "$gateway" produce "$topic" -q -f '%p %v\n' "${client[@]}"
+	done
+	"$gateway" consume "${topics[@]}" -n "$2" "${client[@]}" >/dev/null
+	resources filled
+	sleep 20
+	resources 'idle 20 s'
+	timeout 20 "$gateway" consume "${topics[@]}" -o end "${client[@]}" || [ $? = 124 ]
+	resources 'read 20 s'
+	du -sk "$data"
+	stop_servers
+	start_backend "$1" "$data"
+	resources restarted
+	stop_servers
+}
+
+partitions() {
+	for count in 100 1000 4000; do
+		fill_partitions embedded "$count"
+		fill_partitions iggy "$count"
+	done
+	fill_partitions embedded 10000 # Iggy would need 40,000 open files
 }
 
 ulimit -n 20000
