@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file declares the state machine: its states, its actions, and what it knows. The events are in the other files,
+// grouped by subject.
+
 // State says what a copy can do next.
 type State string
 
@@ -15,22 +18,24 @@ type State string
 const (
 	Unreconciled State = "unreconciled" // the target's tail must be read
 	Unchecked    State = "unchecked"    // the source's tail must be checked
-	Copying      State = "copying"      // it may fetch
-	HeldBack     State = "held back"    // the source has records for it, and all of them must wait
-	Stopped      State = "stopped"      // an error has ended it for this run
+	Copying      State = "copying"      // the host may fetch records
+	HeldBack     State = "held back"    // the source has more records, but none is released yet
+	Stopped      State = "stopped"      // an error has ended the copy for this run
 	Abandoned    State = "abandoned"    // the source has lost records that were copied
 )
 
-// Event is something that has happened to a copy. Each is declared beside the code that handles it.
+// Event is something that the host reports to a copy, such as the outcome of a request. Its apply method updates the
+// copy, and decides what the host must do next.
 type Event interface {
 	apply(c *Copy, now time.Time) Actions
 }
 
 // Actions are what the host must do after an event.
 type Actions struct {
-	// Store are entries for the state topic. They come first.
+	// Store has entries that the host must append to the state topic before it does anything else for the copy.
 	Store []state.Entry
-	Do    Action
+	// Do is the host's next step.
+	Do Action
 	// Report, unless nil, is a temporary error that has lasted long enough for the user to see it.
 	Report error
 	// Copied is the number of translated records that the event has shown to be on the target.
@@ -40,7 +45,7 @@ type Actions struct {
 // Action is the host's next step for a copy. The zero value is none.
 type Action string
 
-// The actions, and the events that report their outcomes.
+// The actions. The comment beside each names the events with which the host reports its outcome.
 const (
 	Check      Action = "check the source"         // Checked, or SourceFailed
 	ListSource Action = "list the source's bounds" // OutOfRange
@@ -53,9 +58,10 @@ const (
 // Config is what never changes in a copy.
 type Config struct {
 	Source, Target cluster.Ref
-	// Mirror is the target topic's mirror.source, or empty if offsets are translated.
+	// Mirror is the target topic's config mirror.source, which every import must name. It is empty if offsets are
+	// translated.
 	Mirror string
-	// Stored is the stored state.
+	// Stored is the partition's stored state. It changes when the host appends entries to the state topic.
 	Stored *state.Partition
 	// Timeout is how long temporary errors are tolerated. Zero is no limit.
 	Timeout time.Duration
@@ -72,34 +78,37 @@ type Copy struct {
 	hold       positionHold
 	// outage times the temporary errors since the last progress.
 	outage cluster.Outage
-	// stopped says why the partition is not copied any more.
+	// stopped is the error that has ended the copy, or nil.
 	stopped error
 }
 
 // sourceView is what a copy knows of the source's log.
 type sourceView struct {
-	// checked says that the tail was checked in the leader epoch, and that no fetch has failed since.
+	// checked is true while the last check holds: the leader epoch has not changed, and no fetch has failed since.
 	checked bool
-	// epoch is -1 before the first check, and for a source without leader epochs.
+	// epoch is the source's leader epoch at the last check. It is -1 before the first check, and for a source without
+	// leader epochs.
 	epoch int32
-	// stable is the last stable offset in that epoch, as of the time fetched.
-	stable  int64
+	// stable is the highest last stable offset that the source has shown since the last check.
+	stable int64
+	// fetched is the time of the last successful fetch. For a source without leader epochs, a check sets it too.
 	fetched time.Time
-	// skipped counts the offsets that were deleted before a mirror had them, since the last SkipsJudged.
+	// skipped counts the offsets that the source has deleted before the mirror had them, since the last SkipsJudged.
 	skipped int64
 }
 
 // targetView is what a copy knows of the target's log.
 type targetView struct {
-	// reconciledAt is the log end offset when the tail was last read, or -1.
+	// reconciledAt is the target's log end offset when the host last read its tail, or -1 if the tail must be read.
 	reconciledAt int64
-	// resending says that a translated batch has failed, and will be sent again.
+	// resending is true if a translated batch has failed, and will be sent again.
 	resending bool
-	// full says that there was no space for the last import.
+	// full is true if the target had no disk space for the last import.
 	full bool
 }
 
-// New returns the copy of a partition that has some bounds on the source now.
+// New returns the state machine of a partition. source has the source's present bounds, whose log end offset becomes
+// the aim. content says whether the partition holds an application's positions.
 func New(now time.Time, config Config, source cluster.Bounds, content Content) *Copy {
 	c := &Copy{
 		Config: config,
@@ -108,7 +117,8 @@ func New(now time.Time, config Config, source cluster.Bounds, content Content) *
 		goal:   goal{end: source.End},
 		hold:   positionHold{content: content},
 	}
-	if c.Stored.Records == 0 && c.Stored.Next <= source.Start { // there is nothing to check
+	if c.Stored.Records == 0 && c.Stored.Next <= source.Start {
+		// Nothing has been copied, so the source cannot have lost any of it.
 		c.source = sourceView{checked: true, epoch: source.Epoch, fetched: now}
 	}
 	return c
@@ -117,7 +127,8 @@ func New(now time.Time, config Config, source cluster.Bounds, content Content) *
 // Step applies an event.
 func (c *Copy) Step(now time.Time, e Event) Actions { return e.apply(c, now) }
 
-// State returns the state. It is derived, because a stopped copy is still checked, and resumes with what that has found.
+// State returns the copy's state. The state is computed from the fields, and is not a field itself. A stopped copy can
+// thus still be checked, and when it resumes, it is in the state that the check has led to.
 func (c *Copy) State() State {
 	switch {
 	case c.Stored.Stopped != "":
@@ -134,6 +145,7 @@ func (c *Copy) State() State {
 	return Unreconciled
 }
 
+// reconciled reports whether the copy knows what the target's log ends with. A mirror always does.
 func (c *Copy) reconciled() bool { return c.IsMirror() || c.target.reconciledAt >= 0 }
 
 // Name returns the partition's name, which is the same on both sides.
@@ -148,18 +160,22 @@ func (c *Copy) Err() error { return c.stopped }
 // Active reports whether the copy is Copying or HeldBack.
 func (c *Copy) Active() bool { return c.stopped == nil && c.source.checked }
 
-// Done reports whether a run that does not follow has nothing to fetch.
+// Done reports whether the copy has stopped or reached its goal, so that a run that does not follow has nothing to
+// fetch.
 func (c *Copy) Done() bool {
-	return c.stopped != nil || c.source.checked && c.Stored.Next >= c.goal.stable
+	return c.stopped != nil || (c.source.checked && c.Stored.Next >= c.goal.stable)
 }
 
-// StillHolds reports whether the target holds what it held when its copied records ended at an offset. It does
-// not if its topic was deleted and copied again, or if it has lost its tail.
+// StillHolds reports whether the target still has the records that had been copied when Stored.End was end. A
+// background comparison asks this before its result is used. The answer is false if the topic has been deleted and
+// copied again, so that the current state has another object for it, or if the target has lost its tail.
 func (c *Copy) StillHolds(current *state.State, end int64) bool {
 	return current.Partition(c.Name()) == c.Stored && c.Stored.End >= end
 }
 
-// Fault returns the copy's health, as a fact of a snapshot that began at a time.
+// Fault returns the copy's health for the snapshot of a review; began is when that review began. The fact is present,
+// with the error, if the copy has stopped. It is unknown during a lasting outage, and while the source is unchecked.
+// Otherwise it is absent, which means that the copy is healthy.
 func (c *Copy) Fault(now, began time.Time) observe.Fact[error] {
 	failure := c.outage.Lasting(now)
 	switch {
@@ -173,14 +189,17 @@ func (c *Copy) Fault(now, began time.Time) observe.Fact[error] {
 	return observe.FaultOf(nil, began)
 }
 
+// stop ends the copy for this run, unless it is resumed.
 func (c *Copy) stop(err error) Actions {
 	c.stopped = err
 	return Actions{}
 }
 
+// endOutage forgets the temporary errors so far, because the copy has made progress.
 func (c *Copy) endOutage() { c.outage = cluster.Outage{} }
 
-// tolerate stops the copy unless a failure is temporary and within the timeout.
+// tolerate handles a failed request. If the error is temporary and the outage has not lasted for the timeout, the copy
+// goes on, and the host tries again. Otherwise the copy stops.
 func (c *Copy) tolerate(now time.Time, f cluster.Failure) Actions {
 	report, err := c.outage.Add(now, f, c.Timeout)
 	if err != nil {

@@ -1,6 +1,7 @@
-// Package partition is the copy of one partition, as a pure state machine. An [Event] and the time go into
-// [Copy.Step], and [Actions] come out. It does no I/O, reads no clock and starts no goroutine. Package copier
-// is its host, and the scripts in testdata tell its stories.
+// Package partition decides how one partition is copied from a source cluster to a target cluster. [Copy] is a pure
+// state machine: it does no I/O, reads no clock and starts no goroutine. Its host, package copier, sends the requests
+// and reports each outcome to [Copy.Step] as an [Event]. Step calls the event's apply method, and returns the [Actions]
+// that the host must take next. The scripts in testdata show whole sequences of events.
 //
 // # Terms
 //
@@ -8,14 +9,23 @@
 //   - A review is the phase in which a run copies no records, and inspects both sides (review.go).
 //   - The stored state is what the state topic holds of the partition. It outlives the run. A Copy only reads it,
 //     and returns the entries that change it.
-//   - The position is the source offset to copy next. The copy passes an offset when the position moves beyond it.
-//   - A mirror is a target partition that keeps the source's offsets, and takes imports. Any other copy is
-//     translated: the run produces its records, and the target assigns the offsets.
-//   - The goal is the position at which a run that does not follow the source is done.
+//   - The position is the source offset to copy next, Stored.Next. The copy passes an offset when the position moves
+//     beyond it. Stored.End is the target offset after the last copied record.
+//   - The backlog is the source's records from the position on.
+//   - The bounds of a partition are its log start, last stable and log end offsets, and its leader epoch.
+//   - A mirror is a target partition that keeps the source's offsets, and is written with the gateway's import
+//     request. Any other copy is translated: the run produces its records, and the target assigns the offsets.
+//   - To announce a translated batch is to store its offsets and hash before it is sent. It is then pending until
+//     it is known to be on the target.
+//   - A run that follows the source goes on until it is stopped. Any other ends once it has caught up. Its aim is
+//     the offset that it must reach for that, and its goal is as much of the aim as no open transaction hides.
 //   - A tail is the end of a log. A source loses its tail in an unclean leader election or a restore.
 //   - To check is to compare the source's tail with what was copied (source.go).
 //   - To reconcile is to compare the target's tail with what was announced (translated.go). A mirror needs none.
 //   - A gap is a range of source offsets whose records compaction has removed (tombstones.go).
+//   - An application's positions are records in which it stores how far it has come, as Kafka Connect does. They are
+//     held back until a review releases them (hold.go).
+//   - An outage is a series of temporary errors without any progress in between.
 //
 // # States
 //

@@ -1,26 +1,31 @@
 package partition
 
-// Content says whether an application stores in a partition how far it has come.
+// This file holds back the partitions in which an application stores its positions. The host copies such a partition
+// only up to a limit (Copy.Limit). A review raises the limit with the event Released, once all other mirrors have
+// caught up with the moment at which the source had those positions.
+
+// Content says whether a partition holds ordinary records, or an application's positions.
 type Content int8
 
 // The kinds of content.
 const (
-	Records   Content = iota // never held back
-	Positions                // held back like commits
+	Records   Content = iota // ordinary records, which are never held back
+	Positions                // an application's positions, which wait until they are released
 	Undecided                // Kafka Connect's offset topic can have any name, so the first record decides
 )
 
-// positionHold holds back a partition with an application's positions.
+// positionHold knows whether a partition must be held back, and how far it is released.
 //
-// Such a record must not reach the target before the records that it accounts for. Say that a connector writes
-// row 7 to its topic, and then "row 7 is done" to its offset topic. Two workers copy these, the second is faster,
-// and the source is lost. On the target, the connector would continue with row 8, and row 7 would never be sent again.
+// An application's position must not reach the target before the records that it refers to. Say that a connector writes
+// row 7 to its topic, and then "row 7 is done" to its offset topic. Two workers copy these, the second is faster, and
+// the source is lost. On the target, the connector would continue with row 8, and row 7 would never be sent again.
 type positionHold struct {
 	content Content
-	// limit is the offset below which the records are released.
+	// limit is the first offset that must wait. The records below it are released.
 	limit int64
 }
 
+// decide settles an Undecided content. isPosition says whether the partition's first fetched record is a position.
 func (h *positionHold) decide(isPosition bool) {
 	h.content = Records
 	if isPosition {
@@ -28,9 +33,11 @@ func (h *positionHold) decide(isPosition bool) {
 	}
 }
 
+// release lets the host copy the records below limit.
 func (h *positionHold) release(limit int64) { h.limit = limit }
 
-// blocks reports whether there are records from a position to the last stable offset, and all of them must wait.
-func (h *positionHold) blocks(position, stable int64) bool {
-	return h.content == Positions && h.limit <= position && position < stable
+// blocks reports whether the source has records to copy, but none of them is released. next is the offset to copy next,
+// and stable is the source's last stable offset.
+func (h *positionHold) blocks(next, stable int64) bool {
+	return h.content == Positions && h.limit <= next && next < stable
 }

@@ -18,21 +18,26 @@ import (
 // refused, with the log end offset 20. It continues there, but checks the source first, because it does not know in
 // which leader epoch those records were read.
 
-// Packed says that fetched batches are ready for an import. Gap is true if their offsets include a gap.
+// Packed says that the host has put fetched batches into an import, and is about to send it. Gap is true if compaction
+// has removed records within the offsets that the import covers. A tombstone may have been among them, so the copy may
+// first have to store that its keys need a comparison (tombstones.go).
 type Packed struct{ Gap bool }
 
 func (e Packed) apply(c *Copy, now time.Time) Actions {
 	return Actions{Store: c.beforePassing(now, e.Gap)}
 }
 
-// TooLarge says that the next batch does not fit into a request.
+// TooLarge says that the next batch has Bytes bytes, and does not fit into the target's Limit for a request. A mirror
+// cannot split a batch, so the copy stops.
 type TooLarge struct{ Bytes, Limit int }
 
 func (e TooLarge) apply(c *Copy, _ time.Time) Actions {
 	return c.stop(fmt.Errorf("the batch at offset %d takes %d bytes, but the target's max_frame_size is %d", c.Stored.End, e.Bytes, e.Limit))
 }
 
-// Imported is the outcome of an import.
+// Imported is the target's response to an import. After a success, the copy tells the host to move the position to the
+// mirror's new log end offset. It does the same after OFFSET_OUT_OF_RANGE, which says that the mirror ends elsewhere
+// than expected, as in the example above.
 type Imported struct{ Err error }
 
 func (e Imported) apply(c *Copy, now time.Time) Actions {
@@ -40,7 +45,7 @@ func (e Imported) apply(c *Copy, now time.Time) Actions {
 	switch {
 	case e.Err == nil:
 	case errors.Is(e.Err, kerr.OffsetOutOfRange):
-		c.source.checked = false
+		c.source.checked = false // this run has not read the mirror's last records, so it must check them
 	case cluster.Temporary(e.Err):
 		return c.tolerate(now, ofTarget(e.Err))
 	default:
@@ -54,10 +59,12 @@ func (e Imported) apply(c *Copy, now time.Time) Actions {
 // TargetFull reports whether the target had no space for the last import.
 func (c *Copy) TargetFull() bool { return c.target.full }
 
-// skipInMirror counts the offsets that the source has deleted below its log start offset, and passes them.
+// skipInMirror handles records that the source has deleted before they were copied. Say that the mirror ends at 10, and
+// start, the source's log start offset, is 25. The copy stores that 15 more offsets were deleted, and tells the host to
+// send an import that moves the mirror's end to 25.
 func (c *Copy) skipInMirror(start int64) Actions {
 	p := c.Stored
-	if start == p.SourceStart { // they are counted, but the import has failed
+	if start == p.SourceStart { // an earlier call has counted these offsets, but its import has failed
 		return Actions{Do: ImportSkip}
 	}
 	skipped := max(0, start-max(p.End, p.SourceStart))
@@ -68,7 +75,8 @@ func (c *Copy) skipInMirror(start int64) Actions {
 // Skipped returns how many offsets the source has deleted before they were copied, since the last SkipsJudged.
 func (c *Copy) Skipped() int64 { return c.source.skipped }
 
-// SkipsJudged says that a review has decided whether the skipped offsets are a loss.
+// SkipsJudged says that a review has decided whether the offsets that Skipped counts are a loss, or were deleted on
+// purpose after all groups had read them. The count starts again from zero.
 type SkipsJudged struct{}
 
 func (SkipsJudged) apply(c *Copy, _ time.Time) Actions {

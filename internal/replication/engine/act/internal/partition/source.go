@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the events of checking and fetching.
+// This file has the events of reading from the source. Before each fetch, the host sends Polled, and checks the
+// source's tail if the copy asks for that. It then fetches, and reports Fetched or FetchFailed.
 //
 // A source can lose its tail between any two fetches. Say that the position is 100, the source is restored from a
 // backup that ends at 90, and producers fill it up to 120. A plain fetch from 100 would succeed, and the target would
@@ -20,7 +21,8 @@ import (
 // a fetch that carries the old one. The copy is then Unchecked, and the check finds that the old epoch ended at 90.
 // A new run knows no old epoch, so its check compares the last copied records.
 
-// SourceListed has the source's present bounds.
+// SourceListed brings the source's present bounds. If the leader epoch has changed, or the log ends before the
+// position, the source may have lost its tail, so the copy needs a new check.
 type SourceListed struct{ Source cluster.Bounds }
 
 func (e SourceListed) apply(c *Copy, _ time.Time) Actions {
@@ -30,12 +32,14 @@ func (e SourceListed) apply(c *Copy, _ time.Time) Actions {
 	return Actions{}
 }
 
-// Polled says that the host is about to rely on the last check. It asks for a new one if that no longer holds.
+// Polled is how the host asks whether a check is needed, before it fetches or otherwise relies on the last one. The
+// copy responds with the action Check if so.
 type Polled struct{}
 
 func (Polled) apply(c *Copy, now time.Time) Actions {
 	if c.source.epoch < 0 && now.Sub(c.source.fetched) >= maxPause {
-		c.source.checked = false // without leader epochs, nothing else shows that the source has restarted
+		// A source without leader epochs can restart unnoticed, so any long time without a fetch calls for a check.
+		c.source.checked = false
 	}
 	if c.source.checked || !c.reconciled() {
 		return Actions{}
@@ -49,11 +53,14 @@ func (c *Copy) IsChecked() bool { return c.source.checked }
 // Epoch returns the source's leader epoch at the last check, or -1.
 func (c *Copy) Epoch() int32 { return c.source.epoch }
 
-// ReadInEpoch returns the offset that the Epoch is known to have reached. That is not always the position, which
-// another run's late import can have moved beyond what this run has read.
+// ReadInEpoch returns an offset that the source's log is known to have reached in the leader epoch of the last check.
+// If the source later says that this epoch ended earlier, it has lost records. The offset is usually the position. It
+// is lower if another run's late import has moved the position beyond what this run has seen of the source.
 func (c *Copy) ReadInEpoch() int64 { return min(c.source.stable, c.Stored.Next) }
 
-// Checked is the outcome of a check against some bounds of the source.
+// Checked is the outcome of a check. Source has the bounds that the host has checked against. Match.Fault describes the
+// lost tail if there is one. Match.Unsure says that compaction has removed the last copied records, so that the host
+// could not compare them.
 type Checked struct {
 	Source cluster.Bounds
 	Match  observe.Match
@@ -65,7 +72,7 @@ func (e Checked) apply(c *Copy, now time.Time) (a Actions) {
 	}
 	noEpoch := c.source.epoch < 0
 	mayHaveRestarted := noEpoch || c.source.epoch != e.Source.Epoch
-	if e.Match.Unsure && mayHaveRestarted { // compaction has removed the last copied records, so only the keys can tell
+	if e.Match.Unsure && mayHaveRestarted { // only a comparison of all keys can now show a loss
 		a.Store = c.suspectKeys(e.Source.Stable)
 	}
 	if noEpoch {
@@ -77,7 +84,9 @@ func (e Checked) apply(c *Copy, now time.Time) (a Actions) {
 	return a
 }
 
-// abandon keeps later runs from resuming the copy, and from undoing what a mirror's source may have lost beside records.
+// abandon ends the copy for good, because the source has lost its tail. The Stop entry keeps later runs from resuming
+// it. For a mirror, abandon also stores the note LostTail. The source may have been restored from a backup, and the
+// note keeps runs from copying its old ACLs, users and committed offsets.
 func (c *Copy) abandon(err error) Actions {
 	c.stop(err)
 	entries := []state.Entry{&state.Stop{Partition: c.Name(), Reason: err.Error()}}
@@ -92,7 +101,8 @@ type SourceFailed struct{ Err error }
 
 func (e SourceFailed) apply(c *Copy, now time.Time) Actions { return c.tolerate(now, ofSource(e.Err)) }
 
-// Fetched says that a fetch that was sent at a time has succeeded, and has shown a last stable offset.
+// Fetched says that a fetch has succeeded. Sent is when the host sent it, and Stable is the last stable offset in the
+// response. The copy uses both to track how old its backlog is (tombstones.go).
 type Fetched struct {
 	Sent   time.Time
 	Stable int64
@@ -108,12 +118,14 @@ func (e Fetched) apply(c *Copy, now time.Time) Actions {
 	return Actions{}
 }
 
-// NeedsSample reports whether the host must report the next record as Sampled, before it applies the Limit.
+// NeedsSample reports whether the copy has yet to learn if its partition holds the positions of Kafka Connect, whose
+// offset topic is compacted. The host must then look at the next record, and send Sampled before it calls Limit.
 func (c *Copy) NeedsSample() bool {
 	return c.hold.content == Undecided && c.tombstones.cleanup.Compacts
 }
 
-// Sampled says whether a record is a position of Kafka Connect.
+// Sampled says whether the record that the host has looked at is a position of Kafka Connect. That decides whether the
+// whole partition is held back.
 type Sampled struct{ IsPosition bool }
 
 func (e Sampled) apply(c *Copy, _ time.Time) Actions {
@@ -121,9 +133,11 @@ func (e Sampled) apply(c *Copy, _ time.Time) Actions {
 	return Actions{}
 }
 
-// FoundNothing follows a Fetched that has brought nothing to copy.
+// FoundNothing follows Fetched if the response had no records to copy. That is normal if the copy has caught up or is
+// held back. If other partitions have filled the response, the host must fetch again at once. Otherwise the copy has
+// stalled.
 type FoundNothing struct {
-	// End is the offset up to which it could have read.
+	// End is the offset up to which the source's log could be read.
 	End int64
 	// Crowded says that other partitions got records, which may have filled the response.
 	Crowded bool
@@ -140,14 +154,16 @@ func (e FoundNothing) apply(c *Copy, now time.Time) Actions {
 	return Stalled{}.apply(c, now)
 }
 
-// Stalled says that a fetch has not led beyond the position, although the log goes on.
+// Stalled says that a fetch has not moved the position, although the source's log goes on. It counts as a temporary
+// error.
 type Stalled struct{}
 
 func (Stalled) apply(c *Copy, now time.Time) Actions {
 	return c.tolerate(now, ofSource(fmt.Errorf("%s at offset %d: %w", c.Name(), c.Stored.Next, cluster.ErrStalled)))
 }
 
-// FetchFailed is the error of a fetch.
+// FetchFailed is the error of a fetch. Any error but throttling may come from a restart or a change of leader, so the
+// copy needs a new check. After OFFSET_OUT_OF_RANGE, it asks for the source's bounds to learn the cause.
 type FetchFailed struct{ cluster.Failure }
 
 func (e FetchFailed) apply(c *Copy, now time.Time) Actions {
@@ -160,19 +176,21 @@ func (e FetchFailed) apply(c *Copy, now time.Time) Actions {
 	return c.tolerate(now, e.Failure)
 }
 
-// OutOfRange has the source's bounds after it has refused the position, or zero if they are unknown. If the same
-// leader has only deleted the records there, the copy skips them. Anything else is left to the next check.
+// OutOfRange brings the source's bounds after a fetch got OFFSET_OUT_OF_RANGE. They are zero if the host could not read
+// them. If the leader epoch is unchanged and the log now starts beyond the position, the source has only deleted old
+// records, and the copy skips them. Anything else may be a lost tail, which the next check finds.
 type OutOfRange struct{ Source cluster.Bounds }
 
 func (e OutOfRange) apply(c *Copy, now time.Time) Actions {
 	start := e.Source.Start
-	c.source.checked = start > c.Stored.Next && e.Source.Epoch == c.source.epoch
-	if !c.source.checked {
+	onlyDeleted := start > c.Stored.Next && e.Source.Epoch == c.source.epoch
+	c.source.checked = onlyDeleted
+	if !onlyDeleted {
 		return c.tolerate(now, ofSource(fmt.Errorf("offset %d is out of range: %w", c.Stored.Next, cluster.ErrAgain)))
 	}
 	if c.IsMirror() {
 		return c.skipInMirror(start)
 	}
-	entries := c.beforePassing(now, true) // compaction can move the log start offset too
+	entries := c.beforePassing(now, true) // compaction can move the log start offset too, so treat this as a gap
 	return Actions{Store: append(entries, &state.Skip{Partition: c.Name(), Next: start, Deleted: true}), Do: FetchAgain}
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// How a missed tombstone is found
+// This file finds out whether the copy may have missed a tombstone. The events of fetching (source.go) and of
+// comparing keys (keys.go) call the methods of tombstoneWatch.
 //
 // A compacted topic keeps a tombstone only for delete.retention.ms. Say that the copy has the record a=1 at offset
 // 0, and that the run is then down for two days. An application deletes the key with a tombstone at offset 1.
@@ -18,21 +19,22 @@ import (
 //  1. It times its backlog, which is the records that it has yet to copy. If all of those are younger than
 //     delete.retention.ms, no tombstone among them can have expired, and it passes the gap (mayHideTombstone).
 //  2. Otherwise it suspects the gap. It stores that the partition's keys are unknown before it passes the gap, so
-//     a run that is killed just afterwards leaves the suspicion to the next one (Copy.beforePassing). Nothing calls
-//     such a partition safe.
+//     a run that is killed just afterwards leaves the suspicion to the next one (Copy.beforePassing). The run's
+//     status does not call such a partition safe.
 //  3. Once the copy has caught up (Copy.KeysDue), package keys reads the partition on both sides, and compares the
 //     latest value of each key. In the example, only the target has the key a.
 //  4. If a key differs, the copy stores that the partition is stale. If none does, it stores that the keys are known
 //     again (KeysCompared).
 //
-// The age in step 1 counts only while one run fetches without a pause. Stored times would not do, because someone
-// can lower delete.retention.ms, let the tombstones expire and raise it again while no run is looking.
+// The age in step 1 counts only while one run keeps fetching (maxPause). Stored times would not do, because
+// someone can lower delete.retention.ms, let the tombstones expire and raise it again while no run is looking.
 //
 // The copy goes on during step 3. Say that a comparison covers the offsets below 100, and that the copy suspects
 // another gap at 120 before that ends. Equal keys then say nothing of the second gap. So the keys stay unknown,
 // and another comparison follows.
 
-// maxPause is the time without a fetch after which a copy assumes that it has missed something.
+// maxPause is the longest time between two fetches during which a copy trusts that nothing has happened on the source
+// unnoticed, such as a restart or a change of delete.retention.ms.
 const maxPause = 10 * time.Second
 
 // Cleanup is how the source removes a topic's records.
@@ -43,24 +45,26 @@ type Cleanup struct {
 	TombstoneRetention time.Duration
 }
 
-// tombstoneWatch is what one run knows for those steps. Only its methods change it.
+// tombstoneWatch holds what one run knows for the four steps above. Only its methods change it.
 type tombstoneWatch struct {
 	cleanup Cleanup
-	// compactedBelow is the offset from which nothing was ever compacted.
+	// compactedBelow is the offset below which the partition may have been compacted. No gap can lie beyond it.
 	compactedBelow int64
 
-	// backlogSince is a time after which the whole backlog was written. It is zero if that is unknown.
+	// backlogSince is a time before which no record of the backlog was readable, so it limits their age. It is zero if
+	// their age is unknown.
 	backlogSince time.Time
-	milestone    milestone
+	// milestone gives the next value of backlogSince, once the position has reached its offset.
+	milestone milestone
 
 	// suspectBelow is an offset beyond the last suspected gap. A comparison waits until the copy has reached it.
 	suspectBelow int64
 	comparison   comparison
-	// compared says that this run has completed a comparison.
+	// compared is true once this run has completed a comparison of the keys.
 	compared bool
 }
 
-// milestone says that the records from an offset on became readable after a time.
+// milestone says that the records from offset on became readable only after the time after.
 type milestone struct {
 	offset int64
 	after  time.Time
@@ -72,9 +76,11 @@ type comparison int8
 const (
 	notComparing comparison = iota
 	comparing
-	overtaken // it is running, and does not cover a gap that was suspected since it began
+	overtaken // a comparison is running, but the copy has suspected another gap since it began
 )
 
+// configure takes the topic's present cleanup policy. If delete.retention.ms has changed, tombstones may have expired
+// under another value, so the age of the backlog no longer proves anything.
 func (w *tombstoneWatch) configure(cleanup Cleanup) {
 	if cleanup.TombstoneRetention != w.cleanup.TombstoneRetention {
 		w.interrupt()
@@ -90,8 +96,10 @@ func (w *tombstoneWatch) interrupt() {
 	w.milestone = milestone{}
 }
 
-// fetched times the backlog. The copy of a busy partition never reaches its end, so it goes by milestones. If a
-// fetch at 10:00 shows the last stable offset 500, then once the position is 500, the backlog is from after 10:00.
+// fetched updates the age of the backlog after a fetch, which was sent at the time sent and has shown the last stable
+// offset stable. The copy of a busy partition never reaches the end of the log, so the age is tracked by milestones.
+// Say that a fetch at 10:00 shows the last stable offset 500. Once the position is 500, the whole backlog is from after
+// 10:00.
 func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int64) {
 	if p.Next >= w.milestone.offset {
 		w.backlogSince = w.milestone.after
@@ -110,6 +118,8 @@ func (w *tombstoneWatch) mayHideTombstone(now time.Time, p *state.Partition) boo
 	return w.backlogSince.IsZero() || now.Sub(w.backlogSince) >= w.cleanup.TombstoneRetention
 }
 
+// suspect notes that a gap below the given offset may have held a tombstone. A comparison that is running does not
+// cover that gap.
 func (w *tombstoneWatch) suspect(below int64) {
 	w.suspectBelow = below
 	if w.comparison == comparing {
@@ -117,19 +127,20 @@ func (w *tombstoneWatch) suspect(below int64) {
 	}
 }
 
-// needsComparison reports whether the keys are unknown. Each run also compares a stale partition once, because its
-// keys may have been written again since, or an earlier release may have only suspected it.
+// needsComparison reports whether a comparison of the keys should begin. That is so if the keys are unknown. Each run
+// also compares a stale partition once: the differing keys may have been written again since, or an earlier release may
+// have marked the partition as stale on a mere suspicion.
 func (w *tombstoneWatch) needsComparison(p *state.Partition) bool {
 	if w.comparison != notComparing {
 		return false
 	}
-	return p.KeysUnknown() || p.Stale && !w.compared
+	return p.KeysUnknown() || (p.Stale && !w.compared)
 }
 
 func (w *tombstoneWatch) beginComparison()  { w.comparison = comparing }
 func (w *tombstoneWatch) cancelComparison() { w.comparison = notComparing }
 
-// completeComparison reports whether it has covered every suspected gap.
+// completeComparison ends the running comparison, and reports whether that has covered every suspected gap.
 func (w *tombstoneWatch) completeComparison() (covered bool) {
 	covered = w.comparison != overtaken
 	w.comparison = notComparing

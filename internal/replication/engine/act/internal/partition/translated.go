@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the events of writing with translated offsets. Each batch is announced, sent, and then stored as
-// copied. Between the first step and the last, it is pending.
+// This file has the events of writing with translated offsets. The host builds a batch (Batched), which the copy
+// announces in the stored state. The host then sends the batch (Produced), and the copy stores it as copied. Between
+// the first step and the last, the batch is pending.
 //
 // Even a successful response does not always tell what the target has. Say that a run sends batch A and is killed.
 // The source compacts, so the next run builds another batch B from the same position. A arrives first. Both have the
@@ -43,7 +44,9 @@ func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
 	return Actions{Do: ReadTail}
 }
 
-// TailRead brings what the host has found in the target's log, between the last copied record and the offset End.
+// TailRead brings what the host has found in the target's log, between the last copied record and the log end offset
+// End. Tail.Copied is the entry for a pending batch that is there. Tail.Problem, which stops the copy, says that
+// records are missing, or that another producer has written some (observe.ErrForeign).
 type TailRead struct {
 	Tail observe.Tail
 	End  int64
@@ -61,7 +64,8 @@ func (e TailRead) apply(c *Copy, _ time.Time) Actions {
 	return Actions{Store: []state.Entry{e.Tail.Copied}}
 }
 
-// TailUnreadable takes the place of TailRead after a temporary error.
+// TailUnreadable says that a temporary error has kept the host from reading the target's tail. The copy writes nothing
+// until a later review has read it.
 type TailUnreadable struct{ Err error }
 
 func (e TailUnreadable) apply(c *Copy, now time.Time) Actions {
@@ -70,7 +74,9 @@ func (e TailUnreadable) apply(c *Copy, now time.Time) Actions {
 	return c.tolerate(now, ofTarget(e.Err))
 }
 
-// Batched says that a batch is ready, so the copy announces it. Gap is true if its source offsets include a gap.
+// Batched says that the host has built a batch, and is about to send it. The copy announces it with an Intent entry,
+// unless it is the retry of an announced batch. Gap is true if compaction has removed records within the batch's source
+// offsets.
 type Batched struct {
 	Batch state.Batch
 	Gap   bool
@@ -83,7 +89,8 @@ func (e Batched) apply(c *Copy, now time.Time) Actions {
 	return Actions{Store: append(c.beforePassing(now, e.Gap), &state.Intent{Partition: c.Name(), Batch: e.Batch})}
 }
 
-// Passed says that the offsets below Next hold nothing to copy: only markers, aborted records or, with Gap, a gap.
+// Passed says that the offsets from the position up to Next have no records to copy, so the position moves to Next.
+// They hold only transaction markers and aborted records or, if Gap is true, also offsets that compaction has emptied.
 type Passed struct {
 	Next int64
 	Gap  bool
@@ -94,7 +101,9 @@ func (e Passed) apply(c *Copy, now time.Time) Actions {
 	return Actions{Store: append(c.beforePassing(now, e.Gap), &state.Skip{Partition: c.Name(), Next: e.Next})}
 }
 
-// Produced is the target's response to a batch. If the batch was not stored, it stays pending and is fetched again.
+// Produced is the target's response to a batch. The batch counts as copied if it is the only pending one, and was
+// appended at the expected offset. If the response leaves a doubt, the copy asks for the target's tail, and the host
+// reports that as Resolved. A batch that was not stored stays pending, and its records are fetched again.
 type Produced struct {
 	Batch state.Batch
 	cluster.Written
@@ -104,7 +113,7 @@ func (e Produced) apply(c *Copy, now time.Time) Actions {
 	switch {
 	case e.Err == nil && e.Base == c.Stored.End && len(c.Stored.Pending) == 1:
 		return c.copied(&state.Copied{Partition: c.Name(), Batch: e.Batch, Base: e.Base})
-	case topicMissing(e.Err): // the next snapshot finds out what has become of it
+	case topicMissing(e.Err): // the next review finds out whether the topic was deleted
 		return c.tolerate(now, ofTarget(e.Err))
 	case e.Err == nil, cluster.Temporary(e.Err), sequenceTaken(e.Err):
 		return Actions{Do: ReadTail}
@@ -116,6 +125,8 @@ func topicMissing(err error) bool {
 	return errors.Is(err, cluster.ErrNoTopic) || errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
+// sequenceTaken reports whether the target has refused the batch's sequence number. An earlier batch of this producer
+// may have arrived unnoticed.
 func sequenceTaken(err error) bool {
 	return errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.DuplicateSequenceNumber)
 }
@@ -123,12 +134,14 @@ func sequenceTaken(err error) bool {
 // Resolved brings the target's tail, which the host has read because a response did not tell what was stored.
 type Resolved struct {
 	Tail observe.Tail
-	// SendErr is the error of that response. ReadErr says why the tail is unknown.
+	// SendErr is the error in the response to the batch. ReadErr, unless nil, says why the host could not read the
+	// tail.
 	SendErr, ReadErr error
 }
 
 func (e Resolved) apply(c *Copy, now time.Time) Actions {
-	// After a crash, Iggy 0.8 can show a part of the batch until it is sent again.
+	// After a crash, a target on Iggy 0.8 can show only a part of the batch until that is sent again. The part looks
+	// like another producer's records, and must not stop the copy.
 	mayBeTorn := errors.Is(e.Tail.Problem, observe.ErrForeign) && cluster.Temporary(e.SendErr)
 	switch {
 	case e.ReadErr != nil:
@@ -145,11 +158,13 @@ func (e Resolved) apply(c *Copy, now time.Time) Actions {
 	return c.resend(now, fmt.Errorf("an earlier batch for %s does not appear in its log: %w", c.Name(), cluster.ErrAgain))
 }
 
+// resend leaves the batch pending, so that the host builds and sends it again after the next fetch.
 func (c *Copy) resend(now time.Time, cause error) Actions {
 	c.target.resending = true
 	return c.tolerate(now, ofTarget(cause))
 }
 
+// copied returns the actions that store a batch as copied, which moves the position beyond it.
 func (c *Copy) copied(entry *state.Copied) Actions {
 	c.target.resending = false
 	c.endOutage()
