@@ -10,64 +10,78 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file builds the record batches of a translated copy. The target assigns new offsets, so the source's batches
+// cannot be sent as they are: their records are read, and packed into new batches under the run's producer ID. For each
+// produce request, the producer (producer.go) calls reset, and then next for each partition.
+
 const (
-	// MaxBatchBytes is below the 1 MiB that brokers and consumers take by default.
+	// MaxBatchBytes limits a translated batch. It is below the 1 MiB that brokers and consumers accept by default.
 	MaxBatchBytes = 1_000_000
-	// maxRoundBytes is the size of a worker's fetch responses and produce requests, which take most of the memory.
+	// maxRoundBytes limits a worker's fetch responses and produce requests, which take most of a run's memory.
 	maxRoundBytes = 3 << 20
-	// maxRuns bounds the size of a batch's entries in the state topic.
+	// maxRuns limits the size of a batch's entries in the state topic. They list the batch's source offsets as ranges,
+	// which are called Runs. For example, the offsets 5, 6, 7 and 10 are two ranges.
 	maxRuns = 16 << 10
-	// RequestOverhead is more than a produce request for one partition takes beside the batch.
+	// RequestOverhead is an upper bound of the bytes that a produce request for one partition needs beside the batch.
 	RequestOverhead = 1 << 10
 )
 
-// batch is records for the target.
+// batch is an encoded record batch for the target, together with its description for the state topic.
 type batch struct {
 	state.Batch
 	bytes []byte // nil if there are no records
 	size  int    // before compression
 }
 
-// batcher builds the batches of one produce request at a time. Its sizes are before compression.
-// A record above them is sent alone.
+// batcher builds the batches of one produce request at a time.
 type batcher struct {
+	// batchBytes limits one batch, and roundBytes all batches of a request, both before compression. A record that is
+	// larger is sent alone.
 	batchBytes, roundBytes int
-	requestLimit           int
+	// requestLimit is the size of the largest request that the target accepts.
+	requestLimit int
 
 	builder record.Builder
-	buffer  []byte
-	used    int
-	blocked bool // a record did not fit into this round
+	buffer  []byte // holds the encoded batches of this request, and is reused for the next
+	used    int    // the size of those batches before compression
+	blocked bool   // true once a record has not fit into this request
 }
 
-// reset begins a request, and invalidates the batches of the last one.
+// reset begins a new request. The batches of the previous request must not be used afterwards, because their memory is
+// reused.
 func (b *batcher) reset() {
 	b.buffer = b.buffer[:0]
 	b.used, b.blocked = 0, false
 }
 
+// full reports whether the request may have no room for another batch.
 func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
 
-// next takes the next batch of a partition from its chunk. The batch has the codec of its first record.
+// next takes records from a partition's chunk, and returns them as one batch, compressed with the codec of the first
+// record. The batch is empty if the chunk has no record to copy, or the request has no room. p is the partition's
+// state.
 //
-// If a batch is pending, this one gets as many records, so it is the same unless the source has changed.
-// Neither may be a part of the other: on Iggy, the gateway takes that for a torn write, and replaces the part.
+// If a batch is pending, the new one is its retry, and gets the same number of records. The two are then equal, unless
+// the source has changed. A retry with more or fewer records would be unsafe: if one batch is a part of the other, a
+// gateway on Iggy takes that for a torn write, and replaces the part.
 func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Partition) (out batch, err error) {
 	if b.buffer == nil {
 		b.buffer = make([]byte, 0, b.roundBytes)
 	}
 	var (
-		base  int64
+		base  int64 // the timestamp of the first record
 		count int32
 		free  = b.buffer[len(b.buffer):]
 	)
 	each := chunk.Each
 	maxCount, maxBytes := int64(math.MaxInt32), b.batchBytes
 	if n := len(p.Pending); n > 0 {
-		each = chunk.EachToEnd
+		each = chunk.EachToEnd // it fetches more if the chunk has fewer records than the pending batch
 		maxCount, maxBytes = p.Pending[n-1].Count(), MaxBatchBytes
 	}
-	if err := each(ctx, func(r *cluster.Record) bool {
+	// add adds a record to the batch. If the record does not fit, add returns false, which ends the iteration and
+	// leaves the record in the chunk.
+	add := func(r *cluster.Record) bool {
 		if count == 0 {
 			b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes
 			if b.blocked {
@@ -78,20 +92,22 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 		}
 		next := record.Record{OffsetDelta: count, TimestampDelta: r.Timestamp - base, Key: r.Key, Value: r.Value, Headers: r.Headers}
 		if count == 0 {
-			b.builder.Add(&next)
+			b.builder.Add(&next) // the first record is taken whatever its size
 		} else if int64(count) == maxCount || len(out.Runs) == maxRuns || !b.builder.AddWithin(&next, maxBytes) {
 			return false
 		}
 		count++
 		out.Add(r)
 		return true
-	}); err != nil {
+	}
+	if err := each(ctx, add); err != nil {
 		return batch{}, err
 	}
 	if count == 0 {
 		return batch{}, nil
 	}
 	out.Next, out.size = chunk.Next, b.builder.Size()
+	// The count of copied records gives the sequence number.
 	out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records)
 	if err != nil {
 		return batch{}, err
@@ -101,7 +117,7 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)
 	}
 	b.used += out.size
-	if len(out.bytes) <= cap(free) {
+	if len(out.bytes) <= cap(free) { // a larger batch has got memory of its own
 		b.buffer = b.buffer[:len(b.buffer)+len(out.bytes)]
 	}
 	return out, nil

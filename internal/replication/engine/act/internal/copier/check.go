@@ -9,7 +9,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// check looks for a lost tail in the partitions that ask for it. After the deadline, it stops as soon as one has passed.
+// This file checks that the source still has the records that were copied from it. If it has lost its tail, its new
+// records reuse offsets that the target has already, and the copy must stop. A worker calls check before each fetch,
+// and Pool.CheckTails calls it during a review.
+
+// check looks for a lost tail in each partition whose machine asks for a check, as it does at the start of a run and
+// after a change of leader. It reports the outcome to the machine, which abandons the copy after a loss.
+//
+// With many partitions that can take long. So after the deadline, check returns as soon as one partition has been found
+// intact, which lets the worker make some progress. The others are checked in the next call.
 func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) error {
 	var due []*task
 	for _, t := range tasks {
@@ -49,7 +57,10 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 	return nil
 }
 
-// compareTails tries the cheapest proof of a loss first: the log end offset, the leader epochs, and then the last records.
+// compareTails compares the end of the source's log with what c has copied. In the result, Fault describes the loss if
+// there is one. The cheapest test comes first: the source's log must not end before the position. Then the leader epoch
+// in which the records were read must not have ended before them. Finally, the last copied records must be the same on
+// both sides.
 func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy, source cluster.Bounds) (found observe.Match, err error) {
 	found.Fault = observe.Truncated(source.End, c.Stored)
 	if found.Fault == nil {
@@ -59,7 +70,8 @@ func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy
 		copied := observe.Copy{Source: c.Source, Target: c.Target, State: c.Stored, Mirror: c.IsMirror(), CompactedBelow: c.CompactedBelow()}
 		found, err = sides.Ends(ctx, copied, source)
 	}
-	if found.Fault != nil && err == nil { // the bounds may be those of a new topic of the same name
+	if found.Fault != nil && err == nil {
+		// A topic that was deleted and recreated looks like a loss too. CheckID returns an error in that case.
 		err = sides.Source.CheckID(ctx, c.Source)
 	}
 	return found, err

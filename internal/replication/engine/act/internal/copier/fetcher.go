@@ -12,26 +12,33 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// fetcher reads from the source. The first partitions of a fetch can fill its response, so it rotates their order.
+// This file has the second step of a worker's loop (worker.go). The fetcher sends one fetch for all of the worker's
+// tasks, and leaves the records in each task's chunk, where the writer finds them.
+
+// fetcher reads from the source. A broker fills a fetch response in the order of the request, so the first partitions
+// can crowd out the others. The fetcher therefore rotates their order.
 type fetcher struct {
 	*link
 	roundBytes int
-	turn       int // the task that the next fetch begins with
+	turn       int // the index of the task that comes first in the next fetch
 }
 
-// backlog describes the records that a task had yet to copy at a fetch: those from the offset from up to end.
+// backlog describes the records that a task had yet to copy at the time of a fetch. After it has written the chunks,
+// the worker uses the backlogs to decide whether it may sleep before the next fetch.
 type backlog struct {
-	task      *task
+	task *task
+	// from was the task's position, and end the offset up to which the source could be read.
 	from, end int64
 	// crowdedOut is true if the task got no records, and other partitions may have filled the response.
 	crowdedOut bool
 }
 
-// pressing reports whether the worker should fetch again without a pause, because the task has records left.
-// A task whose position has not moved since the fetch is failing, and does not count.
+// pressing reports whether the task has records left, so that the worker should fetch again at once. A task whose
+// position has not moved since the fetch is failing. It does not count, or else the worker would spin.
 func (b backlog) pressing() bool {
 	position := b.task.Stored.Next
-	return b.crowdedOut || b.from < position && position < b.end
+	moved := b.from < position
+	return b.crowdedOut || (moved && position < b.end)
 }
 
 // fetch sends one fetch for all tasks that are copying, and gives each its chunk. It returns their backlogs.
@@ -51,8 +58,14 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	crowded := f.distribute(ctx, tasks, sent, results)
+	return f.report(ctx, tasks, results, crowded)
+}
 
-	served := 0 // the next fetch begins after the last task that got records
+// distribute gives each task its chunk, and reports whether any task got one. It also moves the turn, so that the
+// next fetch begins after the last task that got one.
+func (f *fetcher) distribute(ctx context.Context, tasks []*task, sent time.Time, results []cluster.Fetched) bool {
+	served := 0
 	for i, got := range results {
 		if got.Err == nil {
 			receive(ctx, tasks[i], sent, got.Chunk)
@@ -65,7 +78,12 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 	if served == 0 && slices.ContainsFunc(results, throttled) {
 		f.turn++ // the first partition's batch may exceed the source's quota, and must not block the others
 	}
+	return served > 0
+}
 
+// report tells the machines of the tasks that got no chunk why that is, and returns the backlogs of all tasks.
+// crowded is true if any task got records, which may have filled the response.
+func (f *fetcher) report(ctx context.Context, tasks []*task, results []cluster.Fetched, crowded bool) (backlogs []backlog, err error) {
 	var outOfRange []*task
 	for i, got := range results {
 		t := tasks[i]
@@ -74,7 +92,7 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 		case got.Err != nil:
 			actions = t.Handle(partition.FetchFailed{Failure: f.source.Failure(got.Err)})
 		case t.chunk == nil:
-			actions = t.Handle(partition.FoundNothing{End: got.Chunk.End, Crowded: served > 0})
+			actions = t.Handle(partition.FoundNothing{End: got.Chunk.End, Crowded: crowded})
 		default:
 			backlogs = append(backlogs, backlog{task: t, from: t.Stored.Next, end: got.Chunk.End})
 		}
@@ -91,12 +109,16 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 
 func throttled(got cluster.Fetched) bool { return errors.Is(got.Err, cluster.ErrThrottled) }
 
-// receive gives a task its chunk, unless that would not move its position. If the partition holds an application's
-// positions, which its first record may have to show, receive cuts off the records that are not released yet.
+// receive reports a successful fetch to the task's machine, and gives the task the chunk. It discards a chunk that has
+// no records and would not move the position.
+//
+// Some partitions hold an application's own progress, such as the offsets of Kafka Connect. Their records must wait
+// until the target has the data that they refer to. receive shows the first record to a machine that has yet to decide
+// whether its partition is of that kind. If it is, receive cuts off the records that must wait.
 func receive(ctx context.Context, t *task, sent time.Time, chunk *cluster.Chunk) {
 	t.Handle(partition.Fetched{Sent: sent, Stable: chunk.End})
 	if t.NeedsSample() {
-		_ = chunk.Peek(ctx, func(r *cluster.Record) bool { // the import reports a batch that cannot be read
+		_ = chunk.Peek(ctx, func(r *cluster.Record) bool { // if the batch is unreadable, the importer reports that
 			t.Handle(partition.Sampled{IsPosition: observe.IsConnectPosition(r)})
 			return false
 		})
@@ -125,9 +147,9 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 		actions := t.Handle(partition.OutOfRange{Source: b})
 		entries = append(entries, actions.Store...)
 		switch actions.Do {
-		case partition.ImportSkip:
+		case partition.ImportSkip: // a mirror: an empty chunk makes the importer move its end to the source's start
 			t.chunk = &cluster.Chunk{Next: b.Start}
-		case partition.FetchAgain:
+		case partition.FetchAgain: // a translated copy: the entries move its position
 			f.progress.Remaining.Add(t.Stored.Next - b.Start) // subtracts the skipped offsets
 		default:
 			continue

@@ -8,29 +8,43 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// importer writes to mirrors. It imports the source's batches as they are.
+// This file has the last step of a worker's loop (worker.go) if the target partitions are mirrors. An import request
+// appends the source's batches at their own offsets, without decompressing them. It names the offset at which the
+// mirror must end, so the target refuses an import that is late or repeated.
+
+// importer is the writer for mirrors.
 type importer struct {
 	*link
-	roundBytes, requestLimit int
-	batches                  cluster.Batches // of one request
+	roundBytes   int             // about how many bytes of batches one request carries
+	requestLimit int             // the size of the largest request that the target accepts
+	batches      cluster.Batches // the buffer for the batches of one request
 }
 
-// delivery is an import in flight.
+// delivery is one task's part of an import request, with its size for the progress counters.
 type delivery struct {
 	*task
 	records int64
 	bytes   int
 }
 
+// write imports as much of the tasks' chunks as one request holds.
 func (w *importer) write(ctx context.Context, tasks []*task) error {
-	var (
-		imports    []cluster.Import
-		deliveries []delivery
-		entries    []state.Entry
-	)
+	imports, deliveries, entries := w.pack(ctx, tasks)
+	if err := w.prepareWrite(ctx, len(w.batches.Bytes), entries); err != nil {
+		return err
+	}
+	for i, got := range w.target.Import(ctx, imports) {
+		w.imported(deliveries[i], got)
+	}
+	return ctx.Err()
+}
+
+// pack moves batches from the chunks into imports, and returns a delivery for each import. The entries must be
+// stored before the imports are sent. A task whose batches cannot be sent loses its chunk, and its machine is told why.
+func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.Import, deliveries []delivery, entries []state.Entry) {
 	w.batches.Bytes = w.batches.Bytes[:0]
 	if cap(w.batches.Bytes) > 2*maxRoundBytes {
-		w.batches.Bytes = nil // it has held a huge batch
+		w.batches.Bytes = nil // a huge batch has grown the buffer, so release the memory
 	}
 	for _, t := range tasks {
 		if t.chunk == nil {
@@ -47,19 +61,15 @@ func (w *importer) write(ctx context.Context, tasks []*task) error {
 			entries = append(entries, actions.Store...)
 			imports = append(imports, cluster.Import{Ref: t.Target, Source: t.Mirror, End: t.Stored.End, Batches: batches})
 			deliveries = append(deliveries, delivery{t, records, len(batches)})
-		case t.chunk.Empty():
+		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
 			t.drop(partition.Stalled{})
 		}
 	}
-	if err := w.prepareWrite(ctx, len(w.batches.Bytes), entries); err != nil {
-		return err
-	}
-	for i, got := range w.target.Import(ctx, imports) {
-		w.imported(deliveries[i], got)
-	}
-	return ctx.Err()
+	return imports, deliveries, entries
 }
 
+// imported reports the target's response for one task to its machine. If the machine accepts the response, the task's
+// position becomes the mirror's new log end offset. Otherwise the chunk is discarded, and fetched again later.
 func (w *importer) imported(d delivery, got cluster.Imported) {
 	if got.Err == nil {
 		w.count(d.records, d.bytes)

@@ -1,8 +1,28 @@
-// Package copier hosts the state machines of package partition. It reads the clock, sends the requests, reports
-// their outcomes as events, and stores the entries that come back. It holds the records, which the machines never see.
+// Package copier moves records from the source cluster to the target cluster. Package act calls [Pool.Copy] between
+// its reviews, in which it inspects both sides. Each of the pool's workers then repeats three steps for its share of
+// the partitions: it checks the source (check.go), fetches (fetcher.go), and writes (importer.go or producer.go).
 //
-// A [Job] is one machine, and a task is a job while a worker has it. A chunk is the records of one fetch for one task.
-// A worker (worker.go) alternates between its fetcher, which gives chunks to the tasks, and a writer, which empties them.
+// This package does the I/O, and package partition makes the decisions, in one state machine for each partition.
+// A worker reports each outcome to the machine as an event, such as partition.Fetched, by calling [Job.Handle]. The
+// machine returns actions: entries that the worker must append to the state topic (Store), and its next step (Do).
+//
+// # Terms
+//
+//	run        one process that copies; a following run goes on until it is stopped, and any other ends at its goal
+//	goal       the source offset that a partition must reach to have caught up
+//	job        the state machine of one partition
+//	task       a job while a worker has it, together with its chunk
+//	chunk      the records that one fetch has returned for one partition, and that are not written yet
+//	round      one fetch or one write of a worker, for all of its tasks; roundBytes limits its size
+//	state      the progress that runs store as entries in the state topic; Job.Stored is one partition's part of it
+//	position   the source offset to copy next, Stored.Next; Stored.End is the target offset after the last copied record
+//	backlog    the source's records from the position on
+//	bounds     a partition's log start, last stable and log end offsets, and its leader epoch
+//	mirror     a target partition that keeps the source's offsets; it is written with the gateway's import request
+//	translated any other target partition: the run produces its records, and the target assigns new offsets
+//	pending    a translated batch that was announced in the state, and is not yet known to be on the target
+//	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
+//	gap        source offsets whose records compaction has removed
 package copier
 
 import (
@@ -15,10 +35,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Job is the copy of one partition, in real time. One goroutine at a time may use it.
+// Job is the state machine of one partition, connected to the real clock. Only one goroutine at a time may use it.
 type Job struct {
 	*partition.Copy
-	// Waiting, unless nil, gets the temporary errors that last.
+	// Waiting, unless nil, is called with a temporary error that has lasted long enough for the user to be told.
 	Waiting func(error)
 }
 
@@ -31,7 +51,9 @@ func (j *Job) Handle(e partition.Event) partition.Actions {
 	return actions
 }
 
-// Reconcile reports the target's bounds, and reads its tail if the copy asks for that.
+// Reconcile makes sure that the state agrees with the target's log, whose present bounds the caller passes. An earlier
+// run may have been killed after it had sent a batch, but before it had stored that. If the machine suspects such a
+// thing, Reconcile reads the end of the target's log, and stores what it finds there. Each review calls it.
 func (j *Job) Reconcile(ctx context.Context, target observe.Side, log *state.Log, bounds cluster.Bounds) error {
 	actions := j.Handle(partition.TargetListed{Target: bounds})
 	if actions.Do != partition.ReadTail {
@@ -56,14 +78,15 @@ type task struct {
 	chunk *cluster.Chunk
 }
 
-// drop discards the chunk after a failure. The next fetch brings its records again.
+// drop discards the chunk, and reports the failure to the machine. The next fetch brings the same records again.
 func (t *task) drop(failure partition.Event) {
 	t.chunk = nil
 	t.Handle(failure)
 }
 
-// settle discards the chunk after a write, unless it has more records that follow the position. They do not
-// if the write has failed, or if an earlier run's has taken its place.
+// settle decides after a write whether the rest of the chunk can be used. The chunk stays only if it has more records,
+// and those begin at the position. They do not if the write has failed, or if the target has stored a late batch of an
+// earlier run instead.
 func (t *task) settle() {
 	if t.chunk == nil {
 		return
@@ -73,6 +96,7 @@ func (t *task) settle() {
 	}
 }
 
+// tasksOf returns a task without a chunk for each job.
 func tasksOf(jobs []*Job) []*task {
 	tasks := make([]*task, len(jobs))
 	for i, j := range jobs {
@@ -81,6 +105,7 @@ func tasksOf(jobs []*Job) []*task {
 	return tasks
 }
 
+// namesOf returns the partition of each job, task or send.
 func namesOf[T interface{ Name() cluster.Partition }](all []T) []cluster.Partition {
 	names := make([]cluster.Partition, len(all))
 	for i, one := range all {

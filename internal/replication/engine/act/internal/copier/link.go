@@ -13,20 +13,28 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file has what the steps of one worker have in common. The worker, its fetcher and its writer all embed the same
+// link.
+
 // link is one worker's connections, and what it shares with the other workers.
 type link struct {
 	source, target *cluster.Cluster
-	brief          observe.Comparer // the same clients, which give up on a failing partition
-	log            *state.Log
-	limiter        *rate.Limiter // nil: no limit
-	progress       *monitor.Progress
+	// brief has the same two clients, but they retry a failing partition only briefly, so that it does not hold up the
+	// worker's other partitions.
+	brief observe.Comparer
+
+	log      *state.Log        // the state topic
+	limiter  *rate.Limiter     // limits the bytes per second of all workers together; nil if there is no limit
+	progress *monitor.Progress // the counters that the user sees
 }
 
-// prepareWrite waits until the rate allows some bytes, and stores the entries that must precede them.
+// prepareWrite must precede each write to the target. It waits until the rate limit allows the write's bytes, and then
+// stores the entries that announce the write. If the run is killed during the write, the next run finds them.
 func (l *link) prepareWrite(ctx context.Context, bytes int, entries []state.Entry) error {
 	for l.limiter != nil && bytes > 0 {
-		n := min(bytes, l.limiter.Burst())
-		if err := backoff.Sleep(ctx, l.limiter.ReserveN(time.Now(), n).Delay()); err != nil {
+		n := min(bytes, l.limiter.Burst()) // the limiter grants at most one burst at a time
+		reservation := l.limiter.ReserveN(time.Now(), n)
+		if err := backoff.Sleep(ctx, reservation.Delay()); err != nil {
 			return err
 		}
 		bytes -= n
@@ -34,6 +42,7 @@ func (l *link) prepareWrite(ctx context.Context, bytes int, entries []state.Entr
 	return l.log.Append(ctx, entries...)
 }
 
+// count adds records that the target has stored to the progress counters.
 func (l *link) count(records int64, bytes int) {
 	l.progress.Records.Add(records)
 	l.progress.Bytes.Add(int64(bytes))

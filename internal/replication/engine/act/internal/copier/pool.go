@@ -15,14 +15,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// workers is the number of partitions that can be fetched and produced at the same moment.
+// This file has the Pool, through which package act uses the workers. The pool divides the partitions among them, and
+// runs each in a goroutine for the duration of one call.
+
+// workers is the number of workers in a pool. Each has one request in flight at a time.
 const workers = 4
 
 // Config describes a Pool.
 type Config struct {
-	// Follow makes it copy beyond the jobs' goals. Same says that the jobs are mirrors.
+	// Follow makes the workers go on beyond the jobs' goals. Same is true if the target partitions are mirrors.
 	Follow, Same bool
-	// BatchBytes is the size of translated batches, and RequestLimit that of the target's largest request.
+	// BatchBytes limits a translated batch. RequestLimit is the size of the largest request that the target accepts.
 	BatchBytes, RequestLimit int
 	// Rate limits the bytes per second. Zero is no limit.
 	Rate int64
@@ -31,18 +34,21 @@ type Config struct {
 	Progress *monitor.Progress
 }
 
-// Pool is the workers of a run. They work only during a call, and one goroutine at a time may make one.
+// Pool holds the workers of a run. They work only during a call of Copy or CheckTails, so the caller may use the jobs
+// between calls. Only one goroutine at a time may use the pool.
 type Pool struct {
 	workers [workers]*worker
 	follow  bool
 }
 
-// NewPool returns the workers for a pair that has its state topic.
+// NewPool returns a pool whose workers each have their own clients of both sides. The state topic must exist already.
 func NewPool(p *pair.Pair, c Config) (*Pool, error) {
 	roundBytes := min(maxRoundBytes, c.RequestLimit/2)
 	var limiter *rate.Limiter
 	if c.Rate > 0 {
-		roundBytes = int(min(int64(roundBytes), max(c.Rate/(2*workers), 1<<10)))
+		// Keep the rounds so small that one of each worker takes half a second at that rate, but at least 1 KiB.
+		share := max(c.Rate/(2*workers), 1<<10)
+		roundBytes = int(min(int64(roundBytes), share))
 		limiter = rate.NewLimiter(rate.Limit(c.Rate), roundBytes)
 	}
 	pool := &Pool{follow: c.Follow}
@@ -66,25 +72,27 @@ func NewPool(p *pair.Pair, c Config) (*Pool, error) {
 	return pool, nil
 }
 
-// Copy copies records for some time. Unless it follows the source, it returns when the jobs have reached their goals.
+// Copy lets the workers copy the jobs' records for about the duration limit. Unless the run follows the source, it
+// returns earlier if all jobs have reached their goals. The snapshot s shows which jobs have a backlog.
 func (p *Pool) Copy(ctx context.Context, s *observe.Snapshot, jobs []*Job, limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	group, ctx := errgroup.WithContext(ctx)
 	for i, share := range deal(s, jobs) {
 		group.Go(func() error { return p.workers[i].copy(ctx, tasksOf(share), deadline) })
 	}
-	if p.follow { // even without jobs
+	if p.follow { // take the whole time even if there are no jobs, so that the caller's loop does not spin
 		group.Go(func() error { return backoff.Sleep(ctx, limit) })
 	}
 	return group.Wait()
 }
 
-// deal divides the jobs that go on. Those with a backlog come first, so that the workers get equal shares of them.
+// deal divides the jobs among the workers, as one deals cards. The jobs with a backlog are dealt first, so that each
+// worker gets an equal share of them.
 func deal(s *observe.Snapshot, jobs []*Job) (shares [workers][]*Job) {
 	var behind, idle []*Job
 	for _, j := range jobs {
 		switch {
-		case j.Err() != nil:
+		case j.Err() != nil: // no worker gets a job that has stopped
 		case j.Stored.Next < s.Partition(j.Name()).Source.Value.Stable:
 			behind = append(behind, j)
 		default:
@@ -100,23 +108,26 @@ func deal(s *observe.Snapshot, jobs []*Job) (shares [workers][]*Job) {
 	return shares
 }
 
-// CheckTails finds the tails that the source has lost up to now. It reports whether every job is known to have its own.
+// CheckTails checks whether the source has lost the tail of any job's partition up to now, and stores each loss in the
+// state. intact is true only if every partition could be checked, and none has a loss. Package tailguard calls it.
 func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err error) {
 	l := p.workers[0].link
 	bounds, failed, err := l.brief.Source.EachBounds(ctx, namesOf(jobs))
 	if err != nil {
 		return false, err
 	}
+	// A machine asks for a new check if these bounds show a new leader epoch, or a log that has become shorter.
 	for _, j := range jobs {
 		if b, known := bounds[j.Name()]; known {
 			j.Handle(partition.SourceListed{Source: b})
 		}
 	}
-	if err := check(ctx, l, tasksOf(jobs), time.Now().Add(time.Hour)); err != nil {
+	farDeadline := time.Now().Add(time.Hour) // check must not stop early
+	if err := check(ctx, l, tasksOf(jobs), farDeadline); err != nil {
 		return false, err
 	}
 	return len(failed) == 0 && !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.IsChecked() }), nil
 }
 
-// Comparer lends a worker's clients until the next call.
+// Comparer returns the clients of the first worker. The caller may use them until it next calls Copy or CheckTails.
 func (p *Pool) Comparer() observe.Comparer { return p.workers[0].brief }

@@ -9,19 +9,26 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// producer writes with translated offsets. It sends each batch once, so a failing partition does not hold up the others.
+// This file has the last step of a worker's loop (worker.go) if offsets are translated. Each record must reach the
+// target exactly once, even if the run is killed. So a write has these steps: build the batches, announce them in the
+// state, produce them, and store at which target offsets they are. If a response leaves that open, as after a timeout,
+// resolve reads the target's log to find out.
+
+// producer is the writer for translated partitions. It does not retry a failed batch, so that one failing partition
+// does not hold up the others. The next fetch brings the batch's records again.
 type producer struct {
 	*link
 	batcher batcher
 }
 
-// send is a batch in flight.
+// send is one task's batch in a produce request.
 type send struct {
 	*task
 	batch batch
-	err   error // of the response
+	err   error // the error in the target's response, kept for resolve
 }
 
+// write copies at most one batch of each task's chunk, in one produce request.
 func (w *producer) write(ctx context.Context, tasks []*task) error {
 	before := sumOfPositions(tasks)
 	sends, entries := w.build(ctx, tasks)
@@ -42,6 +49,8 @@ func (w *producer) write(ctx context.Context, tasks []*task) error {
 	return nil
 }
 
+// sumOfPositions adds up the positions of the tasks. A write raises the sum by the number of offsets that it has dealt
+// with.
 func sumOfPositions(tasks []*task) (sum int64) {
 	for _, t := range tasks {
 		sum += t.Stored.Next
@@ -49,7 +58,8 @@ func sumOfPositions(tasks []*task) (sum int64) {
 	return sum
 }
 
-// build takes one batch from each chunk, as far as a request holds them, and returns the entries that announce them.
+// build takes one batch from each chunk until the request is full. It also returns the entries that announce the
+// batches, which must be stored before the request is sent.
 func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entries []state.Entry) {
 	w.batcher.reset()
 	for _, t := range tasks {
@@ -64,9 +74,9 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 		case b.bytes != nil:
 			actions = t.Handle(partition.Batched{Batch: b.Batch, Gap: t.chunk.Compacted})
 			sends = append(sends, send{task: t, batch: b})
-		case t.chunk.Next > t.Stored.Next:
+		case t.chunk.Next > t.Stored.Next: // there were only transaction markers, aborted records or a gap
 			actions = t.Handle(partition.Passed{Next: t.chunk.Next, Gap: t.chunk.Compacted})
-		case t.chunk.Empty():
+		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
 			t.drop(partition.Stalled{})
 		}
 		entries = append(entries, actions.Store...)
@@ -74,7 +84,8 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 	return sends, entries
 }
 
-// produce sends batches, and returns those whose response does not tell what was stored.
+// produce sends the batches, and stores which ones the target has appended. It returns the sends whose response does
+// not tell whether, or which, batch was appended.
 func (w *producer) produce(ctx context.Context, sends []send) (unresolved []send, err error) {
 	if len(sends) == 0 {
 		return nil, nil
@@ -99,7 +110,8 @@ func (w *producer) produce(ctx context.Context, sends []send) (unresolved []send
 	return unresolved, w.log.Append(ctx, entries...)
 }
 
-// resolve reads what the target has stored.
+// resolve reads the end of the target's log for each of the unresolved sends. The machine then either counts the batch
+// as copied, leaves it pending for another attempt, or stops the partition.
 func (w *producer) resolve(ctx context.Context, sends []send) error {
 	if len(sends) == 0 {
 		return nil
@@ -123,7 +135,7 @@ func (w *producer) resolve(ctx context.Context, sends []send) error {
 	return w.log.Append(ctx, entries...)
 }
 
-// report hands over the outcome of a send, and counts the progress.
+// report passes the outcome of a send to the task's machine. If the machine finds records copied, report counts them.
 func (w *producer) report(s send, outcome partition.Event) partition.Actions {
 	actions := s.Handle(outcome)
 	if actions.Copied > 0 {

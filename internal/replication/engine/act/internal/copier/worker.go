@@ -8,13 +8,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file has the loop of one worker. Pool.Copy runs it in a goroutine for each worker.
+
 // IdlePause is the time between fetches of partitions that are caught up or failing. It also
 // limits how fast the state topic grows while a run follows the source.
 const IdlePause = 500 * time.Millisecond
 
-// writer is an importer or a producer.
+// writer sends fetched records to the target. It is an importer for mirrors, and a producer for translated partitions.
 type writer interface {
-	// write sends as much of the chunks as one request holds.
+	// write sends as much of the tasks' chunks as one request holds. It sets a task's chunk to nil once that is used
+	// up, or after a failure.
 	write(context.Context, []*task) error
 }
 
@@ -23,13 +26,15 @@ type worker struct {
 	*link
 	fetcher fetcher
 	writer  writer
-	follow  bool
+	follow  bool // true if the worker goes on beyond the goals of its tasks
 }
 
-// copy checks, fetches and writes until the deadline. An error ends the run; one that concerns a partition stops its job.
+// copy repeats check, fetch and write until the deadline, or until no task is left. It returns only an error that ends
+// the whole run. An error of one partition goes to that partition's machine, which retries or stops.
 func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) error {
-	for idle := false; ; {
-		tasks = slices.DeleteFunc(tasks, func(t *task) bool { return t.Err() != nil || !w.follow && t.Done() })
+	idle := false // true if the last round has left nothing to fetch at once
+	for {
+		tasks = slices.DeleteFunc(tasks, w.isOver)
 		if len(tasks) == 0 {
 			return nil
 		}
@@ -45,14 +50,21 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 		if err != nil {
 			return err
 		}
-		if err := w.drain(ctx, tasks, deadline); err != nil || !time.Now().Before(deadline) {
+		if err := w.drain(ctx, tasks, deadline); err != nil {
 			return err
+		}
+		if !time.Now().Before(deadline) {
+			return nil
 		}
 		idle = !slices.ContainsFunc(backlogs, backlog.pressing)
 	}
 }
 
-// drain writes all chunks. With a rate limit that can take long, so it then ends at the deadline.
+// isOver reports whether a task has stopped, or has reached its goal in a run that does not follow.
+func (w *worker) isOver(t *task) bool { return t.Err() != nil || (!w.follow && t.Done()) }
+
+// drain writes until no task has a chunk left. Under a rate limit that can take long, so drain then stops at the
+// deadline. The records that it has not written are fetched again later.
 func (w *worker) drain(ctx context.Context, tasks []*task, deadline time.Time) error {
 	for slices.ContainsFunc(tasks, func(t *task) bool { return t.chunk != nil }) {
 		if err := w.writer.write(ctx, tasks); err != nil {
