@@ -1,9 +1,25 @@
-// Package commits commits the source's offsets on the target.
+// Package commits copies the committed offsets of groups from the source cluster to the target cluster. A run, which
+// is the process that copies, calls [Copier.Sync] in each review: the phase in which it inspects both sides.
 //
 // A group can switch to the target at any time, and must then keep its own offsets. Say that a run commits offset 10,
 // the group switches, reads up to 15 and stops, and the source still has 10. The group has no members, so the target
 // would take 10 again. Each commit is therefore announced in the state topic before it is made. An offset on the target
 // that was never announced is the group's own, and from then on the group is left alone.
+//
+// # Terms
+//
+//	commit     a group's committed offset in one partition; its field At is the offset, or -1 if there is none
+//	sync       one call of [Copier.Sync]
+//	snapshot   what the review has read from both sides; the run's status is computed from it after the sync
+//	active     a group that has members on the target, or an offset of its own there
+//	due        a commit that the target lacks, and that may be made now
+//	mirror     a target partition that keeps the source's offsets; gate.go decides which of its commits are due
+//	translated any other target partition, whose records have new offsets; translator.go decides for it
+//	reached    a commit is reached once the records before its offset have been copied
+//	mark       the log end offsets of all source partitions, read just after some commits
+//	positions  records in which an application, such as Kafka Connect, stores how far it has come
+//	AsOf       the time at which the source had the commit that the target has now; it tells how recent that is
+//	job        the copy of one partition's records; see package copier
 package commits
 
 import (
@@ -32,10 +48,11 @@ type Copier struct {
 	findings *assess.Findings
 	removes  bool
 
-	// gate decides what is due for mirrors, and translator for other copies.
+	// gate decides which commits are due for mirrors, and translator does so for translated partitions.
 	gate       gate
 	translator translator
-	// lanes are connections to the target, whose commits then share its syncs. There are as many as were needed.
+	// lanes are clients of the target, over which commits are sent in parallel, so that the target can store many with
+	// one fsync. inLanes adds clients when it needs more.
 	lanes []*cluster.Cluster
 }
 
@@ -44,10 +61,13 @@ func New(p *pair.Pair, observer *observe.Observer, guard *tailguard.Guard, findi
 	return &Copier{pair: p, observer: observer, guard: guard, findings: findings, removes: removes, translator: translator{log: p.Log}, lanes: []*cluster.Cluster{p.Target}}
 }
 
-// Mark returns the offsets that the mirrors must reach for the next commits, or nil if none wait.
+// Mark returns the source offsets that the mirrors must reach before the next commits can be copied. It returns nil if
+// no commits are waiting.
 func (y *Copier) Mark() *observe.Mark { return y.gate.mark }
 
-// Sync adds the groups to a snapshot, commits what is due, and notes that in the snapshot.
+// Sync reads the groups of both sides into the snapshot, makes the commits that are due, and removes those that the
+// source has deleted. It updates the snapshot with what it has changed. Groups that are active, or that cannot be read,
+// are left alone.
 func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
 	if err := y.observer.Groups(ctx, s); err != nil {
 		return err
@@ -61,6 +81,7 @@ func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.J
 	if err != nil {
 		return err
 	}
+	// A share group stays even if no offset is due, because its configs may have to be copied.
 	groups = slices.DeleteFunc(groups, func(g *observe.Group) bool { return len(due[g]) == 0 && g.Share == nil })
 	if err := y.write(ctx, s, groups, due); err != nil {
 		return err
@@ -72,7 +93,7 @@ func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.J
 	return nil
 }
 
-// due returns the offsets that the target lacks, and may have now.
+// due returns, for each group, the commits that the target lacks, and that may be made now.
 func (y *Copier) due(ctx context.Context, s *observe.Snapshot, groups []*observe.Group, jobs []*copier.Job) (map[*observe.Group][]observe.Offset, error) {
 	if !s.Same {
 		return y.translator.due(ctx, groups)
@@ -104,13 +125,14 @@ func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*obser
 	}
 	failed := false
 	for i, g := range groups {
-		switch err := errs[i]; {
+		err := errs[i]
+		switch {
 		case err == nil:
 			noteCommitted(g, due[g])
 			done = append(done, commitEntries(g, due[g], true)...)
 		case cluster.Fatal(ctx, err):
 			return err
-		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
+		case hasMembers(err):
 			g.OnTarget = true
 		case cluster.Temporary(err):
 			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: target: %w", err))
@@ -123,7 +145,18 @@ func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*obser
 	return y.pair.Log.Append(ctx, done...)
 }
 
-// screen returns the commits that are to be removed. It drops those, and the due ones that move back, if the guard objects.
+// hasMembers reports whether the target has refused a commit because the group has members there.
+func hasMembers(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) ||
+		errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.NonEmptyGroup)
+}
+
+// screen protects the target from a source that was restored from a backup. Such a source has older commits, or none,
+// and to copy that would move the groups back. So if a due commit is lower than the target's, or a commit is to be
+// removed, screen asks the guard whether the source has lost records.
+//
+// If the guard allows the changes, screen returns the commits to remove. Otherwise it returns none, and deletes the
+// commits that would move back from due.
 func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*observe.Group][]observe.Offset) ([]observe.Setting[observe.Commit], error) {
 	removals, _ := assess.ReconcileCommits(s, y.removes)
 	rewinds := func(o observe.Offset) bool { return o.Translated < o.Target.At }
@@ -143,7 +176,8 @@ func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*obser
 	return nil, nil
 }
 
-// remove deletes commits on the target, and drops them from the snapshot. The verdict names those that stay.
+// remove announces the removal of commits in the state topic, deletes them on the target, and drops them from the
+// snapshot. A commit that cannot be deleted stays in the snapshot, so the run's status reports it.
 func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []observe.Setting[observe.Commit]) error {
 	var entries []state.Entry
 	for _, c := range removals {
@@ -157,7 +191,8 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 		if c.Share {
 			return target.DeleteStartOffsets(ctx, c.Group, c.Partition.Topic)
 		}
-		// A gateway takes the offset -1 for a deletion. Unlike OffsetDelete, that cannot outlast a promotion.
+		// A gateway takes a commit of offset -1 for a deletion. It refuses such a commit once the topic is no longer
+		// a mirror, whereas a late OffsetDelete request could still delete the group's own offset.
 		return commit(ctx, target, s, &observe.Group{Name: c.Group}, []observe.Offset{{Partition: c.Partition, Translated: -1}})
 	})
 	removed := map[*observe.Commit]bool{}
@@ -168,10 +203,12 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 	return err
 }
 
-// There is a lane for so many requests, up to a maximum.
+// inLanes uses one more client for every requestsPerLane requests, up to maxLanes clients.
 const requestsPerLane, maxLanes = 8, 32
 
-// inLanes makes n requests to the target, many at once, and returns the error of each.
+// inLanes calls request for each index below n, in parallel over several clients of the target, and returns the error
+// of each call. The calls run inside Observer.Await, with which a replica lets its workers copy records if they take
+// long.
 func (y *Copier) inLanes(ctx context.Context, s *observe.Snapshot, n int, request func(context.Context, *cluster.Cluster, int) error) ([]error, error) {
 	lanes, errs := min(1+n/requestsPerLane, maxLanes), make([]error, n)
 	for len(y.lanes) < lanes {
@@ -181,7 +218,7 @@ func (y *Copier) inLanes(ctx context.Context, s *observe.Snapshot, n int, reques
 		}
 		y.lanes = append(y.lanes, lane)
 	}
-	return errs, y.observer.Await(ctx, s, func(ctx context.Context) error {
+	sendAll := func(ctx context.Context) error {
 		var running sync.WaitGroup
 		for first, lane := range y.lanes[:lanes] {
 			running.Go(func() {
@@ -192,24 +229,30 @@ func (y *Copier) inLanes(ctx context.Context, s *observe.Snapshot, n int, reques
 		}
 		running.Wait()
 		return ctx.Err()
-	})
+	}
+	return errs, y.observer.Await(ctx, s, sendAll)
 }
 
-// noteCommitted updates a group's offsets on the target.
+// noteCommitted updates a group in the snapshot after the target has accepted its commits. committed is a subset of
+// g.Offsets, in the same order.
 func noteCommitted(g *observe.Group, committed []observe.Offset) {
-	for i := range g.Offsets { // both are in the same order
-		if o := &g.Offsets[i]; len(committed) > 0 && committed[0].Partition == o.Partition {
-			o.Target.At, o.Target.Metadata = committed[0].Translated, committed[0].Source.Metadata
-			o.AsOf = committed[0].AsOf
-			o.Given, o.Regressed = true, false
-			committed = committed[1:]
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
+		if len(committed) == 0 || committed[0].Partition != o.Partition {
+			continue
 		}
+		made := committed[0]
+		committed = committed[1:]
+		o.Target.At, o.Target.Metadata = made.Translated, made.Source.Metadata
+		o.AsOf = made.AsOf
+		o.Given, o.Regressed = true, false
 	}
 	if g.Share != nil {
-		g.Share.Missing = nil
+		g.Share.Missing = nil // its configs have been set too
 	}
 }
 
+// commitEntries returns the entries for the state topic that announce a group's commits or, with done, confirm them.
 func commitEntries(g *observe.Group, offsets []observe.Offset, done bool) (entries []state.Entry) {
 	for _, o := range offsets {
 		entries = append(entries, &state.Commit{Partition: o.Partition, Group: g.Name, Offset: o.Translated, Done: done})

@@ -13,57 +13,53 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// gate holds commits back until every mirror has reached its mark: the end that its source had just after they were read.
+// This file decides which commits are due for mirrors. In each sync, Copier.due calls admit once, and then due for each
+// group. A commit is first held, and then passes the gate. Only a commit that has passed is copied.
+
+// gate holds commits back until every mirror has reached their mark. That is the log end offsets that the source had
+// just after the commits were read.
 //
 // Say that an application reads order 7, writes an invoice, and commits offset 8. The topic of orders is copied, that
 // of invoices lags, and the source is lost. If the commit had been copied, the application would continue with order 8
 // on the target, and the invoice would never be written. Nothing tells which topics a group writes to, so a commit waits
 // for all. The ends include open transactions, whose offsets can be committed before their last marker is written.
 type gate struct {
-	// held are the commits that wait for mark, which is nil if there are none.
+	// held has the commits that wait until the mirrors have reached mark. mark is nil if none wait.
 	held reading
 	mark *observe.Mark
-	// passed are the latest commits that may be copied.
-	passed    reading
+	// passed has the latest commits that have passed, and so may be copied.
+	passed reading
+	// unreached has commits that have passed before their own mirror had the records.
 	unreached unreachedCommits
 }
 
-// reading is the offsets that were read from the source at once.
+// reading is the commits that one sync has read from the source.
 type reading struct {
 	offsets map[observe.GroupPartition]kadm.Offset
-	// positions are the last stable offsets of the partitions that are held back like commits.
+	// positions has the last stable offset of each partition that holds an application's positions. The records below
+	// it mean the same as commits, so they wait at the gate too.
 	positions map[*copier.Job]int64
-	// whole says that the read has missed nothing, and asOf is when the snapshot of the last such
-	// read began, up to this one. A read covers only the topics of its snapshot.
+	// whole is true if every group could be read.
 	whole bool
-	asOf  time.Time
+	// asOf is when the snapshot of the latest whole reading began, be that this reading or an earlier one. The start of
+	// the snapshot counts, because a reading covers only the topics that its snapshot has.
+	asOf time.Time
 }
 
-// admit takes the commits that were just read, unless earlier ones still wait. Those are not
-// replaced, because the mirrors of a busy source would never reach the latest mark.
+// admit lets the held commits pass if it can, and then holds the commits of the snapshot s under a new mark. If the
+// earlier commits must still wait, admit ignores the new ones. Otherwise the mark would move on in every sync, and the
+// mirrors of a busy source would never reach it.
 func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe.Snapshot, jobs []*copier.Job) (err error) {
 	if c.mark != nil && assess.Outdated(s, c.mark) {
-		c.mark = nil
+		c.mark = nil // the mirrors may never reach it, as after a topic was recreated, so give up the held commits
 	}
 	c.pass(s)
 	if c.mark != nil {
 		return nil
 	}
-	c.held = reading{offsets: map[observe.GroupPartition]kadm.Offset{}, positions: map[*copier.Job]int64{}, whole: s.AllGroupsKnown(), asOf: c.passed.asOf}
-	for _, j := range jobs {
-		if _, held := j.Limit(); held {
-			c.held.positions[j] = s.Partition(j.Name()).Source.Value.Stable
-		}
-	}
-	if c.held.whole {
-		c.held.asOf = s.Began
-	}
-	for _, g := range s.Groups {
-		for _, o := range g.Offsets {
-			c.held.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}] = o.Source
-		}
-	}
-	if maps.Equal(c.held.offsets, c.passed.offsets) && maps.Equal(c.held.positions, c.passed.positions) {
+	c.held = c.read(s, jobs)
+	unchanged := maps.Equal(c.held.offsets, c.passed.offsets) && maps.Equal(c.held.positions, c.passed.positions)
+	if unchanged { // the same commits have passed before, so they need no new mark
 		c.passed = c.held
 		return nil
 	}
@@ -74,7 +70,27 @@ func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe
 	return err
 }
 
-// pass lets the held commits pass if they wait for nothing.
+// read collects the source's commits and positions from a snapshot.
+func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
+	r := reading{offsets: map[observe.GroupPartition]kadm.Offset{}, positions: map[*copier.Job]int64{}, whole: s.AllGroupsKnown(), asOf: c.passed.asOf}
+	for _, j := range jobs {
+		if _, held := j.Limit(); held {
+			r.positions[j] = s.Partition(j.Name()).Source.Value.Stable
+		}
+	}
+	if r.whole {
+		r.asOf = s.Began
+	}
+	for _, g := range s.Groups {
+		for _, o := range g.Offsets {
+			r.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}] = o.Source
+		}
+	}
+	return r
+}
+
+// pass lets the held commits pass if every mirror has reached the mark. It also tells the jobs of the partitions with
+// positions how far they may now copy.
 func (c *gate) pass(s *observe.Snapshot) {
 	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
 		c.passed, c.mark = c.held, nil
@@ -85,7 +101,9 @@ func (c *gate) pass(s *observe.Snapshot) {
 	}
 }
 
-// extendAims makes a run that ends get far enough for its first commits to pass.
+// extendAims raises the offset that each job must copy up to, so that it includes the mark. A run that does not follow
+// the source stops at the log end offsets that it saw at its start. The first mark is read later, so without this the
+// run could end before any commit has passed.
 func (c *gate) extendAims(jobs []*copier.Job) {
 	if c.passed.offsets != nil || c.mark == nil {
 		return
@@ -95,23 +113,26 @@ func (c *gate) extendAims(jobs []*copier.Job) {
 	}
 }
 
-// due returns the offsets of a group that have passed, and that the target lacks. None is beyond
-// the source's present offset, which is lower if the group was reset since, or its topic recreated.
+// due returns the commits of a group that have passed, and that the target lacks. For those that the target has
+// already, it updates AsOf in the snapshot.
+//
+// No returned commit is beyond the source's present one. That can be lower than the one that has passed, if the group
+// has been reset since, or its topic recreated.
 func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset) {
 	for i, o := range g.Offsets {
 		key := observe.GroupPartition{Group: g.Name, Partition: o.Partition}
-		passed, ok := c.passed.offsets[key]
+		passed, hasPassed := c.passed.offsets[key]
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
 		upToDate := o.Target.At == passed.At
-		if !ok {
-			upToDate = c.passed.whole // the source had no such commit then
+		if !hasPassed {
+			upToDate = c.passed.whole // a whole reading without this commit shows that the source had none then
 		}
 		if upToDate {
 			g.Offsets[i].AsOf = c.passed.asOf
 		}
-		if !ok || o.Promoted {
+		if !hasPassed || o.Promoted { // a promoted topic is no longer a mirror, and gets no commits
 			continue
 		}
 		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})

@@ -11,8 +11,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// commit commits as an admin tool does, which the target refuses while the group has members.
-// Only the next sync tries again, because a target that was down may have lost the announcement.
+// This file sends the commits of one group to the target. Copier.write and Copier.remove call commit after they have
+// announced the change in the state topic.
+
+// commit commits a group's due offsets as an admin tool does, without joining the group. The target refuses that while
+// the group has members, so a group that has switched is safe. A commit to mirrors also names the mirror that each
+// topic must still be, so that a late request changes nothing after the topic was opened to producers.
+//
+// commit does not retry. A target that was down may have lost the announcement, so the next sync must announce the
+// commit again first.
 func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g *observe.Group, due []observe.Offset) error {
 	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 	for _, o := range due {
@@ -32,7 +39,8 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 	}
 }
 
-// copyShareGroup sets a share group's configs and start offsets. The target refuses the offsets while it has members.
+// copyShareGroup sets the configs of a share group that the target lacks, and then its start offsets, which take the
+// place of commits. The target refuses the offsets while the group has members.
 func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
 	if len(g.Share.Missing) > 0 {
 		if err := target.AlterConfigs(ctx, g.Share.Missing.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {

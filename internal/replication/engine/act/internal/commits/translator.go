@@ -10,26 +10,31 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// translator decides which commits are due if offsets are translated.
+// This file decides which commits are due if offsets are translated. In each sync, Copier calls due before it commits,
+// and synced afterwards. To translate a source offset is to look up the target offset of the same record in the state
+// topic.
+
+// translator remembers the source's commits that cannot be translated yet.
 //
 // An offset can be translated only once the copy has reached it, and a consumer at the end of a busy topic is always
 // ahead. Say that one sync reads the commit 100 while the copy is at 90, and the next reads 200 while it is at 190.
 // The group would never get a commit. So the translator remembers 100, and the second sync commits that.
 type translator struct {
 	log *state.Log
-	// ahead holds the source offsets that the copy had not reached.
+	// ahead has the source's commits that the copy of the records had not reached at the last sync.
 	ahead map[observe.GroupPartition]aheadOffset
-	// readAt is the time of the last sync, or zero if that has missed a group.
+	// readAt is when the last sync began. It is zero if that sync could not read or commit some group.
 	readAt time.Time
 }
 
-// aheadOffset is a source offset that was read at a time.
+// aheadOffset is a commit of the source that the copy had not reached, and the time when it was read.
 type aheadOffset struct {
 	kadm.Offset
 	readAt time.Time
 }
 
-// due returns the offsets that must be committed, and remembers those that are ahead.
+// due returns, for each group, the commits that the target lacks and that can be translated. It remembers the others
+// for the next sync.
 func (t *translator) due(ctx context.Context, groups []*observe.Group) (map[*observe.Group][]observe.Offset, error) {
 	due, earlier := map[*observe.Group][]observe.Offset{}, t.ahead
 	t.ahead = map[observe.GroupPartition]aheadOffset{}
@@ -47,7 +52,12 @@ func (t *translator) due(ctx context.Context, groups []*observe.Group) (map[*obs
 	return due, nil
 }
 
-// reached returns the present offset if the copy has reached it, or else an earlier one that it has, or nil.
+// reached returns the commit that the target should have for one group and partition. That is present, the source's
+// present commit, if the copy has reached it. Otherwise it is the commit that an earlier sync has left in remembered,
+// if the copy has reached that by now. Otherwise it is nil.
+//
+// reached also notes in t.ahead which commit the next sync should try, and updates present.AsOf if the target's commit
+// is known to be recent.
 func (t *translator) reached(ctx context.Context, g *observe.Group, present *observe.Offset, remembered map[observe.GroupPartition]aheadOffset) (*observe.Offset, error) {
 	if present.Translated >= 0 {
 		return present, nil
@@ -55,16 +65,17 @@ func (t *translator) reached(ctx context.Context, g *observe.Group, present *obs
 	key := observe.GroupPartition{Group: g.Name, Partition: present.Partition}
 	t.ahead[key] = aheadOffset{present.Source, g.Since}
 	earlier, noted := remembered[key]
-	if !noted { // the last sync has left it up to date
+	if !noted { // the commit was not ahead at the last sync, so that sync has left the target up to date
 		present.AsOf = t.readAt
 		return nil, nil
 	}
 	if earlier.At > present.Source.At || !present.Begun {
+		// The group has moved back, or the partition is not being copied.
 		return nil, nil
 	}
 	translated, reached, err := t.log.Translate(ctx, present.Partition, earlier.At)
 	if err != nil || !reached {
-		t.ahead[key] = earlier
+		t.ahead[key] = earlier // keep waiting for the earlier commit, which the copy will reach first
 		return nil, err
 	}
 	o := *present
@@ -76,7 +87,8 @@ func (t *translator) reached(ctx context.Context, g *observe.Group, present *obs
 	return &o, nil
 }
 
-// synced notes the end of a sync that began at a time. whole says that it has missed no group.
+// synced records that a sync has ended. began is when it began, and whole is true if it has read and committed every
+// group.
 func (t *translator) synced(began time.Time, whole bool) {
 	t.readAt = time.Time{}
 	if whole {

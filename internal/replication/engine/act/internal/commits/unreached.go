@@ -9,7 +9,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// datedOffset is a commit that the source had at a time.
+// This file makes sure that a mirror never gets a commit beyond its own log end offset. gate.due asks it about each
+// commit that has passed the gate, which means that the mirrors of ordinary topics have caught up with it (gate.go).
+
+// datedOffset is a commit, together with a time at which the source had it.
 type datedOffset struct {
 	kadm.Offset
 	asOf time.Time
@@ -17,23 +20,27 @@ type datedOffset struct {
 
 // unreachedCommits remembers commits that have passed the gate before their own mirror had the records.
 //
-// That is the rule in a partition with positions, whose records pass the gate together with the commits. Say that
-// a group reads such a partition, and offset 5 passes. By the next review the mirror has reached 5, but then 6 passes.
-// The latest commit of a busy partition is always ahead of the mirror, so an earlier one has to be copied.
+// That is normal in a partition with positions, because its records wait at the gate together with the commits. Say
+// that a group reads such a partition, and its commit 5 passes. Only then may the records below 5 be copied. By the
+// next sync the mirror has them, but now the commit 6 passes. In a busy partition the latest commit is always ahead of
+// the mirror, so the second sync must copy the remembered commit 5.
 type unreachedCommits struct {
+	// oldest has, for each group and partition, the oldest commit that is waiting for its mirror.
 	oldest map[observe.GroupPartition]datedOffset
 }
 
-// reached returns the latest commit if the mirror has reached it, or else an earlier one that it has reached.
+// reached returns the commit to copy: latest if the mirror has reached it, or else the remembered one if the mirror has
+// reached that. It returns false if there is none.
 func (u *unreachedCommits) reached(key observe.GroupPartition, mirror *observe.Partition, latest datedOffset) (datedOffset, bool) {
 	earlier, waits := u.oldest[key]
 	switch {
 	case hasReached(mirror, latest.At):
 		delete(u.oldest, key)
 		return latest, true
-	case !hasReached(mirror, 0): // the mirror may be replaced
+	case !hasReached(mirror, 0):
+		// The mirror is missing or failing. It may be replaced, and the remembered commit would not fit the new one.
 		delete(u.oldest, key)
-	case !waits || earlier.At > latest.At:
+	case !waits || earlier.At > latest.At: // nothing is remembered, or the group has moved back
 		u.remember(key, latest)
 	case hasReached(mirror, earlier.At):
 		u.remember(key, latest)
@@ -49,7 +56,8 @@ func (u *unreachedCommits) remember(key observe.GroupPartition, commit datedOffs
 	u.oldest[key] = commit
 }
 
-// keepOnly forgets the commits of other groups and partitions.
+// keepOnly forgets each remembered commit whose group and partition are not among offsets, because the source no longer
+// has it.
 func (u *unreachedCommits) keepOnly(offsets map[observe.GroupPartition]kadm.Offset) {
 	maps.DeleteFunc(u.oldest, func(key observe.GroupPartition, _ datedOffset) bool {
 		_, exists := offsets[key]
@@ -57,7 +65,7 @@ func (u *unreachedCommits) keepOnly(offsets map[observe.GroupPartition]kadm.Offs
 	})
 }
 
-// hasReached reports whether a mirror is known to be intact up to an offset.
+// hasReached reports whether a mirror has all records below an offset, and is known to be healthy.
 func hasReached(p *observe.Partition, offset int64) bool {
 	if p.Copy() == nil || !p.Target.Present() {
 		return false
