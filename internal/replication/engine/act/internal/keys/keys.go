@@ -1,5 +1,10 @@
-// Package keys compares the keys of the partitions that may have missed a tombstone. That reads whole partitions,
-// so it runs beside the copy. Package partition decides when it is due and what follows; see its tombstones.go.
+// Package keys finds the keys that the source cluster has deleted, but that the target cluster still has. That happens
+// in a compacted topic if the source removes a tombstone before it was copied.
+//
+// A comparison reads a whole partition on both sides, and compares the latest value of each key. That takes long, so
+// it runs in the background. Package act calls [Comparer.Review] in each review, the phase in which no records are
+// copied. A job is the state machine that copies one partition. It decides when a comparison is due, and what to
+// store in the state topic about the result; see tombstones.go in package partition.
 package keys
 
 import (
@@ -12,30 +17,33 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Comparer compares one partition after another, in a goroutine that uses neither the jobs nor the state.
+// Comparer compares one partition after another in a background goroutine. That goroutine uses neither the jobs nor the
+// state topic, so it needs no lock. Only Review does, in the caller's goroutine.
 type Comparer struct {
 	sides  observe.Comparer
 	log    *state.Log
 	follow bool
-	// results gets each comparison of the goroutine, which then closes it. It is nil if none is running.
+	// results receives each comparison that has ended, and the goroutine closes it after the last. It is nil if no
+	// goroutine is running.
 	results chan comparison
 }
 
-// comparison is that of the records that a job had copied when it began.
+// comparison is the comparison of one partition.
 type comparison struct {
 	job    *copier.Job
-	copied observe.KeyRange
-	found  observe.KeyDifference
+	copied observe.KeyRange      // the records to compare: those that the job had copied when the comparison began
+	found  observe.KeyDifference // the result, unless err is set
 	err    error
 }
 
-// New returns a Comparer, which needs clients of its own. follow says that the run follows the source.
+// New returns a Comparer. sides must have clients that nothing else uses. follow is true if the copy goes on until it
+// is stopped, instead of ending once it has caught up.
 func New(sides observe.Comparer, log *state.Log, follow bool) *Comparer {
 	return &Comparer{sides: sides, log: log, follow: follow}
 }
 
-// Review starts the comparisons that are due, and stores the outcomes of those that have ended.
-// Unless the run follows, it waits for them.
+// Review starts the comparisons that are due, unless earlier ones are still running, and stores the results of those
+// that have ended. If follow is false, it waits for all of them, because there may be no later review.
 func (k *Comparer) Review(ctx context.Context, jobs []*copier.Job) error {
 	if k.results == nil {
 		k.start(ctx, jobs)
@@ -51,13 +59,15 @@ func (k *Comparer) Review(ctx context.Context, jobs []*copier.Job) error {
 	}
 }
 
-// Wait returns when no comparison is running. Their context must have ended.
+// Wait discards the remaining results, and returns when the goroutine has ended. The caller must first cancel the
+// context that it has passed to Review.
 func (k *Comparer) Wait() {
 	for k.results != nil {
 		k.next(true)
 	}
 }
 
+// start starts a goroutine for the jobs whose keys are due for a comparison, if there are any.
 func (k *Comparer) start(ctx context.Context, jobs []*copier.Job) {
 	var due []comparison
 	for _, j := range jobs {
@@ -80,7 +90,8 @@ func (k *Comparer) start(ctx context.Context, jobs []*copier.Job) {
 	}()
 }
 
-// next returns a comparison that has ended, if there is one.
+// next returns a comparison that has ended. If wait is true, it waits for one that is still running. ok is false if
+// there is none to return.
 func (k *Comparer) next(wait bool) (c comparison, ok bool) {
 	if k.results == nil {
 		return c, false
@@ -99,18 +110,20 @@ func (k *Comparer) next(wait bool) (c comparison, ok bool) {
 	return c, ok
 }
 
+// store reports the result of a comparison to its job, and appends the entries that the job returns to the state topic.
 func (k *Comparer) store(ctx context.Context, c comparison) error {
 	j := c.job
 	switch {
 	case cluster.Fatal(ctx, c.err):
 		return c.err
-	case !j.StillHolds(&k.log.State, c.copied.End):
+	case !j.StillHolds(&k.log.State, c.copied.End): // the target has lost or replaced the compared records meanwhile
 		j.Handle(partition.KeysNotCompared{})
 		return nil
 	case c.err != nil:
 		j.Handle(partition.KeysNotCompared{Err: c.err})
 		return nil
 	}
+	// kept counts the keys that the source has deleted, and that retention will not remove from the target either.
 	kept, err := c.found.Kept(ctx, k.log, j.Name(), j.FollowsLogStart())
 	if err != nil {
 		return err
