@@ -1,9 +1,20 @@
-// Package audit compares the records that a following run has copied with the source's, beside the copy. Nothing else
-// notices what a mirror loses in the middle of its log.
+// Package audit compares the records of a replica with those of its source, in the background. Nothing else would
+// notice if the replica lost or changed a record in the middle of a log. Package act calls [Auditor.Review] every few
+// seconds, while no records are being copied, and appends the returned entries to the state topic.
 //
-// A pass over a partition covers what the source held when it began, so it waits until that is copied. The partition
-// whose last pass is the oldest goes first, and the progress is stored after each turn. So a new run continues where
-// the last one was. It does not wait for the pause, because the target may have been repaired meanwhile.
+// # Terms
+//
+//	run     one process that copies
+//	mirror  a partition of the replica, which keeps the source's offsets
+//	job     the state machine that copies one partition; see package copier
+//	pass    one comparison of a whole partition, up to the source's last stable offset when the pass began
+//	step    one call of [Advance], which compares the next part of a pass
+//	turn    the steps that one background goroutine makes, for about ten seconds
+//	note    a named value in the state topic, from which the replica's status is computed
+//
+// A pass waits until the mirror has all the records that it covers. The partition whose last pass is the oldest goes
+// first. The progress is stored after each turn, so a new run continues where the last one was. A run waits an hour
+// between two passes over a partition. A new run begins at once, because the target may have been repaired meanwhile.
 package audit
 
 import (
@@ -18,44 +29,48 @@ import (
 )
 
 const (
-	// auditTurn is how long the comparison goes on before its progress is stored.
+	// auditTurn is the length of a turn, after which the progress is stored.
 	auditTurn = 10 * time.Second
 	// auditPause is the time between two passes over a partition.
 	auditPause = time.Hour
-	// A pass repeats a step auditRetry after an error, and auditRecheck after a mismatch.
+	// auditRetry is the time until a step is repeated after an error, and auditRecheck after a mismatch.
 	auditRetry, auditRecheck = 10 * time.Second, time.Minute
 )
 
 // progress is how far the records of a job have been compared.
 type progress struct {
 	job *copier.Job
+	// Comparison is the stored part: the pass that is under way, and AsOf, the start of the last complete pass.
 	state.Comparison
-	// due is when it goes on.
+	// due is the earliest time for the partition's next step.
 	due time.Time
 	// epoch is the target's leader epoch. It changes when the target restarts, as after a repair.
 	epoch int32
-	// failed says that the last turn has ended with an error.
+	// failed is true if the partition's last turn has ended with an error.
 	failed bool
 }
 
-// audit is one turn of a partition.
+// audit is the work on one partition in one turn. The goroutine reads mirror, and fills in Step and err. It does not
+// use progress, which belongs to Review.
 type audit struct {
 	progress    *progress
-	mirror      observe.Mirror
-	sourceEpoch int32
+	mirror      observe.Mirror // the offsets that may be compared
+	sourceEpoch int32          // the source's leader epoch when the turn began
 
 	observe.Step
 	err error
 }
 
-// Advance is [observe.Comparer.Advance], with clients of its own.
+// Advance makes the next step of a pass. Outside tests it is [observe.Comparer.Advance], with clients that nothing else
+// uses.
 type Advance func(context.Context, observe.Mirror, state.Pass) (observe.Step, error)
 
 // Auditor compares one partition after another. It only reads the jobs.
 type Auditor struct {
 	advance  Advance
 	progress map[*copier.Job]*progress
-	// results gets each audit of the goroutine, which then closes it. It is nil if none is running.
+	// results receives each audit that has ended, and the goroutine closes it at the end of its turn. It is nil if no
+	// goroutine is running.
 	results chan audit
 }
 
@@ -64,7 +79,9 @@ func New(advance Advance) *Auditor {
 	return &Auditor{advance: advance, progress: map[*copier.Job]*progress{}}
 }
 
-// Review returns the entries for the turns that have ended, and starts those that are due.
+// Review collects the results that the goroutine has delivered, and starts the next turn if the last one has ended. It
+// does not wait. It returns the entries that store the progress, the mismatches, and how recently all mirrors were
+// compared.
 func (a *Auditor) Review(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) []state.Entry {
 	entries := a.collect(time.Now(), s.State)
 	all := a.progressOf(s, jobs)
@@ -79,7 +96,8 @@ func (a *Auditor) Review(ctx context.Context, s *observe.Snapshot, jobs []*copie
 	return entries
 }
 
-// progressOf returns the progress of each job. That of a new one is what an earlier run has stored.
+// progressOf returns the progress of each job. A job that is new to the Auditor starts with the progress that an
+// earlier run has stored.
 func (a *Auditor) progressOf(s *observe.Snapshot, jobs []*copier.Job) []*progress {
 	all := make([]*progress, len(jobs))
 	for i, j := range jobs {
@@ -91,6 +109,8 @@ func (a *Auditor) progressOf(s *observe.Snapshot, jobs []*copier.Job) []*progres
 	return all
 }
 
+// collect takes the audits that have ended, without waiting for more, and returns the entries that store their
+// outcomes.
 func (a *Auditor) collect(now time.Time, stored *state.State) (entries []state.Entry) {
 	for {
 		select {
@@ -106,12 +126,13 @@ func (a *Auditor) collect(now time.Time, stored *state.State) (entries []state.E
 	}
 }
 
-// comparedAsOf returns the Unix milliseconds as of which all mirrors have been compared, or 0.
+// comparedAsOf returns when the oldest of the mirrors' last complete passes began, in Unix milliseconds. All that the
+// source held then has been compared. It returns 0 if some mirror has no job, or no complete pass.
 func comparedAsOf(s *observe.Snapshot, all []*progress) int64 {
 	partitions := 0
 	for _, t := range s.Topics {
 		if !t.Promoted() {
-			partitions += max(1, len(t.Partitions)) // an unknown topic shows none
+			partitions += max(1, len(t.Partitions)) // a topic that could not be read lists no partitions, but has some
 		}
 	}
 	if len(all) == 0 || len(all) < partitions {
@@ -122,18 +143,20 @@ func comparedAsOf(s *observe.Snapshot, all []*progress) int64 {
 
 func byLastPass(a, b *progress) int { return cmp.Compare(a.AsOf, b.AsOf) }
 
-// auditable reports whether the job knows of no reason why its copy should differ or be unreadable.
+// auditable reports whether a comparison makes sense. It does not if the job is failing, or knows already that it may
+// have missed a tombstone, because the mirror may then differ for a known reason.
 func auditable(j *copier.Job) bool {
 	return j.Active() && !j.Stored.Stale && !j.Stored.KeysUnknown()
 }
 
-// dueAudits begins the passes that are due, and returns those that can go on, in order.
+// dueAudits returns the audits for the next turn, with the partition whose last pass is the oldest first. It begins a
+// new pass for each due partition that has none under way.
 func dueAudits(s *observe.Snapshot, all []*progress) (due []audit) {
 	for _, made := range slices.SortedStableFunc(slices.Values(all), byLastPass) {
 		j := made.job
 		p, pass := s.Partition(j.Name()), &made.Pass
 		if made.epoch != p.Target.Value.Epoch {
-			made.epoch, made.due = p.Target.Value.Epoch, time.Time{}
+			made.epoch, made.due = p.Target.Value.Epoch, time.Time{} // the target has restarted, so compare at once
 		}
 		if !auditable(j) || !p.Topic.Configs.Known() || s.Began.Before(made.due) {
 			continue
@@ -141,20 +164,23 @@ func dueAudits(s *observe.Snapshot, all []*progress) (due []audit) {
 		if pass.Began == 0 {
 			*pass = state.Pass{Began: s.Began.UnixMilli(), End: p.Source.Value.Stable}
 		}
-		pass.End = min(pass.End, p.Source.Value.Stable) // the source can lose what was not copied
+		pass.End = min(pass.End, p.Source.Value.Stable) // the source may have lost records before they were copied
 		if j.Stored.End < pass.End {
 			continue
 		}
-		due = append(due, audit{progress: made, sourceEpoch: j.Epoch(), Step: observe.Step{Pass: *pass}, mirror: observe.Mirror{
+		mirror := observe.Mirror{
 			KeyRange:       observe.KeyRange{Source: j.Source, Target: j.Target, Next: j.Stored.End, End: j.Stored.End},
 			Start:          max(p.Source.Value.Start, j.Stored.TargetStart, j.Stored.SourceStart),
 			CompactedBelow: j.CompactedBelow(),
-		}})
+		}
+		due = append(due, audit{progress: made, sourceEpoch: j.Epoch(), Step: observe.Step{Pass: *pass}, mirror: mirror})
 	}
 	return due
 }
 
-// compare works for one turn. Only the steps that succeed count towards it, so that no partition starves the others.
+// compare is the goroutine of one turn. It advances each audit until its pass is done, fails or finds a mismatch, and
+// returns when the time is used up. Only the steps that succeed count towards that time. Otherwise a partition whose
+// requests time out would use up every turn, and the others would never be compared.
 func (a *Auditor) compare(ctx context.Context, due []audit, results chan<- audit) {
 	defer close(results)
 	var spent time.Duration
@@ -174,7 +200,9 @@ func (a *Auditor) compare(ctx context.Context, due []audit, results chan<- audit
 	}
 }
 
-// outcome updates the progress, and returns the entries that store it and the findings.
+// outcome applies the result of an audit to the partition's progress, and decides when the partition is next due. It
+// returns the entries that store the progress and any error or mismatch. It ignores a result that may only be due to a
+// change during the turn.
 func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entry) {
 	made := c.progress
 	j, name := made.job, c.mirror.Source.Partition
@@ -185,10 +213,11 @@ func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entr
 	if changed && (c.err != nil || c.Mismatch != "") {
 		return nil // a change of the source may be the cause, which the job finds out by itself
 	}
+	// note sets a note of the topic. An empty value removes the note.
 	note := func(key, value string) { entries = append(entries, stored.Renote(name.Topic, key, value)...) }
 	if c.err == nil {
 		note(state.UncomparedKey(name.Index), "")
-	} else if made.failed { // a single error may be from an outage that has ended
+	} else if made.failed { // report only the second error in a row, because one may be from an outage that has ended
 		note(state.UncomparedKey(name.Index), c.err.Error())
 	}
 	made.Pass, made.failed = c.Pass, c.err != nil
@@ -207,7 +236,8 @@ func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entr
 	return entries
 }
 
-// Wait returns when no comparison is running. Their context must have ended.
+// Wait discards the remaining results, and returns when the goroutine has ended. The caller must first cancel the
+// context that it has passed to Review.
 func (a *Auditor) Wait() {
 	for more := a.results != nil; more; {
 		_, more = <-a.results
