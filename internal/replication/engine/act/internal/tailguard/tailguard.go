@@ -1,4 +1,10 @@
-// Package tailguard keeps a source that was restored from a backup from rolling back the target's access and commits.
+// Package tailguard protects the target cluster from a source cluster that was restored from a backup. Such a source
+// has old ACLs, quotas, users and committed offsets, and copying them would roll the target back. So packages act and
+// commits ask [Guard.Allows] before they make such a change.
+//
+// A lost tail is records that were copied, and that the source no longer has. A mirror is a target partition that keeps
+// the source's offsets, and a job is the copy of one partition. A review is the phase in which the copying process
+// takes a snapshot of both sides, and copies everything but records.
 //
 // A restore shows only as a lost tail, and can fall between any two requests. Say that a user was removed on Tuesday.
 // On Wednesday a review finds all logs intact, the source is restored to Monday, and the same review then lists the
@@ -17,33 +23,37 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Guard may be asked only while no worker copies.
+// Guard decides whether changes that were read from the source may be made on the target. It uses the workers' clients
+// and jobs, so it may be asked only while no worker copies.
 type Guard struct {
 	pool    *copier.Pool
 	timeout time.Duration
 	jobs    []*copier.Job
-	// unsureSince is when a partition could first not be checked. It is zero if the last check has covered all.
+	// unsureSince is the time since which some partition could not be checked. It is zero if the last check covered all
+	// partitions.
 	unsureSince time.Time
 }
 
-// New returns a Guard. The timeout is how long changes wait for a partition that cannot be checked, because
-// a revocation must not wait for ever.
+// New returns a Guard. timeout is how long changes wait while a partition cannot be checked. After that they are
+// allowed, because the removal of a permission must not wait for ever for an offline partition.
 func New(pool *copier.Pool, timeout time.Duration) *Guard {
 	return &Guard{pool: pool, timeout: timeout}
 }
 
-// Watch replaces the jobs with those of a new snapshot.
+// Watch sets the jobs whose partitions Allows checks. Each review calls it.
 func (g *Guard) Watch(jobs []*copier.Job) { g.jobs = jobs }
 
-// Allows reports whether the changes that were read before the call may be made. If it finds a lost tail, the state has that.
+// Allows checks the source for lost tails, and reports whether the changes that the caller has read before this call
+// may be made. If it finds a lost tail, that is stored in the state topic, and Allows returns false until an operator
+// has dealt with the loss.
 func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 	if tailLost(s) {
 		return false, nil
 	}
-	if !s.Same {
+	if !s.Same { // only a target with mirrors is guarded
 		return true, nil
 	}
-	// An operator has accepted the losses of the abandoned copies, or else the note would still be there.
+	// A job is abandoned after a lost tail. tailLost is false here, so an operator has accepted those earlier losses.
 	jobs := slices.DeleteFunc(slices.Clone(g.jobs), func(j *copier.Job) bool { return j.State() == partition.Abandoned })
 	intact, err := g.pool.CheckTails(ctx, jobs)
 	if err != nil || tailLost(s) {
@@ -60,9 +70,12 @@ func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 	return now.Sub(g.unsureSince) >= g.timeout, nil
 }
 
+// tailLost reports whether the state topic has a note of a lost tail. s.State is live, so it also shows a note that
+// CheckTails has just stored.
 func tailLost(s *observe.Snapshot) bool { return s.State.Notes[state.LostTail] != "" }
 
-// hasUnknownMirror reports whether a partition has no job to check, because one side does not show it.
+// hasUnknownMirror reports whether a mirrored topic has a partition that could not be read on one side. Such a
+// partition has no job, so CheckTails does not cover it.
 func hasUnknownMirror(t *observe.Topic) bool {
 	return t.Mirrored() && slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.Source.Known() || !p.Target.Known() })
 }
