@@ -12,21 +12,26 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// accessCopier adds the ACLs and quotas that the target lacks. Inside a gateway, the settingsSync does that.
+// This file copies ACLs and quotas for the migrate command. It only adds and updates them, and never removes any. Each
+// review calls accessCopier.copy. A replica inside a gateway uses settingsSync (settings.go) instead, which also
+// removes them.
+
+// accessCopier adds the source's ACLs and quotas that the target lacks.
 type accessCopier struct {
 	*setup
 	guard *tailguard.Guard
-	// acls and quotas count those that the run has added or changed.
+	// acls and quotas count the ACLs and quotas that the run has added or changed, for its summary.
 	acls, quotas int
-	// aclsCopied and quotasCopied are true if a copy of them has succeeded since the last call of expire.
+	// aclsCopied and quotasCopied are true if that kind has been copied without an error since the last call of expire.
 	aclsCopied, quotasCopied bool
 }
 
-// expire makes the next copy compare both sides again.
+// expire makes the next call of copy compare the ACLs and quotas of both sides again.
 func (a *accessCopier) expire() { a.aclsCopied, a.quotasCopied = false, false }
 
-// mayAdd reports whether the missing ACLs or quotas may be added now. If the guard holds them back,
-// mayAdd reports that as an error of the run.
+// mayAdd reports whether the run may now add some missing ACLs or quotas; subject says which of the two. They may come
+// from a restored backup of the source, and bring back a revoked permission, so the guard first checks that the source
+// has lost no tail. If the guard holds them back, mayAdd reports that as an error of the run.
 func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject string, missing int) (bool, error) {
 	if missing == 0 {
 		return true, nil
@@ -83,11 +88,11 @@ func (a *accessCopier) addQuotas(ctx context.Context, s *observe.Snapshot) error
 	if err != nil {
 		return err
 	}
-	if !quotas.Known() || !a.replicates() {
+	if !quotas.Known() || !a.replicates() { // a replica's settingsSync reports the differences
 		assess.ReportQuotas(quotas, a.findings)
 	}
 	missing := quotas.Value.Missing
-	if a.pair.Unfinished(s.Source) {
+	if a.pair.Unfinished(s.Source) { // finish sets the rest later, through Run.SetLastQuotas
 		missing = slices.DeleteFunc(missing, func(q kadm.AlterClientQuotaEntry) bool { return a.target.LimitsCopy(q.Entity) })
 	}
 	if left := len(quotas.Value.Missing) - len(missing); left > 0 {

@@ -15,8 +15,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// expireDeleted applies retention.ms to the mirrors of deleted topics. A mirror has no retention of its
-// own, and these have no source to follow. They do not grow, so they stay within retention.bytes.
+// This file applies retention to the mirrors whose source topic has been deleted. A mirror normally deletes records
+// only when its source does. Once the source topic is gone, the mirror would keep its records for ever. A replica
+// inside a gateway therefore calls expireDeleted each time it has compared the settings.
+
+// expireDeleted applies retention.ms to the mirrors of deleted and recreated topics, and returns a finding for each
+// mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.
 func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (failures []assess.Finding, _ error) {
 	names := slices.Clone(s.Vanished)
 	for _, t := range s.Topics {
@@ -34,6 +38,7 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 		topicErr := d.Err
 		if copied != nil && source != "" && retention >= 0 {
 			cutoff := time.Now().UnixMilli() - retention
+			// copied.Complete is the last time at which the mirror was known to have all of its source's records.
 			copyIsOlder := 0 < copied.Complete && copied.Complete < cutoff
 			topicErr = expire(ctx, target, topic, source, cutoff, copyIsOlder)
 		}
@@ -47,14 +52,19 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 	return failures, err
 }
 
-// expire deletes a mirror's records before the first whose timestamp has reached the cutoff. The age of
-// records without a timestamp is known only if a later one has expired, or the whole copy is older than the cutoff.
+// expire deletes the expired records of the mirror t. In each partition, it keeps the first record whose timestamp has
+// reached cutoff, in Unix milliseconds, and all later ones. source is the topic's mirror.source, which every import
+// must name.
+//
+// Records without a timestamp have no known age. They are deleted only if a record with a timestamp has expired too, or
+// if copyIsOlder says that the whole copy was made before the cutoff.
 func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, copyIsOlder bool) error {
 	partitions := t.Partitions()
 	bounds, failed, err := target.EachBounds(ctx, partitions)
 	if err != nil || cutoff <= 0 {
 		return err
 	}
+	// firstFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.
 	firstFrom := func(timestamp int64) []cluster.Listed {
 		lookups := make([]cluster.Lookup, len(partitions))
 		for i, p := range partitions {
@@ -63,7 +73,7 @@ func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, sourc
 		return target.ListOffsets(ctx, lookups, cluster.Uncommitted)
 	}
 	var imports []cluster.Import
-	firstDated := firstFrom(0)
+	firstDated := firstFrom(0) // the first record that has any timestamp
 	firstKept := firstFrom(cutoff)
 	for i, p := range partitions {
 		if unknown := errors.Join(failed[p], firstDated[i].Err, firstKept[i].Err); unknown != nil {
@@ -77,6 +87,7 @@ func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, sourc
 		}
 		datedExpired := 0 <= firstDated[i].Offset && firstDated[i].Offset < start
 		if start > b.Start && (datedExpired || copyIsOlder) {
+			// An import without records only moves the log start offset.
 			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, Source: source, End: b.End, LogStart: start})
 		}
 	}

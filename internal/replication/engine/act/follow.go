@@ -12,8 +12,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Copy copies until it has reached what the source held at its start. With Follow, it goes on until
-// ctx ends or finish or promote takes over, which is no error. It takes over from any other run. The
+// This file has Copy, the entry point of the migrate command and of a replica, and decides how a run ends. A following
+// run waits for an unreachable source for ever. But an operator runs promote exactly when the source is gone, so the
+// run must watch the state topic while it waits, and end when that command takes over.
+
+// Copy takes over from any other run, and copies until the target has what the source held at the start. With Follow,
+// it goes on until ctx ends, or until the command finish or promote takes over. Neither of those is an error. The
 // summary is nil if the run could not start.
 func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	r := New(p, o)
@@ -48,12 +52,14 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	return r.Result(err)
 }
 
+// reportEnd tells the operator why a following run ends although nobody has stopped it.
 func (r *Run) reportEnd() {
 	r.Findings.Add(assess.Warning, "run", "it ends, because finish or promote was started on %s", r.pair.State().Claim.Host)
 }
 
-// untilSuperseded calls work with a context that ends when a later run takes over. A run that waits
-// for an unreachable source would not notice that.
+// untilSuperseded calls work, and cancels it when a later run stores its claim. A run normally notices that claim when
+// it next uses the state topic, but it does not get there while it waits for an unreachable source. So a goroutine
+// watches the state topic over a client of its own.
 func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) error) error {
 	target, err := r.pair.Clone(r.pair.Target)
 	if err != nil {
@@ -67,7 +73,7 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 		watched <- err
 	}()
 	err = work(inner)
-	interrupted := inner.Err() != nil && ctx.Err() == nil
+	interrupted := inner.Err() != nil && ctx.Err() == nil // the watcher has canceled the work, and the caller has not
 	cancel()
 	watchErr := <-watched
 	if !interrupted {
@@ -79,8 +85,9 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 	return r.pair.Log.Refresh(ctx) // it finds the successor's claim, and returns state.ErrSuperseded
 }
 
-// open opens the pair. With Follow, it waits until the source responds, or the run has ended: because finish
-// or promote was started meanwhile, or because the source is unreachable and no mirror is left.
+// open reads the metadata of both sides, and the state. With Follow, it retries until the source responds. It gives up,
+// and returns ended as true, in two cases: finish or promote was started meanwhile, or the source is unreachable and
+// every mirror has been promoted already.
 func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended bool, err error) {
 	if _, err = r.pair.ReadTarget(ctx); err != nil {
 		return source, target, false, err
@@ -91,6 +98,7 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 	}
 	began := r.pair.State().Generation()
 	var targetErr error
+	// Retry calls the function again as long as that returns a temporary error. Each attempt also reloads the state.
 	err = r.pair.Source.Retry(ctx, func() (sourceErr error) {
 		source, sourceErr = r.probeSource(ctx)
 		target, targetErr = r.pair.ReadTarget(ctx)
@@ -110,7 +118,8 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 	return source, target, ended, err
 }
 
-// probeSource reads the source's metadata, but does not wait for ever if the source is lost just then.
+// probeSource makes one attempt to read the source's metadata. ReadSource alone would retry for ever if the source went
+// down just after the ping, so it gets a timeout, which becomes a temporary error.
 func (r *Run) probeSource(ctx context.Context) (cluster.Metadata, error) {
 	if err := r.pair.Source.Client.Ping(ctx); err != nil {
 		return cluster.Metadata{}, err

@@ -13,13 +13,19 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// jobSet has the job of each partition that the run has seen. A topic that is copied again gets new ones.
+// This file connects the jobs with the snapshot of a review. It creates the job of each partition, and tells it what
+// the snapshot shows of the source. Later in the review, it adds what the jobs know to the snapshot, so that the
+// verdict includes that. Job.Handle passes an event to the job's state machine; package partition declares the events.
+
+// jobSet keeps the job of each partition from one review to the next. The key is the partition's object in the state.
+// If a topic is deleted and copied again, the state has new objects, so its partitions get new jobs.
 type jobSet struct {
 	*setup
 	byState map[*state.Partition]*copier.Job
 }
 
-// jobFor returns a partition's job, which has seen the snapshot.
+// jobFor returns the job of a partition, and creates it if there is none. It also tells the job the source's offsets
+// and cleanup policy in the snapshot.
 func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job {
 	j := set.byState[p.Copy()]
 	if j == nil {
@@ -32,9 +38,11 @@ func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job
 	return j
 }
 
-// contentOf decides whether a topic may hold an application's positions in other topics. Such records must not
-// reach the target before the records that they refer to. A run that does not follow holds nothing back,
-// because it stops at about the same moment in all topics.
+// contentOf decides whether a topic may hold an application's positions in other topics. Such records must be held back
+// until the target has the records that they refer to. If the operator has not named the topic, the result is
+// Undecided, and the job decides by the first record.
+//
+// A run that does not follow holds nothing back, because it stops at about the same moment in all topics.
 func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 	patterns := set.pair.Options.PositionTopics
 	switch {
@@ -48,14 +56,16 @@ func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 	return partition.Undecided
 }
 
+// cleanupOf returns how the source removes a topic's records. It caps delete.retention.ms at what a Duration can hold.
 func cleanupOf(t *observe.Topic) partition.Cleanup {
 	c := t.Configs.Value.Configs
 	millis := min(c.Int("delete.retention.ms"), math.MaxInt64/int64(time.Millisecond))
 	return partition.Cleanup{Compacts: t.MayCompact(), Deletes: c.Deletes(), TombstoneRetention: time.Duration(millis) * time.Millisecond}
 }
 
-// noteCompaction stores which offsets may have been compacted, because their gaps outlast the cleanup.policy
-// that made them. It must precede any copy of records or configs.
+// noteCompaction stores below which offsets each topic may have been compacted, and tells the jobs. The present
+// cleanup.policy cannot tell that: a topic that was compacted last week still has the missing offsets after its policy
+// has changed to delete. So a review must call noteCompaction before it copies any records or configs.
 func noteCompaction(ctx context.Context, sides observe.Comparer, log *state.Log, s *observe.Snapshot, jobs []*copier.Job) error {
 	var entries []state.Entry
 	for _, t := range s.Topics {
@@ -72,7 +82,8 @@ func noteCompaction(ctx context.Context, sides observe.Comparer, log *state.Log,
 	return nil
 }
 
-// reportJobs adds what the jobs know to the snapshot, and corrects the estimate of what remains.
+// reportJobs adds what only the jobs know to the snapshot: whether a partition is failing, waits for an open
+// transaction, or holds positions. It also recounts the offsets that remain to be copied, for the progress display.
 func reportJobs(o Options, s *observe.Snapshot, jobs []*copier.Job) {
 	var remaining int64
 	now := time.Now()

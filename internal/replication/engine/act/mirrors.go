@@ -17,10 +17,17 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file has the upkeep that only mirrors need. A mirror has no retention of its own, so the run deletes its records
+// when the source has deleted them. The run also raises the mirror's leader epoch, and keeps the state small.
+// Run.refresh calls raiseEpochs and maintain in each review.
+//
+// Both kinds of change are sent to the target as an import request without records.
+
 // mirrorKeeper keeps mirrors like their sources in everything but records, commits and configs.
 type mirrorKeeper struct{ *setup }
 
-// maintain does what only mirrors need after each snapshot.
+// maintain moves the log start offsets of the mirrors, and decides whether records that were never copied are a loss.
+// It then drops what the state no longer needs.
 func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job, settingsDue bool) error {
 	if err := m.followStarts(ctx, s, jobs); err != nil {
 		return err
@@ -34,7 +41,7 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 		}
 	}
 	err := m.pair.Log.Shorten(ctx)
-	if err != nil && !Ends(ctx, err) {
+	if err != nil && !Ends(ctx, err) { // the run can go on with a long state topic
 		m.findings.Add(assess.Warning, m.pair.Options.StateTopic, "it grows, because it cannot be trimmed: %v", cluster.Needing(err, "DELETE on the topic"))
 		return nil
 	}
@@ -49,7 +56,7 @@ func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 		if !s.Same || !isLiveCopy(t) {
 			continue
 		}
-		for _, p := range t.Partitions { // among several gateways, each has its own epoch
+		for _, p := range t.Partitions { // the target's epochs can differ between partitions
 			epoch := t.Source.Value.Epochs[p.Name.Index]
 			if p.Target.Present() && epoch >= t.Target.Value.Epochs[p.Name.Index] {
 				imports = append(imports, cluster.Import{Ref: p.TargetRef(), Source: t.Mirror, SourceEpoch: epoch})
@@ -68,9 +75,12 @@ func importRefused(err error) bool {
 	return err != nil && !cluster.Temporary(err) && !errors.Is(err, kerr.OffsetOutOfRange)
 }
 
-// outdatedCommits returns each partition's lowest copied commit that is behind the source's. A group may have
-// deleted on the source what it has processed, as Kafka Streams does. After a failover it would resume at the
-// outdated commit, so the mirror must keep those records until the newer commit is copied.
+// outdatedCommits returns, for each partition, the lowest commit on the target that is behind the same group's commit
+// on the source. The mirror must keep the records from that offset on.
+//
+// For example, Kafka Streams commits offset 50 on the source, and deletes the records below it. The target still has
+// the commit 30. After a failover the group would resume at 30, so the mirror keeps 30 to 49 until the commit 50 is
+// copied.
 func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 	lowest := map[cluster.Partition]int64{}
 	for _, g := range s.Groups {
@@ -86,12 +96,14 @@ func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 	return lowest
 }
 
-// followStarts deletes the records that the source has deleted, unless a group on the target has yet to read them.
-// It keeps those that the source has lost, or may have.
+// followStarts raises the log start offset of each mirror to that of its source, and so deletes the records that the
+// source has deleted. It keeps the records that a group on the target has yet to read. It also keeps those that the
+// source may have lost by accident, because the mirror then has the only copy.
 func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
 	outdated := outdatedCommits(s)
 	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool {
-		return !j.Active() || !deletedOnPurpose(s, j) || nextStart(s, j, outdated) <= j.Stored.TargetStart
+		hasRecordsToDelete := j.Active() && deletedOnPurpose(s, j) && nextStart(s, j, outdated) > j.Stored.TargetStart
+		return !hasRecordsToDelete
 	})
 	if len(jobs) == 0 {
 		return nil
@@ -119,7 +131,8 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	return ctx.Err()
 }
 
-// nextStart returns the log start offset that a mirror should have, if no group is active on the target.
+// nextStart returns the log start offset that a mirror should have if no group is active on the target. That is the
+// source's log start offset, but not beyond the mirror's end, nor beyond an outdated commit.
 func nextStart(s *observe.Snapshot, j *copier.Job, outdated map[cluster.Partition]int64) int64 {
 	start := min(s.Partition(j.Name()).Source.Value.Start, j.Stored.End)
 	commit, exists := outdated[j.Name()]
@@ -135,9 +148,10 @@ func deletedOnPurpose(s *observe.Snapshot, j *copier.Job) bool {
 	return s.Partition(j.Name()).LostStart.Presence == observe.Absent
 }
 
-// excusePurges looks at the offsets that the source has deleted before they were copied. They are no loss if an
-// application has purged them after every group had read them, as Kafka Streams does in its repartition topics.
-// It returns the entries that store how many such offsets each partition has.
+// excusePurges decides whether the offsets that the source has deleted before they were copied are a loss. They are not
+// if an application has purged them: it has deleted them after every group had read them, as Kafka Streams does in its
+// repartition topics. Such offsets are excused, which means that the verdict does not report them. excusePurges returns
+// the entries that store how many excused offsets each partition has.
 func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (entries []state.Entry) {
 	for _, j := range jobs {
 		name := j.Name()
@@ -150,13 +164,14 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < j.Stored.SourceStart {
 			continue
 		}
-		// It was a purge only if neither compaction nor retention can have deleted the records.
+		// It was a purge only if neither compaction nor retention can have deleted the records. Stored.Deleted counts all
+		// offsets that were ever skipped, and Skipped only those since the last decision.
 		configs := t.Configs.Value.Configs
 		onlyTimeLimit := !configs.Compacts() && configs.Retention("retention.bytes") < 0
 		if onlyTimeLimit && m.allHaveRead(s, name, j.Stored.SourceStart) {
 			retentionMs := configs.Retention("retention.ms")
-			lagMs := s.Began.UnixMilli() - t.State.Complete
-			if retentionMs < 0 {
+			lagMs := s.Began.UnixMilli() - t.State.Complete // no skipped record is older than this
+			if retentionMs < 0 {                            // records never expire, so all were purged
 				excused = j.Stored.Deleted
 			} else if lagMs < retentionMs { // the latest skipped records were too young to expire
 				excused += j.Skipped()
@@ -170,8 +185,9 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 	return entries
 }
 
-// allHaveRead reports whether every group of a partition has reached an offset on the source. Without any group,
-// that holds only for a replica, because someone who migrates must learn of deleted records.
+// allHaveRead reports whether every group that reads a partition has committed at least the given offset on the source.
+// If no group reads the partition, the result is true only for a replica inside a gateway. Someone who migrates must be
+// told about the deleted records.
 func (m mirrorKeeper) allHaveRead(s *observe.Snapshot, name cluster.Partition, offset int64) bool {
 	read := m.pair.Options.Replica != nil
 	for _, g := range s.Groups {
@@ -187,14 +203,15 @@ func (m mirrorKeeper) allHaveRead(s *observe.Snapshot, name cluster.Partition, o
 	return read
 }
 
-// reader is a group's offset on the target.
+// reader is a group that is active on the target, with its commit in one partition.
 type reader struct {
 	group  string
 	offset int64
 }
 
-// slowestReaders returns the lowest offset in each partition of the groups that are active on the
-// target, selected or not. It is not known if the offsets of any group cannot be read.
+// slowestReaders returns, for each partition, the active group with the lowest commit on the target. It includes the
+// groups that are not selected for copying. known is false if any group cannot be read, and the caller must then delete
+// nothing.
 func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (slowest map[cluster.Partition]reader, known bool, err error) {
 	groups, listing, err := m.observer.TargetGroups(ctx, s)
 	if err := listing.Value.Unscanned; err != nil {

@@ -15,28 +15,32 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
+// This file builds the components of a run and connects them. Run.start calls newParts once.
+
 const (
-	// comparisonRetries is how long a comparison waits for its partition. It is long, because the next one starts over.
+	// comparisonRetries is how long a comparison of records or keys retries a failing partition. It is long, because a
+	// comparison that gives up has to start over.
 	comparisonRetries = 30 * time.Second
-	// defaultCompareRate is the default of Options.CompareRate.
+	// defaultCompareRate is the default of Options.CompareRate, in bytes per second.
 	defaultCompareRate = 2 << 20
 )
 
 // parts are the components of a run, which exist once it has started.
 type parts struct {
-	preparer *preparer
-	pool     *copier.Pool
-	keys     *keys.Comparer
-	auditor  *audit.Auditor
-	guard    *tailguard.Guard
-	commits  *commits.Copier
-	mirrors  mirrorKeeper
-	access   *accessCopier
-	settings *settingsSync
-	recorder recorder
+	preparer *preparer        // creates topics on the target, and keeps a job for each partition
+	pool     *copier.Pool     // copies records
+	keys     *keys.Comparer   // looks for missed tombstones
+	auditor  *audit.Auditor   // compares the records of mirrors with the source's
+	guard    *tailguard.Guard // holds back changes that may come from a restored backup
+	commits  *commits.Copier  // copies the groups' offsets
+	mirrors  mirrorKeeper     // keeps the leader epochs and log start offsets of mirrors up to date
+	access   *accessCopier    // adds ACLs and quotas
+	settings *settingsSync    // keeps configs and access equal to the source's
+	recorder recorder         // stores the results of each review
 }
 
-// newParts must be called after the state topic has been created. The producer ID is for the partitions that begin in this run.
+// newParts builds the components. The state topic must exist already. producer is the producer ID for the translated
+// partitions whose copy begins in this run.
 func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	keySource, keyTarget, err := comparisonClients(u.pair)
 	if err != nil {
@@ -46,12 +50,14 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	if err != nil {
 		return parts{}, err
 	}
+	// The audit reads both sides in the background. Its rate is limited, so that it does not slow down the copy.
 	copyRate := cmp.Or(u.Rate, math.MaxInt64)
 	compareRate := cmp.Or(u.CompareRate, min(defaultCompareRate, copyRate/2))
 	paced := observe.Comparer{Source: auditSource.Paced(compareRate), Target: auditTarget.Paced(compareRate)}
 	var guardTimeout time.Duration
 	if u.replicates() {
-		guardTimeout = (settingsEvery - 1) * u.Interval // it ends before the next comparison
+		// If a partition cannot be checked, a change of access waits only until the next comparison of settings.
+		guardTimeout = (settingsEvery - 1) * u.Interval
 	}
 	guard := tailguard.New(pool, guardTimeout)
 	return parts{
@@ -68,6 +74,8 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	}, nil
 }
 
+// comparisonClients returns new clients of both sides, so that a background comparison shares no connection with the
+// workers.
 func comparisonClients(p *pair.Pair) (source, target *cluster.Cluster, err error) {
 	source, target, err = p.CloneBoth()
 	if err != nil {

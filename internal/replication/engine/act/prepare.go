@@ -15,18 +15,26 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file has the first step of each review. Run.Review calls prepare, which takes the snapshot and then brings each
+// topic through three stages. provision creates the topic and its partitions on the target. begin adds them to the
+// state, which makes them copies. resume returns a job for each partition that has to be copied.
+//
+// Until it is finished, a target topic has special configs for the copy. For example, a translated topic has no
+// retention, so that the target deletes nothing while the run is still copying.
+
 // preparer makes the target's topics ready for a run, and keeps a job for each partition.
 type preparer struct {
 	*setup
-	producer int64 // for partitions that begin in this run
+	// producer is the producer ID for the translated partitions that begin in this run.
+	producer int64
 
-	// configured has, by topic, the source's configs at the time when this run last set the target's. The later
-	// changes of a mirror's configs are left to settingsSync.
+	// configured has, for each topic, the configs that the source had when this run last set the target's. For a
+	// mirror, the preparer sets them only at the start, and settingsSync copies later changes.
 	configured map[string]cluster.Configs
 	created    map[string]bool // topics that this run has created, and not yet added to the state
 	failed     map[string]bool // topics with an error since prepare last began
 	jobs       jobSet
-	missing    cluster.Outage // of topics that the target does not show yet
+	missing    cluster.Outage // times how long the target has not shown a new partition
 }
 
 func newPreparer(u *setup, producer int64) *preparer {
@@ -36,7 +44,8 @@ func newPreparer(u *setup, producer int64) *preparer {
 	}
 }
 
-// prepare observes both sides, creates what is missing, and returns the jobs of the partitions that are known and open.
+// prepare takes a snapshot of both sides, and creates what the target lacks. It returns the jobs of the partitions that
+// both sides show, and that still need copying.
 func (p *preparer) prepare(ctx context.Context) (s *observe.Snapshot, jobs []*copier.Job, err error) {
 	clear(p.failed)
 	s, err = p.provisionAll(ctx)
@@ -47,8 +56,8 @@ func (p *preparer) prepare(ctx context.Context) (s *observe.Snapshot, jobs []*co
 		return nil, nil, err
 	}
 	err = p.each(ctx, s, func(t *observe.Topic) error {
-		open, err := p.resume(ctx, s, t)
-		jobs = append(jobs, open...)
+		topicJobs, err := p.resume(ctx, s, t)
+		jobs = append(jobs, topicJobs...)
 		return err
 	})
 	return s, jobs, err
@@ -91,7 +100,8 @@ func (p *preparer) waiting(s *observe.Snapshot) (bool, error) {
 	return false, nil
 }
 
-// each calls do for the topics that can be copied. An error that concerns only a topic leaves it out from then on.
+// each calls do for every workable topic. An error that concerns only one topic becomes a finding, and that topic is
+// left out for the rest of the review. each returns only an error that ends the run.
 func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*observe.Topic) error) error {
 	for _, t := range s.Topics {
 		if !p.workable(t) {
@@ -109,7 +119,8 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 	return nil
 }
 
-// provision gives a target topic its partitions and the configs for the copy.
+// provision creates the target topic, or gives an existing one the configs for the copy and any missing partitions. If
+// it has added partitions, it notes the topic's new partition count in grown, so that the caller can wait for them.
 func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[string]int) error {
 	if t.Promoted() || !t.Configs.Known() {
 		return nil
@@ -155,7 +166,9 @@ func (p *preparer) create(ctx context.Context, t *observe.Topic, grown map[strin
 	return nil
 }
 
-// needsConfigs reports whether an existing target topic may lack the configs for the copy.
+// needsConfigs reports whether an existing target topic may lack the configs for the copy. That is so if the topic is
+// not in the state yet. It is also so for an unfinished translated copy, if this run has not set its configs since the
+// source's last changed.
 func (p *preparer) needsConfigs(t *observe.Topic) bool {
 	if t.State == nil {
 		return true
@@ -181,7 +194,7 @@ func (p *preparer) setCopyConfigs(ctx context.Context, t *observe.Topic) error {
 	return nil
 }
 
-// begin adds new topics and partitions to the state.
+// begin adds the new topics and partitions to the state. To add a topic is called to adopt it.
 func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 	var (
 		entries []state.Entry
@@ -221,8 +234,9 @@ func (p *preparer) canBegin(t *observe.Topic) bool {
 	return t.State != nil || p.configured[t.Name] != nil
 }
 
-// isNewCopy reports whether the state does not describe the target topic. On a target without topic
-// IDs, only this run knows that it has recreated one.
+// isNewCopy reports whether the state has no entry for the target topic, or only that of an earlier topic of the same
+// name. The topic ID normally shows the second case. On a target without topic IDs, it shows only in that this run has
+// just created the topic.
 func (p *preparer) isNewCopy(t *observe.Topic) bool {
 	recreated := p.created[t.Name] && t.Target.Value.ID == (cluster.TopicID{})
 	return t.State == nil || recreated
@@ -230,8 +244,9 @@ func (p *preparer) isNewCopy(t *observe.Topic) bool {
 
 func onBothSides(p *observe.Partition) bool { return p.Source.Present() && p.Target.Present() }
 
-// adoption returns the entries that add a topic to the state. It also removes the name from the list of deleted
-// topics. Otherwise the command discard would delete the new copy in place of the old one.
+// adoption returns the entries that add a topic to the state. If the state lists the name among the source's deleted
+// topics, adoption also removes it there, and updates source. Otherwise the command discard, which deletes the copies
+// of deleted topics, would delete the new copy.
 func adoption(t *observe.Topic, source *state.Source) (entries []state.Entry) {
 	if i := slices.Index(source.DeletedTopics, t.Name); i >= 0 {
 		source.DeletedTopics = slices.Delete(slices.Clone(source.DeletedTopics), i, i+1)
@@ -240,13 +255,14 @@ func adoption(t *observe.Topic, source *state.Source) (entries []state.Entry) {
 	return append(entries, &state.Adopt{Topic: t.Name, Source: t.Source.Value.ID, Target: t.Target.Value.ID})
 }
 
-// beginning returns the entries that add a partition to the state.
+// beginning returns the entries that add a partition to the state, and that say at which offsets its copy begins. A
+// mirror continues at its own log end offset. A translated copy begins at the source's log start offset.
 func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) []state.Entry {
 	from, to := partition.Source.Value, partition.Target.Value
 	now := time.Now().UnixMilli()
 	if s.Same {
 		first := from.Start
-		if to.Start < to.End { // the mirror has outlived its state, and may have records that the source has lost
+		if to.Start < to.End { // the mirror has records that the state has forgotten, and the source may have lost some
 			first = min(first, to.Start)
 		}
 		return []state.Entry{
@@ -254,14 +270,16 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 			&state.Trimmed{Partition: partition.Name, Start: first},
 		}
 	}
-	// The copy begins at the target's log start offset, so any record that is already there is reported as foreign.
+	// End is the target's log start offset, so any record that the target has already is reported as another producer's.
 	return []state.Entry{&state.Begin{Partition: partition.Name, Next: from.Start, End: to.Start, Producer: p.producer, Time: now}}
 }
 
-// resume reconciles a topic's partitions with the target, and returns their jobs.
+// resume returns the jobs of a topic's partitions. Each job first reconciles: it checks that the target's log ends
+// where the state says, because an earlier run may have been killed during a write.
 func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.Topic) (jobs []*copier.Job, err error) {
 	if needsNoCopying(t) {
 		for _, partition := range t.Partitions {
+			// No job will report on the partition, so mark it as healthy here.
 			partition.Fault = observe.FaultOf(nil, s.Began)
 		}
 		return nil, nil
@@ -300,5 +318,6 @@ func (p *preparer) undoFinish(ctx context.Context, t *observe.Topic, jobs []*cop
 	if err := p.setCopyConfigs(ctx, t); err != nil {
 		return nil, err
 	}
-	return jobs, p.pair.Log.Append(ctx, &state.Finish{Topic: t.Name})
+	unfinished := &state.Finish{Topic: t.Name} // with its flags unset, this entry undoes the earlier one
+	return jobs, p.pair.Log.Append(ctx, unfinished)
 }

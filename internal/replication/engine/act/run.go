@@ -22,13 +22,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file has the main loop of a run. Start claims the state topic. CatchUp then alternates between Review and the
+// workers, and refresh lists the steps of a review in their order. The callers are Copy (follow.go) and the command
+// finish (package cutover), which also calls Review by itself.
+
 // Run alternates between reviews and copying records.
 type Run struct {
 	Options
 	Observer *observe.Observer
 	Target   provision.Target
 	Profile  *provision.Profile
-	// Findings are about the run's own actions. Each review drops the errors that have gone.
+	// Findings are the warnings and errors about the run's own actions. Each review drops the errors that have gone.
 	Findings assess.Findings
 	// Wait, unless nil, says how long topics must have been quiet before they can be finished.
 	Wait *assess.Wait
@@ -38,7 +42,8 @@ type Run struct {
 
 	pair  *pair.Pair
 	began time.Time
-	// generation is the state's when New was called. With it, a replica's claim notices a takeover since then.
+	// generation is the number of the latest claim at the time of New. A replica's own claim fails if that has changed,
+	// so the replica never interrupts a command that has started meanwhile.
 	generation int64
 	// setup and parts are zero until the run has started.
 	setup *setup
@@ -47,9 +52,9 @@ type Run struct {
 	jobs []*copier.Job // of the last review
 	// caughtUp becomes true once the run has copied what the source held when CatchUp began, as far as it can.
 	caughtUp bool
-	// settingsAt is the time as of which the settings were last compared.
+	// settingsAt is when the settings were read for their last comparison.
 	settingsAt time.Time
-	// overlapped is how long the workers have copied during this review.
+	// overlapped is how long the workers have copied during this review; see whileCopying.
 	overlapped time.Duration
 }
 
@@ -68,7 +73,8 @@ func New(p *pair.Pair, o Options) *Run {
 	}
 }
 
-// Start takes over from any other run. The selection is stored as the default of later commands.
+// Start opens both sides, and takes over from any other run. scope says which topics and groups to copy. selection is
+// what the operator has asked for, which is stored as the default of later commands.
 func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Selection) error {
 	source, target, err := r.pair.Open(ctx)
 	if err != nil {
@@ -77,7 +83,8 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 	return r.start(ctx, source, target, scope, selection)
 }
 
-// start is Start for a pair that is open. It does not wait for the source.
+// start prepares the target, builds the run's parts, and stores its claim. The pair must be open already, so start does
+// not wait for the source.
 func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection) (err error) {
 	r.Profile, err = r.Target.Profile(ctx, target)
 	if err != nil {
@@ -91,8 +98,8 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	// The mode is read before CreateState. If another run has started meanwhile in the other mode, the state
-	// shows that one afterwards. This run's claim must then fail, and not adopt it.
+	// Read the offset mode, same or translated, before CreateState reloads the state. If another run has started
+	// in the other mode meanwhile, this run's claim must fail. A later read would silently adopt the other mode.
 	same := r.pair.Same()
 	if err := r.Target.CreateState(ctx); err != nil {
 		return err
@@ -113,8 +120,14 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 		return err
 	}
 	if r.setup.replicates() {
+		// The observer and package commits make their requests about groups through Await. Those can be slow.
 		r.Observer.Await = r.whileCopying
 	}
+	return r.claim(ctx, source, selection, same)
+}
+
+// claim stores in the state topic that this run has taken over.
+func (r *Run) claim(ctx context.Context, source cluster.Metadata, selection pair.Selection, same bool) error {
 	host, _ := os.Hostname()
 	claim := state.Claim{Source: source.ID, Host: host, Selection: selection, Finishing: r.Finishing, Same: same}
 	if r.pair.Options.Replica != nil {
@@ -157,9 +170,9 @@ func (r *Run) CatchUp(ctx context.Context) error {
 	}
 }
 
-// copyPhase returns how long the workers copy after a review. A run should spend most of its time on records,
-// however many topics and groups there are. Of the last two reviews, the shorter counts, because a single
-// long one only shows an outage.
+// copyPhase returns how long the workers copy before the next review: five times as long as a review takes, but between
+// 1 and 15 intervals. So a run spends most of its time on records, however many topics and groups there are. The
+// shorter of the last two reviews counts, because a single long one only shows an outage.
 func (r *Run) copyPhase(review, previousReview time.Duration) time.Duration {
 	phase := 5 * min(review, previousReview)
 	return max(r.Interval, min(phase, 15*r.Interval))
@@ -172,9 +185,10 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	settingsDue := r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
 	r.Observer.ConfigsEvery = settingsEvery * r.Interval
 	if settingsDue || r.Finishing {
-		r.Observer.ConfigsEvery = 0
+		r.Observer.ConfigsEvery = 0 // read the configs now, instead of using those of an earlier snapshot
 	}
 	var s *observe.Snapshot
+	// Recheck calls the function once, and then drops the run's errors that the function has not reported again.
 	err := r.Findings.Recheck(func() (err error) {
 		s, r.jobs, err = r.preparer.prepare(ctx)
 		if err != nil {
@@ -201,6 +215,7 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	return r.pair.Log.KeepAlive(ctx)
 }
 
+// assess returns the verdict on the snapshot s, together with what only this run knows.
 func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	timeout := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
 	if r.Follow {
@@ -214,8 +229,9 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: run})
 }
 
-// refresh copies the commits, settings and access, and decides whether the run has caught up. It must report every
-// error again in each call, because Review drops the errors that are not repeated.
+// refresh does the steps of a review that follow the snapshot. It copies the commits, settings and access, and decides
+// whether the run has caught up. Each step must report its errors again in every call, because Review drops the errors
+// that are not repeated.
 func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool) error {
 	if err := r.reviewRecords(ctx, s); err != nil {
 		return err
@@ -229,7 +245,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 			return err
 		}
 	}
-	if r.Finishing {
+	if r.Finishing { // measure the topics, because the source's retention limits are about to apply to them
 		if err := r.Observer.Usage(ctx, s); err != nil {
 			return err
 		}
@@ -254,7 +270,8 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 	return nil
 }
 
-// reviewRecords advances the comparisons of keys and records, and adds the jobs' health to the snapshot.
+// reviewRecords starts the background comparisons of keys and records that are due, and stores the results of those
+// that have ended. It then adds the health of each job to the snapshot.
 func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
 	if err := noteCompaction(ctx, r.pool.Comparer(), r.pair.Log, s, r.jobs); err != nil {
 		return err
@@ -272,7 +289,8 @@ func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
 	return nil
 }
 
-// reviewSettings copies access, and the settings of mirrors. If due is false, it only does what earlier calls have missed.
+// reviewSettings copies access, and the settings of mirrors. If due is true, it compares everything again. Otherwise it
+// only does what earlier calls have missed, such as the configs of a new topic.
 func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool) error {
 	if due {
 		r.access.expire()
@@ -287,7 +305,8 @@ func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool)
 	return nil
 }
 
-// compareSettings makes the changes that the run may make, and stores what remains different.
+// compareSettings makes the target's settings equal to the source's as far as it may, and stores what remains
+// different.
 func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) error {
 	settings, err := r.settings.sync(ctx, s)
 	if err != nil {
@@ -316,6 +335,7 @@ func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 	if waiting || r.caughtUp {
 		return waiting, err
 	}
+	// Records that an open transaction hides are worth waiting for, unless that transaction stays open (HeldUp).
 	unfinished := func(j *copier.Job) bool {
 		if j.Behind() && !j.HeldUp(s.Began) {
 			return true
@@ -328,8 +348,9 @@ func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 // shortPhase is how long whileCopying waits before it starts the workers, and how long they then copy at a time.
 const shortPhase = 250 * time.Millisecond
 
-// whileCopying calls work, which sends requests about groups. If that is slow, the workers copy records meanwhile,
-// so work must not use the parts of the state that they change.
+// whileCopying calls work, which sends requests about groups. With many groups that is slow, and the mirrors would fall
+// behind. So if work takes longer than shortPhase, the workers copy records until it returns. work must therefore not
+// use the jobs, or the parts of the state that the workers change. The run installs whileCopying as Observer.Await.
 func (r *Run) whileCopying(ctx context.Context, s *observe.Snapshot, work func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	working, done := context.WithCancel(ctx)

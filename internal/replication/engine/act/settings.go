@@ -13,28 +13,36 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// settingsSync compares the topics, configs, ACLs, quotas and users of both sides, and makes the
-// changes that assess.Reconcile decides on. Inside the target, it also expires deleted topics.
+// This file keeps the settings of a target with mirrors equal to the source's. The settings are the topics, configs,
+// ACLs, quotas and users, and each single one is an item. Run.compareSettings calls sync every few intervals.
+//
+// The target can also have items of its own, such as a local user, which must stay. So the state lists a key for each
+// item that the replica has copied. The replica owns those items, and removes only them when the source does. To disown
+// an item is to drop its key from the list.
+
+// settingsSync reads the settings of both sides, and makes the changes that assess.Reconcile decides on.
 type settingsSync struct {
 	*setup
-	guard   *tailguard.Guard
+	guard *tailguard.Guard
+	// refused has the configs that the target has rejected, each with its error.
 	refused map[observe.Config]error
-	// absent has the keys that the replica owns although neither side has their items, and since when.
+	// absent has the keys of the owned items that neither side has, each with the time when that was first seen.
 	absent map[string]time.Time
-	// differences and failures are those of the last sync.
+	// differences are the items that still differed after the last sync, and failures are its errors.
 	differences []assess.Problem
 	failures    []assess.Finding
-	// configured has the topics whose configs the last sync has compared.
+	// configured is true for each topic whose configs the last sync has compared.
 	configured map[string]bool
 	// usersKnown is true if the last sync has compared the users.
 	usersKnown bool
 }
 
-// sync compares and changes the settings in passes, because one change may have to wait for another. It
-// stops after a pass that changes nothing, and returns the settings that this pass has read.
+// sync compares and changes the settings in passes, because one change may have to wait for another. For example,
+// permissions are taken away before others are granted. sync stops after a pass that changes nothing, and returns the
+// settings that this pass has read.
 func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings observe.Settings, err error) {
 	independent := y.targetIsIndependent(s)
-	all := y.replicates() && !independent
+	all := y.replicates() && !independent // if false, only topics and their configs are changed
 	progress := true
 	for pass := 0; progress; pass++ {
 		settings, err = y.read(ctx, s, all)
@@ -53,6 +61,7 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	if y.pair.Options.Replica == nil {
 		return settings, nil
 	}
+	// The rest is only for a replica inside the target gateway.
 	failures, err := expireDeleted(ctx, y.pair, s)
 	y.failures = append(y.failures, failures...)
 	if independent && err == nil {
@@ -62,6 +71,7 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	return settings, err
 }
 
+// read reads the settings of both sides for one pass. If all is true, it includes the configs of the brokers.
 func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) (observe.Settings, error) {
 	settings, err := y.observer.Settings(ctx, s.Scope, all)
 	if err != nil {
@@ -81,7 +91,8 @@ func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) 
 	return settings, y.pair.Log.Refresh(ctx)
 }
 
-// reconcile makes the changes of one pass. Unless all is set, it covers only the topics and their configs.
+// reconcile makes the changes of one pass, and reports whether any has succeeded. Unless all is true, it covers only
+// the topics and their configs. After assess.MaxPasses passes, it only notes the differences, so that sync ends.
 func (y *settingsSync) reconcile(ctx context.Context, s *observe.Snapshot, settings observe.Settings, all bool, pass int) (progress bool, err error) {
 	var failures assess.Findings
 	compared := observe.Settings{Topics: settings.Topics, TopicConfigs: settings.TopicConfigs}
@@ -101,7 +112,8 @@ func (y *settingsSync) reconcile(ctx context.Context, s *observe.Snapshot, setti
 	return progress, err
 }
 
-// missed reports whether the last sync says nothing of a mirror that can be compared now, because it is new or was unknown.
+// missed reports whether there is a mirror whose configs can be compared now, but were not by the last sync. That
+// happens if the mirror is new, or if its configs could not be read then.
 func (y *settingsSync) missed(s *observe.Snapshot) bool {
 	return slices.ContainsFunc(s.Topics, func(t *observe.Topic) bool {
 		if !t.Mirrored() || !t.Configs.Known() {
@@ -111,7 +123,8 @@ func (y *settingsSync) missed(s *observe.Snapshot) bool {
 	})
 }
 
-// changes returns the changes that are due. It leaves out those of access if the guard holds them back.
+// changes returns the changes that the target needs. Changes of ACLs, quotas and users may come from a restored backup
+// of the source, so they are left out unless the guard allows them.
 func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, settings observe.Settings) (assess.Changes, error) {
 	rules := assess.SettingRules{Replica: y.pair.Options.Replica, State: s.State, Refused: y.refused}
 	c := assess.Reconcile(settings, rules)
@@ -126,8 +139,9 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 	return c, err
 }
 
-// apply stores which items the replica owns, and then changes the target. In this order, a run that is
-// killed in between leaves no copy that the next run would take for the target's own.
+// apply first stores which items the replica owns, and then changes the target. In the other order, a run that is
+// killed in between would leave a copied item that is not listed. The next run would take that item for the target's
+// own, and never remove it.
 func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *assess.Findings) (progress bool, err error) {
 	gone := y.longGone(c.Disown)
 	entries := slices.Concat(state.Own(c.Own, true), c.Notes, state.Own(gone, false))
@@ -138,14 +152,15 @@ func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *as
 		return false, err
 	}
 	progress, err = y.target.Apply(ctx, c, y.refused, failures)
+	// A config that belongs to neither a group nor a topic is a default of the cluster.
 	isDefault := func(s observe.Setting[observe.Config]) bool { return s.Item().Group == "" && s.Item().Topic == "" }
 	if err == nil && slices.ContainsFunc(c.Configs, isDefault) {
-		err = y.profile.ReadDefaults(ctx) // a new topic's overrides depend on them
+		err = y.profile.ReadDefaults(ctx) // the defaults decide which configs a new topic must override
 	}
 	return progress, err
 }
 
-// writeBack is well above the time that an operating system takes to store a change that was not synced.
+// writeBack is well above the time that an operating system takes to write a change to disk without an fsync.
 const writeBack = 5 * time.Minute
 
 // longGone takes the keys of the owned items that neither side has, and returns those that the replica can disown.

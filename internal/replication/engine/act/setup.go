@@ -17,6 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file has the options of a run, and the setup that all of its parts share.
+
 // Options apply to a run.
 type Options struct {
 	// Follow keeps the run going until its context ends.
@@ -25,23 +27,24 @@ type Options struct {
 	Finishing bool
 	// Removes makes the run delete the commits that the source has deleted. A replica inside a gateway always does.
 	Removes bool
-	// Rate limits the bytes per second; with translated offsets, before compression. Zero is no limit.
+	// Rate limits the bytes that are copied per second. With translated offsets, it counts them before compression.
+	// Zero is no limit.
 	Rate int64
 	// CompareRate limits the bytes per second that the comparison of records reads, from both sides together.
 	// Zero is 2 MiB, or half of Rate if that is less.
 	CompareRate int64
 	// Interval is the time between checks for new topics, partitions and committed offsets (default 2s).
 	Interval time.Duration
-	// Progress, unless nil, is kept up to date.
+	// Progress, unless nil, gets the run's counters and its latest verdict, for progress lines and metrics.
 	Progress *monitor.Progress
-	// Found, unless nil, gets each finding when it is made.
+	// Found, unless nil, is called with each new finding, so that the caller can print it at once.
 	Found func(assess.Finding)
 }
 
 const (
 	// MaxBatchBytes is the size of the largest translated batch, unless one record is larger.
 	MaxBatchBytes = copier.MaxBatchBytes
-	// RequestOverhead is more than a produce request for one partition takes beside the batch.
+	// RequestOverhead is an upper bound of the bytes that a produce request for one partition needs beside the batch.
 	RequestOverhead = copier.RequestOverhead
 
 	// objectRetries is how long a run retries one partition or group before it turns to the others.
@@ -50,7 +53,7 @@ const (
 	settingsEvery = 5
 )
 
-// setup is what the parts of a run are handed. Its fields never change.
+// setup holds the options and dependencies of a run. The parts of the run embed it, and its fields never change.
 type setup struct {
 	Options
 	pair     *pair.Pair
@@ -61,10 +64,13 @@ type setup struct {
 	findings *assess.Findings
 }
 
-// replicates reports whether the run keeps a replica, inside a gateway or not. It then reports every setting that differs.
+// replicates reports whether the run keeps a replica: it follows the source, and keeps the offsets. It may do so inside
+// a gateway, or as the migrate command. Such a run reports every setting that differs between the sides.
 func (u *setup) replicates() bool { return u.Follow && u.pair.Same() }
 
-// targetIsIndependent reports whether every live mirror has been promoted. A source that has come back is then out of date.
+// targetIsIndependent reports whether the target has taken over from the source: a topic has been promoted, and no
+// mirror is left to follow. If the source comes back after that, its ACLs, quotas and users are out of date, and must
+// not be copied.
 func (u *setup) targetIsIndependent(s *observe.Snapshot) bool {
 	if !s.Same || u.Finishing {
 		return false
@@ -73,7 +79,7 @@ func (u *setup) targetIsIndependent(s *observe.Snapshot) bool {
 	return promoted && u.pair.NothingToFollow(s.Target)
 }
 
-// Ends reports whether an error ends the operation, rather than the work on one topic.
+// Ends reports whether an error ends the whole run or command. Any other error ends only the work on one topic.
 func Ends(ctx context.Context, err error) bool {
 	return cluster.Fatal(ctx, err) || errors.Is(err, state.ErrSuperseded)
 }

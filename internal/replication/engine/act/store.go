@@ -14,12 +14,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// recorder writes to the state topic what the commands status and promote cannot observe by themselves,
-// such as a run's errors, and how recent the copy was before the source became unreachable.
+// This file writes the results of a review to the state topic. The commands status and promote run in other processes,
+// often after the source has become unreachable. They learn from these entries what they cannot observe themselves:
+// which errors the run had, and how recent the copy was. Run.Review calls store at the end of each review.
+
+// recorder stores the results of a run's reviews.
 type recorder struct{ *setup }
 
-// store stores the parts of a verdict that have changed, or whose times are out of date. allCompared is
-// true if this review has compared all settings.
+// store appends the parts of the verdict that differ from the state, or whose stored times are out of date. allCompared
+// is true if this review has compared all settings of the two sides.
 func (r recorder) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict, allCompared bool) error {
 	entries := r.problemEntries(s, v)
 	leftAlone := groupsLeftAlone(s)
@@ -32,9 +35,9 @@ func (r recorder) store(ctx context.Context, s *observe.Snapshot, v *assess.Verd
 	if s.Same && !r.Finishing {
 		entries = append(entries, s.State.Renote("", state.LeftOut, strings.Join(v.LeftOut, "\n"))...)
 	}
-	// The note LostTail holds back changes that may come from a restored backup of the source. A stopped
-	// partition is an error, and so is a change that the note holds back. If a complete review finds no
-	// error, the operator has deleted the stopped copies, and the note has nothing left to protect.
+	// The note LostTail holds back changes that may come from a restored backup of the source. A partition that has
+	// lost its tail is reported as an error, and so is each change that the note holds back. So if a complete review
+	// finds no error, the operator has deleted the affected copies, and no change is waiting. The note is then removed.
 	nothingWaits := allCompared && s.AllGroupsKnown() && !assess.HasErrors(v.Findings)
 	if r.Follow && nothingWaits {
 		entries = append(entries, s.State.Renote("", state.LostTail, "")...)
@@ -42,10 +45,12 @@ func (r recorder) store(ctx context.Context, s *observe.Snapshot, v *assess.Verd
 	return r.pair.Log.Append(ctx, entries...)
 }
 
-// storeEvery is by how many intervals a time must advance before it is stored again. It keeps the state topic small.
+// storeEvery keeps the state topic small. A time is stored again only after it has advanced by this many of the run's
+// intervals.
 const storeEvery = 2
 
-// recordEntries returns the entries that store how recent a mirror's records are.
+// recordEntries returns the entries that store how recent the records of a mirror are. For example, they say that the
+// mirror has all that its source held at 10:00, and that partition 0 ended at offset 500 then.
 func (r recorder) recordEntries(t *observe.Topic, v *assess.Topic) (entries []state.Entry) {
 	advanced := v.Complete.Sub(time.UnixMilli(t.State.Complete))
 	if advanced < storeEvery*r.Interval {
@@ -60,7 +65,8 @@ func (r recorder) recordEntries(t *observe.Topic, v *assess.Topic) (entries []st
 	return append(entries, &state.Complete{Topic: t.Name, Time: v.Complete.UnixMilli()})
 }
 
-// commitEntries returns the entry that stores how recent a mirror's commits are, and which groups are left alone.
+// commitEntries returns the entry that stores how recent the commits of a mirror are, and which of its groups are left
+// alone. The target has the commits that the source had at the time asOf.
 func (r recorder) commitEntries(t *observe.Topic, asOf time.Time, leftAlone []string) []state.Entry {
 	stored := t.State.Groups
 	current := state.Groups{Topic: t.Name, Time: max(stored.Time, asOf.UnixMilli()), LeftAlone: leftAlone}
@@ -71,7 +77,8 @@ func (r recorder) commitEntries(t *observe.Topic, asOf time.Time, leftAlone []st
 	return []state.Entry{&current}
 }
 
-// groupsLeftAlone returns, by topic, the groups whose offsets on the target are their own, so that no run changes them.
+// groupsLeftAlone returns, for each topic, the groups that have switched to the target. Their commits there are newer
+// than the source's, so every run must leave them alone.
 func groupsLeftAlone(s *observe.Snapshot) map[string][]string {
 	groups := map[string][]string{}
 	for _, g := range s.Groups {
@@ -84,10 +91,15 @@ func groupsLeftAlone(s *observe.Snapshot) map[string][]string {
 			}
 		}
 	}
-	// s.Groups lacks a group that the source has deleted. If that group has moved a copied offset on the
-	// target, it must be listed too. Otherwise promote would take the change for a lost commit.
+	addDeletedGroups(s, groups)
+	return groups
+}
+
+// addDeletedGroups adds the groups that the source has deleted, and that have moved a copied commit on the target.
+// s.Groups lacks them. If they were not listed as left alone, promote would take their changes for lost commits.
+func addDeletedGroups(s *observe.Snapshot, groups map[string][]string) {
 	for _, c := range s.Commits.Value.Settings {
-		if c.Source != nil || c.Target.Copy {
+		if c.Source != nil || c.Target.Copy { // the source still has the commit, or a run wrote the target's
 			continue
 		}
 		group, topic := c.Target.Group, c.Target.Partition.Topic
@@ -99,11 +111,10 @@ func groupsLeftAlone(s *observe.Snapshot) map[string][]string {
 			groups[topic] = append(groups[topic], group)
 		}
 	}
-	return groups
 }
 
-// isLeftAlone reports whether a group that is active on the target reads a topic. For an unknown
-// group, it repeats what the state says.
+// isLeftAlone reports whether g, which is active or unknown, reads the topic t on the target. If the group could not be
+// read in this review, the answer that the state has from an earlier review still holds.
 func isLeftAlone(g *observe.Group, t *observe.Topic) bool {
 	if g.Known() {
 		return g.Reads(t.Name)
@@ -111,17 +122,20 @@ func isLeftAlone(g *observe.Group, t *observe.Topic) bool {
 	return t.State != nil && slices.Contains(t.State.Groups.LeftAlone, g.Name)
 }
 
-// problemEntries returns the entries that store the run's errors and unknown facts, and that remove the stored
-// ones that have gone. It leaves out the problems that any command can observe, so that those end with their cause.
+// problemEntries returns the entries that make the stored problems equal to the run's present ones. It stores what only
+// a run can know: the partitions that it has stopped, the facts that it has been unable to read, and its own errors.
+// Other problems are left out. Any command can observe those, and a stored one would outlive its cause.
 func (r recorder) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entries []state.Entry) {
 	stored := s.State.Problems
 	current := map[string]state.Problem{}
 	for subject := range stored {
 		if r.covers(subject) {
-			current[subject] = state.Problem{Subject: subject} // an empty message removes it, unless it recurs below
+			// An empty message removes the problem, unless a loop below finds it again.
+			current[subject] = state.Problem{Subject: subject}
 		}
 	}
-	// finish sets the last quotas at its very end, and then removes this problem. If it is killed before, the problem stays.
+	// The command finish sets the last quotas at its very end, and then removes this problem with storeQuotaProblem.
+	// If finish is killed before that, the problem stays, and tells the operator what is missing.
 	if r.Finishing && !r.pair.Options.SkipQuotas {
 		current[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: "finish has not set them; run it again", Temporary: true}
 	}
@@ -144,7 +158,8 @@ func (r recorder) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entrie
 	return entries
 }
 
-// covers reports whether the subject of a finding is within the run's scope.
+// covers reports whether a subject is among the topics, groups and settings that this run copies. The run must not
+// remove the stored problems of any other subject, because it has not looked at them.
 func (r recorder) covers(subject string) bool {
 	if group, ok := strings.CutPrefix(subject, observe.GroupPrefix); ok {
 		return r.scope.Group(group)
@@ -154,8 +169,9 @@ func (r recorder) covers(subject string) bool {
 	return slices.Contains(kinds, subject) || r.scope.Topic(cluster.Topic{Name: topic})
 }
 
-// storeSource stores how the source differs from the target, because promote may be unable to ask the
-// source. If the ACLs or quotas are unknown now, their stored differences stay.
+// storeSource stores the quotas that the target lacks, and the ACLs and topics that the source has deleted. The command
+// promote needs them, and may be unable to ask the source. If the ACLs or quotas could not be read in this review, what
+// the state says about them stays.
 func (r recorder) storeSource(ctx context.Context, s *observe.Snapshot, acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference]) error {
 	now := s.State.Source
 	if r.pair.Options.Replica != nil { // a replica inside the target leaves no quota for promote to set
@@ -173,7 +189,8 @@ func (r recorder) storeSource(ctx context.Context, s *observe.Snapshot, acls obs
 	return r.pair.Log.Append(ctx, &now)
 }
 
-// deletedTopics returns the names of the copies whose topic the source has deleted, and perhaps recreated.
+// deletedTopics returns the names of the copies whose source topic has been deleted. A source topic that has the same
+// name but another ID was deleted and recreated, so it counts too.
 func deletedTopics(s *observe.Snapshot) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.State.Topics)) {
 		current, exists := s.Source.Topics[name]
@@ -186,7 +203,7 @@ func deletedTopics(s *observe.Snapshot) (names []string) {
 	return names
 }
 
-// storeQuotaProblem stores the run's error about quotas, or that it has none.
+// storeQuotaProblem stores the run's error about quotas. If the run has none, it removes the stored one.
 func (r recorder) storeQuotaProblem(ctx context.Context) error {
 	p := state.Problem{Subject: assess.QuotaSubject}
 	for _, f := range r.findings.Sorted() {

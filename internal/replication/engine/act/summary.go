@@ -8,6 +8,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
+// This file builds the summary that the migrate command prints when a run has ended, as text or as JSON.
+
 // Summary is what a run has done.
 type Summary struct {
 	Topics     int     `json:"topics"`
@@ -23,19 +25,21 @@ type Summary struct {
 	// Deleted counts the offsets that the source deleted before any run copied them.
 	Deleted  int64    `json:"deleted_before_copy"`
 	Finished []string `json:"finished"`
-	// Unfinished counts the topics that are mirrors, or have no retention or compaction yet.
+	// Unfinished counts the topics that finish has yet to complete. They are still mirrors, or lack the source's
+	// retention and compaction.
 	Unfinished int              `json:"unfinished"`
 	Findings   []assess.Finding `json:"findings"`
 	// LeftOut lists what is not copied on purpose.
 	LeftOut []string `json:"left_out,omitempty"`
-	// Offsets is the migration's mode.
+	// Offsets says whether the records keep their offsets, or get translated ones.
 	Offsets pair.Offsets `json:"offsets"`
 }
 
 // ErrIncomplete says that a run has done what it could, and that its findings include errors.
 var ErrIncomplete = errors.New("not everything was copied")
 
-// Result returns the summary, and err or else ErrIncomplete if the findings include errors.
+// Result returns the summary of a run that has ended with err. If err is nil but the findings include errors, it
+// returns ErrIncomplete, so that the command does not report success.
 func (r *Run) Result(err error) (*Summary, error) {
 	s := r.summary()
 	if err == nil && assess.HasErrors(s.Findings) {
@@ -44,6 +48,7 @@ func (r *Run) Result(err error) (*Summary, error) {
 	return s, err
 }
 
+// summary combines the run's counters and findings with its last verdict. It also works before the first review.
 func (r *Run) summary() *Summary {
 	s := &Summary{
 		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.began).Seconds(),
@@ -55,7 +60,8 @@ func (r *Run) summary() *Summary {
 	var all assess.Findings
 	if r.Verdict != nil {
 		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
-		r.count(s)
+		r.countTopics(s)
+		r.countGroups(s)
 		s.LeftOut = r.Verdict.LeftOut
 	}
 	all.Put(r.Findings.Sorted()...)
@@ -63,8 +69,8 @@ func (r *Run) summary() *Summary {
 	return s
 }
 
-// count adds the topics and groups of the last verdict to a summary, and reports the commits that are left behind.
-func (r *Run) count(s *Summary) {
+// countTopics adds the copies of the last review to the summary. It leaves out those that wait for an operator.
+func (r *Run) countTopics(s *Summary) {
 	for i, t := range r.Snapshot.Topics {
 		if t.State != nil && assess.Obstacle(t) == "" {
 			s.Topics++
@@ -75,8 +81,13 @@ func (r *Run) count(s *Summary) {
 			}
 		}
 	}
+}
+
+// countGroups counts the groups whose commits are all on the target. It adds a finding for each group that has
+// committed an offset which the copy has not reached.
+func (r *Run) countGroups(s *Summary) {
 	severity := assess.Warning
-	if r.Finishing { // no run will follow
+	if r.Finishing { // no later run will copy the missing commit
 		severity = assess.Error
 	}
 	for _, g := range r.Snapshot.Groups {
