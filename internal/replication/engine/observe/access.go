@@ -17,6 +17,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
+// This file reads the ACLs and the client quotas of both sides, and pairs them with Compare (compare.go). A run copies
+// what the target lacks, and package assess reports the differences that remain.
+
 // ACL is one access control entry with its resource.
 type ACL struct {
 	Resource        kmsg.ACLResourceType
@@ -47,7 +50,7 @@ type ACLDifference struct {
 	Comparison[ACL]
 	// Missing are those that the target lacks. Extra are those that only the target has.
 	Missing, Extra []ACL
-	// Unenforced counts the source's if the target has no authorizer.
+	// Unenforced is the number of the source's ACLs that cannot be copied, because the target has no authorizer.
 	Unenforced int
 }
 
@@ -80,7 +83,8 @@ func (o *Observer) ACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifferen
 	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE on the cluster"))
 }
 
-// outOfScope reports whether the ACL names exactly one topic or group, which is not selected.
+// outOfScope reports whether the ACL is about a single topic or group that is not selected for copying. An ACL with a
+// prefix or a wildcard is always in scope.
 func (a ACL) outOfScope(scope pair.Scope) bool {
 	if a.Pattern != kmsg.ACLResourcePatternTypeLiteral || a.Name == "*" {
 		return false
@@ -94,6 +98,8 @@ func (a ACL) outOfScope(scope pair.Scope) bool {
 	return false
 }
 
+// compareACLs lists and pairs the selected ACLs of both sides. Kafka responds with SECURITY_DISABLED if it has no
+// authorizer, which is not an error here.
 func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
 	excluded := func(a ACL) bool { return a.outOfScope(scope) }
 	wanted, err := describeACLs(ctx, o.verified(o.pair.Source))
@@ -124,6 +130,7 @@ func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDiff
 	return d, err
 }
 
+// describeACLs returns all ACLs of a cluster. A cluster without that API is treated like one without an authorizer.
 func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
@@ -146,7 +153,8 @@ func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error
 	return all, err
 }
 
-// Quota is one value of a quota entity, whose parts are in order.
+// Quota is one limit, such as producer_byte_rate, of one entity, such as a user. The entity's components are sorted by
+// type, so that both sides have the same Key.
 type Quota struct {
 	Entity kadm.ClientQuotaEntity
 	Name   string
@@ -180,9 +188,10 @@ func (q Quota) Change(remove bool) kadm.AlterClientQuotaEntry {
 // QuotaDifference is how the quotas of the two sides differ.
 type QuotaDifference struct {
 	Comparison[Quota]
-	// Missing sets those that the target lacks, or has with another value. Each entry has one value, so that a refusal concerns one.
+	// Missing are the changes that set the quotas which the target lacks, or has with another value. Each change sets a
+	// single value, so that the target's refusal of one does not affect the others.
 	Missing []kadm.AlterClientQuotaEntry
-	// Extra counts those that only the target has.
+	// Extra is the number of quotas that only the target has.
 	Extra int
 }
 
@@ -195,6 +204,7 @@ func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
 	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster"))
 }
 
+// compareQuotas lists and pairs the quotas of both sides. A source without that API counts as having listed none.
 func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
 	wanted, err := DescribeQuotas(ctx, o.verified(o.pair.Source))
 	listed := !cluster.Unsupported(err)

@@ -14,7 +14,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file recognizes applications that need more than their records and offsets.
+// This file recognizes Kafka Streams, Kafka Connect and schema registries by their names and their data. These
+// applications keep state in topics of their own, so package assess gives them stricter rules for moving to the target.
+// groups.go calls the functions for Streams, and Observer.Survey calls Applications.
 
 // IsStreamsTopic reports whether a name is that of an internal topic of Kafka Streams.
 func IsStreamsTopic(name string) bool {
@@ -68,11 +70,13 @@ var (
 // positionKey matches the keys in Connect's offset topic: a connector's name and a source partition.
 var positionKey = regexp.MustCompile(`^(\{"schema":null,"payload":)?\["[^"]+", ?(\{|null\])`)
 
-// IsConnectPosition reports whether a record of a compacted topic holds the position of a source connector.
+// IsConnectPosition reports whether a record of a compacted topic says how far a source connector of Kafka Connect has
+// read its external system.
 func IsConnectPosition(r *cluster.Record) bool { return positionKey.Match(r.Key) }
 
-// Applications adds the internal topics of Kafka Connect and of schema registries to a snapshot,
-// among those that are selected or that a run has copied.
+// Applications sets s.ConnectTopics to the internal topics of Kafka Connect and of schema registries. It considers the
+// topics that are selected, or that a run has copied. Such a topic is compacted, and has a typical name or typical
+// keys. If a topic's configs cannot be read, its name alone decides.
 func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Source.Topics)), func(name string) bool {
 		selectedOrCopied := s.Topic(name) != nil || s.State.Topics[name] != nil

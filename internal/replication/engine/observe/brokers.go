@@ -6,10 +6,13 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// Brokers are the configs of each broker of both sides. One that cannot be read has the reason.
+// This file reads the broker configs of both sides, in which assess.CompareBrokers looks for different defaults and
+// limits.
+
+// Brokers has the configs of each broker of both sides. If a broker's configs cannot be read, its entry has the error.
 type Brokers struct{ Source, Target []cluster.BrokerConfigs }
 
-// Brokers reads the named configs of the brokers in some metadata.
+// Brokers reads the named configs from every broker that the metadata of the source and of the target lists.
 func (o *Observer) Brokers(ctx context.Context, source, target cluster.Metadata, names []string) (b Brokers, err error) {
 	b.Source, err = o.source.DescribeBrokers(ctx, source.Brokers, names)
 	if err != nil {

@@ -7,6 +7,13 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file tracks which offsets compaction may have touched. The two sides compact at different times, so a record
+// that only one side has at such an offset is no sign of a loss.
+//
+// The gaps remain after cleanup.policy has changed to delete. So a run stores the result of Compaction in the note
+// state.Compacted. For example, if compaction is turned off when a log ends at 500, CompactedBelow returns 500 from
+// then on, and only the records from 500 on must be identical on both sides.
+
 // CompactedBelow returns the source offset below which either side may have compacted the partition, under
 // its present cleanup.policy or an earlier one. The topic must have a copy.
 func (p *Partition) CompactedBelow() int64 {

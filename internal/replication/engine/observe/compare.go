@@ -5,13 +5,14 @@ import (
 	"fmt"
 )
 
-// Every kind of state but records is an Item. It is read on both sides and paired by Compare, so
-// what only the target has, or what has changed only there, is a difference like any other.
+// This file pairs everything that is copied, except records, by key. Each kind of object implements Item. The other
+// files list the items of both sides and call Compare, and package assess decides what to do about each pair. Both
+// sides are always listed, so an item that was added or changed only on the target shows as a difference too.
 
 // Item is a topic, a config, a commit, an ACL, a quota or a user.
 type Item interface {
 	fmt.Stringer
-	// Key is the same on both sides. The state stores it.
+	// Key identifies the item on both sides. The state stores the keys of the items that a replica has copied.
 	Key() string
 	// Content is what can change while the key stays. It is empty if nothing can.
 	Content() string
@@ -27,7 +28,7 @@ const (
 	ConfigKeys  = "config "
 )
 
-// Setting is an item that at least one side has. It is nil on a side that does not.
+// Setting is the source's and the target's item with the same key. One of them is nil if that side lacks the item.
 type Setting[T Item] struct {
 	Source, Target *T
 	Equal          bool
@@ -39,8 +40,8 @@ func (s Setting[T]) Item() T { return *cmp.Or(s.Source, s.Target) }
 // Comparison is all settings of one kind.
 type Comparison[T Item] struct {
 	Settings []Setting[T]
-	// Listed says that the source has listed its items, so that those it has omitted do not exist.
-	// One without an authorizer, or without the API, has not.
+	// Listed is true if the source has listed its items, so that an item which it has omitted does not exist there. It
+	// is false if the source cannot list them, because it has no authorizer or lacks the API.
 	Listed bool
 }
 

@@ -5,16 +5,23 @@
 //
 //	side       the source cluster, or the target cluster
 //	run        a process that copies; a command, such as status, only observes
+//	replica    a run inside the target's gateway, which also follows the changes and removals of settings
+//	bounds     a partition's log start offset, last stable offset, log end offset and leader epoch
 //	state      what the runs have stored in the state topic on the target; see package state
 //	note       a named value in the state
 //	scope      the topics and groups that are selected for copying
 //	copy       a target topic or partition that the state lists as copied from the source
+//	position   of a copy: the next source offset to copy
+//	announce   to store a batch or a commit in the state, before a run sends it to the target
 //	mirror     a copy that keeps the source's offsets; in any other copy they are translated
 //	finished   a copy that is open to producers; it is applied once it also has the source's configs
 //	promoted   a mirror that is finished
 //	commit     a group's committed offset
 //	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
 //	fault      the reason why nothing more can be copied to a partition; unlike an error, it is a result
+//	fatal      said of an error that ends the whole operation, not just one reading; see cluster.Fatal
+//
+// [Observer.Snapshot] in observer.go is the place to start.
 //
 // # Invariants
 //
@@ -31,6 +38,9 @@ package observe
 
 import "time"
 
+// This file defines Fact, in which the package returns every reading, so that no caller can mistake a failed request
+// for something that does not exist.
+
 // Presence says whether something exists.
 type Presence int8
 
@@ -41,7 +51,7 @@ const (
 	Absent
 )
 
-// Certainty says what is known of something, and since when.
+// Certainty says whether an object, such as a topic, is known to exist, and since when.
 type Certainty struct {
 	Presence Presence
 	// Since is when it was read, or when it became unknown.
@@ -69,7 +79,7 @@ func Found[T any](value T, at time.Time) Fact[T] {
 
 func absent(at time.Time) Certainty { return Certainty{Presence: Absent, Since: at} }
 
-// FaultOf returns the fact of a fault, which is absent for nil.
+// FaultOf turns the result of a successful check into a fact. The fault is present, or absent if it is nil.
 func FaultOf(fault error, at time.Time) Fact[error] {
 	if fault == nil {
 		return Fact[error]{Certainty: absent(at)}
@@ -77,7 +87,8 @@ func FaultOf(fault error, at time.Time) Fact[error] {
 	return Found(fault, at)
 }
 
-// ages remembers from one round of readings to the next since when facts have been unknown.
+// ages remembers since when each fact has been unknown. A round is one snapshot, or one reading of the groups. A fact
+// that fails in consecutive rounds keeps the time of its first failure, and any other is forgotten.
 type ages struct {
 	now               time.Time
 	previous, current map[string]time.Time
@@ -89,7 +100,7 @@ func (a *ages) beginRound(now time.Time) {
 	a.current = map[string]time.Time{}
 }
 
-// unknown returns the certainty of a fact, which the key identifies, that this round cannot read.
+// unknown returns the certainty of a fact that this round has failed to read. key identifies the fact across rounds.
 func (a *ages) unknown(key string, reason error) Certainty {
 	since, continues := a.previous[key]
 	if !continues {

@@ -8,6 +8,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
+// This file estimates how long a topic's producers usually pause between two records. Such a pause is called a gap
+// here. The finish command needs it to tell producers that have stopped from those that write only now and then; see
+// assess.Wait.
+
 const (
 	// gapProbes is the number of timestamps in the window for which Gaps looks up the next record.
 	gapProbes = 120
@@ -15,10 +19,12 @@ const (
 	gapBudget = 3 * time.Second
 )
 
-// Gaps returns the longest time between two records of each mirror's source, by their timestamps. It looks at a
-// window that ends now or, if the topic has no record in that, at its last record. It probes the window
-// with ListOffsets, so its cost does not depend on the number of records. A topic is omitted if the window has only
-// one burst of records, because its gap is then unknown.
+// Gaps returns the longest gap in each source topic that is not promoted yet, judged by the records' timestamps.
+//
+// It examines a window of time that ends now or, if the topic has no record in that window, at its last record. It
+// walks backwards through the window in equal steps, and asks ListOffsets for the first record from each time on. So
+// its cost does not depend on the number of records. A topic is omitted if the window has only one burst of records,
+// because its gap is then unknown.
 func (o *Observer) Gaps(ctx context.Context, s *Snapshot, window time.Duration) map[string]time.Duration {
 	step := max(1, window.Milliseconds()/gapProbes)
 	probeAt := o.windowEnds(ctx, s, window)
@@ -78,7 +84,9 @@ type gapWalk struct {
 	longest          int64 // the longest gap so far
 }
 
-// add takes the timestamp of the first record from a time on. A gap counts once a record before it is found.
+// add takes the result of one lookup: found is the timestamp of the first record at or after the time at. If that is
+// the same record as before, the empty stretch before it has grown. The stretch counts as a gap only once an earlier
+// record is found, because the topic may simply begin there.
 func (w *gapWalk) add(at, found int64) {
 	if found < w.earliest {
 		w.longest = max(w.longest, w.empty)
@@ -87,7 +95,8 @@ func (w *gapWalk) add(at, found int64) {
 	w.empty = w.earliest - at
 }
 
-// timestamps makes one lookup in all partitions of each topic, and returns the timestamps that it finds.
+// timestamps looks up the given time in every non-empty partition of each topic. It returns the timestamps of the
+// records that ListOffsets finds, and ignores the lookups that fail.
 func (o *Observer) timestamps(ctx context.Context, at map[*Topic]int64) map[*Topic][]int64 {
 	var (
 		lookups []cluster.Lookup

@@ -10,31 +10,39 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// Group is a consumer, streams or share group. If it is unknown, only its name is certain.
+// This file defines what a snapshot knows of a group. groups.go fills these types in. A run uses them to decide which
+// offsets to commit on the target, and package assess to decide whether the group's consumers can move there.
+
+// Group is a consumer, streams or share group. If its Certainty is unknown, only its name can be relied on.
 type Group struct {
 	Name string
 	Certainty
+	// Streams is true if the group is a Kafka Streams application.
 	Streams bool
-	// Changelogs are the source's topics with its state, selected or not.
+	// Changelogs are the source's topics in which Kafka Streams keeps the group's state, whether they are selected or
+	// not.
 	Changelogs []string
 	// Share is nil unless it is a share group, whose offsets are its start offsets.
 	Share *ShareGroup
-	// OnSource and OnTarget say that it has members there.
+	// OnSource and OnTarget are true if the group has members on that side.
 	OnSource, OnTarget bool
-	// Moved says that it has an offset on the target that no run has written.
+	// Moved is true if the group has an offset on the target that no run has written, so its consumers or an operator
+	// have set it.
 	Moved   bool
 	Offsets []Offset
-	// Others are the topics outside the scope for which it has offsets.
+	// Others are the topics that the group has offsets for, but that are not selected for copying.
 	Others []string
 }
 
-// ShareGroup is what a share group has beside its start offsets. Unlike a consumer group, it takes
-// its settings from the broker, including where it starts in a partition without an offset.
+// ShareGroup is what a share group has beside its start offsets. Unlike a consumer group, it takes its settings from
+// the broker. One of them says where the group starts in a partition for which it has no offset: at the earliest record
+// if FromEarliest is true.
 type ShareGroup struct {
 	// Missing are the source's group configs that the target lacks.
 	Missing      cluster.Configs
 	FromEarliest bool
-	// Unplaced names a partition with records in which the source does not tell the group's position.
+	// Unplaced names a partition that has records, but for which the source reports no start offset of the group. A run
+	// cannot tell where the group should continue there. It is empty if there is no such partition.
 	Unplaced string
 }
 
@@ -42,7 +50,7 @@ type ShareGroup struct {
 type Offset struct {
 	Partition      cluster.Partition
 	Source, Target kadm.Offset // At is -1 if there is none
-	// Translated is the source's offset on the target, or -1 if the copy has not reached it.
+	// Translated is the target offset that corresponds to Source, or -1 if the copy has not come that far.
 	Translated int64
 	BeyondEnd  bool // the source's offset is beyond the end of the source's log
 	Begun      bool // the partition is being copied
@@ -50,7 +58,8 @@ type Offset struct {
 	Regressed  bool // the target's offset is below the last one that a run has committed
 	Promoted   bool // the topic is promoted, so no run commits this offset
 	Late       bool // the source's offset was not known at the promotion, so the target lacks it
-	// AsOf is when the source had the target's offset, if a run knows that.
+	// AsOf is a time at which the offset that the target now has was the group's current one on the source. It is zero
+	// unless a run knows such a time.
 	AsOf time.Time
 }
 
@@ -58,16 +67,18 @@ type Offset struct {
 type Listing struct {
 	// Names are the source's groups, selected or not.
 	Names []string
-	// ConnectWorkers is a selected group of Connect workers that runs on the source, or empty.
+	// ConnectWorkers names a selected group of Kafka Connect workers that has members on the source, or is empty.
 	ConnectWorkers string
-	// Unscanned is why __consumer_offsets cannot be read where it may have groups that are not listed.
+	// Unscanned is the error that keeps __consumer_offsets from being read, or nil. Groups without members may then be
+	// missing from Names; see lister.
 	Unscanned error
 }
 
 // InSync reports whether the group would read the same next record on both sides.
 func (o Offset) InSync() bool { return o.Translated >= 0 && o.Target.At == o.Translated }
 
-// Copied reports whether a run has nothing to commit.
+// Copied reports whether a run has nothing left to commit for this offset: either the topic is promoted, or a run has
+// committed here, and the target has the source's present offset and metadata.
 func (o Offset) Copied() bool {
 	if o.Promoted {
 		return true
@@ -94,7 +105,7 @@ func (g *Group) Reads(topic string) bool {
 	return slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Partition.Topic == topic })
 }
 
-// Unreached describes an offset that the copy has not reached, or is empty.
+// Unreached explains why one of the group's offsets cannot be committed on the target yet. It returns "" if all can.
 func (g *Group) Unreached() string {
 	if g.Share != nil && g.Share.Unplaced != "" {
 		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there", g.Share.Unplaced)

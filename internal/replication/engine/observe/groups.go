@@ -18,25 +18,34 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file adds the groups to a snapshot. Observer.Groups works in two steps. groupReader.fetch requests the offsets
+// of both sides, using a lister (lister.go) for each. groupReader.add then builds a Group (group.go) from them, finds
+// out from the state whether a run or the group itself has committed the target's offsets, and translates the source's
+// offsets into the target's.
+
 // groupReader reads the groups of both sides, and translates their offsets.
 type groupReader struct {
 	pair           *pair.Pair
 	source, target *lister
 	ages           ages
-	// last are the groups of the last read, which are asked for by name if a list omits them.
+	// last are the sorted names of the source's groups that mattered in the last read. The next read asks for them by
+	// name, even if the source no longer lists them.
 	last []string
-	// translations are those of the last read, most of which are needed again.
+	// translations caches the target offsets of the last read, because most commits stay the same until the next.
 	translations map[sourceOffset]int64
-	// copiedIn has, by group and partition, the target's leader epoch when the offset there was last known to be a copy.
+	// copiedIn has, by group and partition, the target's leader epoch at the last read that found a run's own commit
+	// there. isCopy uses it to tell whether the target may have restarted since.
 	copiedIn map[string]map[cluster.Partition]int32
 }
 
+// sourceOffset is the key of groupReader.translations: an offset in the source of one partition's copy.
 type sourceOffset struct {
 	partition *state.Partition
 	offset    int64
 }
 
-// Groups adds the selected groups to a snapshot.
+// Groups adds the selected groups to a snapshot. The slow requests are made within o.Await, so that a run can keep
+// copying records while it waits.
 func (o *Observer) Groups(ctx context.Context, s *Snapshot) error {
 	var read groupOffsets
 	err := o.Await(ctx, s, func(ctx context.Context) (err error) {
@@ -49,7 +58,7 @@ func (o *Observer) Groups(ctx context.Context, s *Snapshot) error {
 	return o.groups.add(ctx, s, read)
 }
 
-// GroupFailed makes a group of the last snapshot unknown.
+// GroupFailed marks a group of the last snapshot as unknown, for a reason that the caller has found.
 func (o *Observer) GroupFailed(g *Group, reason error) { o.groups.fail(g, reason) }
 
 func (r *groupReader) fail(g *Group, reason error) { g.Certainty = r.ages.unknown(g.Subject(), reason) }
@@ -59,8 +68,8 @@ type groupOffsets struct {
 	from, to map[string]cluster.GroupOffsets
 }
 
-// fetch reads the offsets on both sides. A run copies records meanwhile, so fetch must not read the parts
-// of the state that the workers change.
+// fetch reads the groups' offsets on both sides. It runs within Observer.Await, while a run goes on copying records. So
+// it must not read the parts of the state that the copying changes.
 func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets, err error) {
 	r.ages.beginRound(time.Now())
 	read.from, err = r.fetchSource(ctx, s)
@@ -71,7 +80,8 @@ func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets
 	return read, err
 }
 
-// fetchSource reads the source's offsets. It sets s.Listing, and sets last to the groups that matter to the snapshot.
+// fetchSource reads the offsets of the source's selected groups. It also sets s.Listing, and sets r.last to the groups
+// for which matters returns true.
 func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
 	expected := slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))
 	listing, err := r.source.all(ctx, s.Source, expected...)
@@ -97,8 +107,8 @@ func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]
 	return offsets, nil
 }
 
-// matters reports whether a group of the source has offsets for a selected topic, or may have. hidden are the
-// topics that the source does not describe.
+// matters reports whether a group of the source has offsets for a selected topic, or may have. hidden are the topics
+// that the source does not describe, for example because the client lacks the permission.
 func (r *groupReader) matters(s *Snapshot, hidden []*Topic, group string, offsets cluster.GroupOffsets) bool {
 	switch {
 	case slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(group) }):
@@ -111,8 +121,8 @@ func (r *groupReader) matters(s *Snapshot, hidden []*Topic, group string, offset
 	return slices.ContainsFunc(offsets.Partitions().Topics(), func(topic string) bool { return s.Topic(topic) != nil })
 }
 
-// fetchTarget reads the target's offsets of the groups in last. With mirrors, it reads those of all selected groups,
-// to find the commits that only the target has.
+// fetchTarget reads the target's offsets of the groups in r.last. If the copies are mirrors, it also reads those of the
+// target's other selected groups, to find the commits that only the target has.
 func (r *groupReader) fetchTarget(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
 	names := slices.Clone(r.last)
 	if s.Same {
@@ -141,9 +151,9 @@ func selectedGroups(s *Snapshot, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !s.Scope.Group(name) })
 }
 
-// add adds the groups and the comparison of their commits to a snapshot.
+// add sets s.Groups and s.Commits from the offsets that fetch has read.
 func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) error {
-	if r.pair.Log != nil && len(read.to) > 0 { // a run that is going on may have made those commits
+	if r.pair.Log != nil && len(read.to) > 0 { // read the state again, because a running copy may just have made those commits
 		if err := r.pair.Log.Refresh(ctx); err != nil {
 			return err
 		}
@@ -179,9 +189,10 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 	return r.translate(ctx, s)
 }
 
-// checkTopics makes the source's list incomplete if a topic has disappeared since the snapshot. The
-// source omits the offsets for a topic that it does not describe. The list is also incomplete if a
-// group has offsets for a selected topic that was created since, because the snapshot cannot take them.
+// checkTopics reads the source's metadata again, after its offsets were fetched, and marks the list of groups as
+// incomplete if those offsets do not fit the snapshot. That is so if a topic has disappeared since the snapshot,
+// because the source omits the offsets for a topic that it does not describe. It is also so if a group has offsets for
+// a selected topic that was created since, because the snapshot has no place for them.
 func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[string]cluster.GroupOffsets) error {
 	now, err := r.pair.Source.Metadata(ctx)
 	if now.ID != s.Source.ID { // the offsets may be those of another cluster at the same address
@@ -205,6 +216,7 @@ func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[s
 	return err
 }
 
+// listingOf turns a listing into a fact, which is unknown if the lister may have missed groups.
 func (r *groupReader) listingOf(l *lister, listing Listing) Fact[Listing] {
 	fact := Found(listing, r.ages.now)
 	if l.incomplete != nil {
@@ -287,7 +299,8 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 	}
 }
 
-// offsetIn returns what the target and the state tell of an offset.
+// offsetIn returns an Offset with the fields that depend only on the target and the state. copied is the state of the
+// partition's copy, or nil. The caller adds the source's offset.
 func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *state.Partition) Offset {
 	o := Offset{Partition: name, Source: kadm.Offset{At: -1}, Target: target, Translated: -1, Begun: copied != nil}
 	if copied != nil {
@@ -298,11 +311,13 @@ func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *
 	return o
 }
 
-// isCopy reports whether a group's offset on the target comes from a run, and not from the group.
+// isCopy reports whether a group's offset on the target was committed by a run, and not by the group itself.
 //
-// The state has only the latest offsets that the runs have committed, and a power failure of the
-// target can bring back any older one. Like every copy, that has no leader epoch. An operator's reset
-// looks the same, so the offset counts as a copy only if the target may have restarted since it had a known one.
+// Usually the state has that very offset. But it keeps only the latest ones, and a power failure of the target can
+// bring back an older one: a run commits 10 and then 20, and the restarted target has 10. Like all of a run's commits,
+// that one has no leader epoch. An operator's reset to 10 looks the same. So an older offset counts as a run's only if
+// the target may have restarted since it was last seen with a known one, which a change of the partition's leader epoch
+// shows.
 func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o kadm.Offset) bool {
 	name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
 	t := s.Topic(o.Topic)
@@ -335,7 +350,7 @@ func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o k
 	return !known || b.Epoch != epoch
 }
 
-// translate sets Translated in the offsets of all groups.
+// translate sets Translated in the offsets of all groups, by looking the source's offsets up in the state.
 func (r *groupReader) translate(ctx context.Context, s *Snapshot) error {
 	known := map[sourceOffset]int64{}
 	for _, g := range s.Groups {
@@ -375,7 +390,7 @@ func (r *groupReader) shareGroup(ctx context.Context, name string) (*ShareGroup,
 	}
 	wanted, err := overrides(r.source)
 	g := &ShareGroup{Missing: wanted, FromEarliest: wanted["share.auto.offset.reset"] == "earliest"}
-	if r.pair.Options.Replica != nil { // it copies them with the other settings, which records that it owns them
+	if r.pair.Options.Replica != nil { // a replica copies them with its other settings instead, and so comes to own them
 		g.Missing = nil
 	}
 	if len(g.Missing) == 0 {
@@ -388,8 +403,8 @@ func (r *groupReader) shareGroup(ctx context.Context, name string) (*ShareGroup,
 	return g, err
 }
 
-// promoted reports whether all topics of a share group are promoted, so that its configs are the
-// target's own. A group without start offsets may read any topic.
+// promoted reports whether all topics that a share group reads are promoted. From then on, no run changes the group's
+// configs on the target. A group without start offsets may read any topic, so then all topics must be promoted.
 func (g *Group) promoted(s *Snapshot) bool {
 	if len(g.Offsets) > 0 {
 		return !slices.ContainsFunc(g.Offsets, func(o Offset) bool { return !o.Promoted })
@@ -429,7 +444,8 @@ func (o *Observer) TargetGroups(ctx context.Context, s *Snapshot) (groups []*Gro
 	return groups, r.listingOf(r.target, listing), err
 }
 
-// AbsentOnTarget returns those of some groups for which the target is proven to have no offset.
+// AbsentOnTarget returns those of the named groups that certainly have no offset on the target. It omits a group if a
+// request for it fails. It overwrites names.
 func (o *Observer) AbsentOnTarget(ctx context.Context, s *Snapshot, names []string) ([]string, error) {
 	target := o.groups.target
 	if err := target.list(ctx, s.Target); err != nil {

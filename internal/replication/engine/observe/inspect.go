@@ -8,8 +8,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// Inspect does for a command what a run does as it copies: it looks for faults in each partition.
-// It must directly follow Snapshot, before the state is read again.
+// This file checks each copy for faults, on behalf of a command that does not copy, such as status. The comparisons
+// themselves are in truncation.go and keys.go for the source, and in tail.go for the target.
+
+// Inspect sets the Fault and Expired of each partition whose bounds are known. A run does not need it, because it finds
+// faults as it copies. Inspect must directly follow Snapshot, before the state is read again, because it relies on the
+// order in which the bounds and the state were read (invariant 4).
 func (o *Observer) Inspect(ctx context.Context, s *Snapshot) error {
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -51,7 +55,8 @@ func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error)
 	return o.targetFault(ctx, p)
 }
 
-// targetFault finds a translated copy that has lost records, or has some that no run has written.
+// targetFault checks a copy with translated offsets. It returns a fault if the target has lost copied records, or has
+// records that no run has written.
 func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err error) {
 	copied := p.Copy()
 	if fault := LostHead(copied, p.Target.Value); fault != nil {
@@ -69,15 +74,15 @@ func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err er
 	return tail.Problem, err
 }
 
-// sourceFault finds a source that has lost copied records. If compaction has removed the records that would
-// show that, it compares the keys of both sides instead.
+// sourceFault returns a fault if the source has lost records that were copied. It compares the last copied records with
+// the source's. If compaction has removed those, it compares the latest value of each key instead.
 func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault, err error) {
 	comparer := Comparer{o.source, o.target}
 	found, err := comparer.Ends(ctx, c, p.Source.Value)
 	if found.Fault != nil || err != nil || !found.Unsure {
 		return found.Fault, err
 	}
-	if c.State.Released || c.State.Stale { // the keys may differ for another reason
+	if c.State.Released || c.State.Stale { // a finished or stale copy can differ although the source has lost nothing
 		return nil, nil
 	}
 	keys, err := comparer.Keys(ctx, KeyRange{c.Source, c.Target, c.State.Next, c.State.End})
@@ -92,7 +97,7 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 	return nil, err
 }
 
-// findExpired notes where the target has deleted records that the source still has.
+// findExpired sets p.Expired if the target has deleted copied records that the source still has.
 func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
 	copied := p.Copy()
 	start := p.Target.Value.Start

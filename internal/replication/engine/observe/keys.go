@@ -10,6 +10,14 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file compares a compacted partition with its copy. The two sides compact at different times, so their records
+// cannot be compared offset by offset. What must agree is the latest value of each key. The typical difference is a
+// tombstone that the source has removed before it was copied, so that the target keeps a deleted key.
+//
+// Comparer.Keys is the entry point, for runs and for commands such as verify. It keeps only hashes in memory. If a
+// partition has too many keys even for that, it divides them into shards by their hash, and reads the partition once
+// for each shard.
+
 // KeyRange is the part of a compacted partition that was copied: the source's offsets below Next,
 // and the target's below End.
 type KeyRange struct {
@@ -23,15 +31,17 @@ type KeyDifference struct {
 	Deleted, LastDeleted int64
 	// Changed counts the keys that the target lacks, or has with another value.
 	Changed int64
-	// Behind counts the deleted and changed keys whose latest record is on the source. That of the others is
-	// on the target. It compares the offsets of both sides, and so has a meaning only for a mirror.
+	// Behind counts those of the deleted and changed keys for which the source has a later record than the target. For
+	// the other keys, the target has the latest record. This compares offsets of both sides, so it has a meaning only
+	// for a mirror.
 	Behind int64
 	// SourceStart is the source's log start offset after the comparison.
 	SourceStart int64
 }
 
-// Kept returns the number of keys that the target keeps although the source has deleted them. With
-// retention, it does not count keys below the source's log start offset, which the target deletes too.
+// Kept returns the number of keys that the target keeps although the source has deleted them. retention is true if the
+// target deletes old records as the source does. Kept then returns 0 if all those keys lie below the source's log start
+// offset, because the target is going to delete them too.
 func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Partition, retention bool) (int64, error) {
 	if !retention {
 		return d.Deleted, nil
@@ -43,7 +53,7 @@ func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Pa
 	return d.keptFrom(start), nil
 }
 
-// keptFrom is Kept for a target that deletes its records below an offset.
+// keptFrom returns Deleted, or 0 if all the deleted keys lie below the target offset start.
 func (d KeyDifference) keptFrom(start int64) int64 {
 	if d.LastDeleted < start {
 		return 0
@@ -51,8 +61,8 @@ func (d KeyDifference) keptFrom(start int64) int64 {
 	return d.Deleted
 }
 
-// Keys reads a partition on both sides, and compares what an application would load from it. Keys
-// that have records beyond the range do not count, because the copy gets those later.
+// Keys reads a partition on both sides, and compares the latest value of each key, which is what an application would
+// load from it. It ignores a key that has another record beyond the range, because the copy gets that later.
 func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err error) {
 	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
 	for range 2 {
@@ -68,7 +78,7 @@ func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err er
 // keyShard is a part of a partition's keys: those with hash&mask == bits.
 type keyShard struct {
 	mask, bits uint64
-	// limit is the number of keys above which it is split.
+	// limit is the number of keys above which the shard is split into two.
 	limit int
 }
 
@@ -89,7 +99,8 @@ type keyTable struct {
 	keys map[uint64]latest
 }
 
-// put changes the entry of a record's key, and reports whether the table has room for more.
+// put calls change with the entry of a record's key and the hash of the record's value. It ignores a record without a
+// key, or of another shard. It reports whether the table has room for more keys.
 func (t keyTable) put(r *cluster.Record, change func(entry *latest, value uint64)) bool {
 	key := xxh3.Hash(r.Key)
 	if r.Key == nil || key&t.mask != t.bits {
@@ -174,8 +185,9 @@ func (d *KeyDifference) add(entry latest) {
 	d.LastDeleted = max(d.LastDeleted, entry.targetOffset)
 }
 
-// dropRewritten drops the keys that have records from an offset on, and returns the log start offset.
-// It follows a growing log a few times, because compaction can replace a record with one beyond the end.
+// dropRewritten removes from the table the keys that one side has written again at or after the offset from. It returns
+// that side's log start offset. While it reads, compaction can remove a record in favor of a newer one beyond the end
+// that it reads to. So it continues up to the new end a few times, if the log keeps growing.
 func (t keyTable) dropRewritten(ctx context.Context, c Side, from cluster.Read) (start int64, _ error) {
 	const rounds = 5
 	for round := 0; round < rounds && len(t.keys) > 0; round++ {

@@ -16,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
+// This file finds all groups of one side, including those that ListGroups omits. groupReader (groups.go) has a lister
+// for each side. It calls all or list to get the names, and then offsets.
+
 // OffsetsTopic holds the committed offsets of a cluster.
 const OffsetsTopic = "__consumer_offsets"
 
@@ -38,7 +41,8 @@ type lister struct {
 
 func newLister(c *cluster.Cluster) *lister { return &lister{Cluster: c, scanned: map[string]bool{}} }
 
-// list calls ListGroups. It returns only a fatal error, and keeps any other in incomplete.
+// list calls ListGroups, and stores the response in l.listed. It returns only a fatal error. Any other, such as that of
+// one unreachable broker, goes to l.incomplete.
 func (l *lister) list(ctx context.Context, m cluster.Metadata) error {
 	l.listed, l.incomplete = l.ListGroups(ctx, m)
 	if cluster.Fatal(ctx, l.incomplete) {
@@ -50,7 +54,7 @@ func (l *lister) list(ctx context.Context, m cluster.Metadata) error {
 // markIncomplete records why the side may have more groups, unless there is a reason already.
 func (l *lister) markIncomplete(reason error) { l.incomplete = cmp.Or(l.incomplete, reason) }
 
-// all returns the names of the listed and the scanned groups, together with those that the caller expects.
+// all returns the names of the groups that ListGroups returns, that OffsetsTopic has, or that the caller expects.
 func (l *lister) all(ctx context.Context, m cluster.Metadata, expected ...string) (found Listing, err error) {
 	if err := l.list(ctx, m); err != nil {
 		return found, err
@@ -78,8 +82,9 @@ func union(lists ...[]string) []string {
 	return slices.Compact(names)
 }
 
-// scan adds the groups in the new records of OffsetsTopic to scanned. It reads only a gateway's topic, which
-// has one partition. Kafka's has many and can be large, but Kafka lists all groups.
+// scan reads the records that OffsetsTopic has gained since the last scan, and adds their groups to l.scanned. It does
+// so only if the topic has one partition, as a gateway's has. Kafka's topic has many and can be large, but Kafka lists
+// all its groups anyway.
 func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
 	if len(topic.Leaders) != 1 {
 		return nil
@@ -90,7 +95,8 @@ func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
 		return err
 	}
 	b := bounds[l.position.Partition]
-	// After a change of the epoch, other records may have the offsets that were read.
+	// Start over if the position is no longer in the log. Do so after a new leader epoch too, because the log may have
+	// been truncated, and may now have other records at the offsets that were already read.
 	if l.position.Offset < b.Start || l.position.Offset > b.End || l.epoch != b.Epoch {
 		l.position.Offset, l.epoch = b.Start, b.Epoch
 	}
@@ -122,10 +128,11 @@ func groupOfCommit(recordKey []byte) (group string, ok bool) {
 
 var errNoState = errors.New("it may not be described, so its members are unknown")
 
-// offsets returns the offsets of the named groups. kinds tells which of them are share groups.
+// offsets fetches the offsets of the named groups. kinds tells which of them are share groups.
 //
-// A group whose members are unknown gets an error, and no request is sent for it. If an incomplete
-// list omits it, its coordinator may be the very broker that does not respond.
+// If it is unknown whether a group has members, the group gets an error, and no request is sent for it. That is so if
+// ListGroups has returned it without a state. It is also so if an incomplete list omits it, and its coordinator may
+// then be the very broker that does not respond.
 func (l *lister) offsets(ctx context.Context, names []string, kinds kadm.ListedGroups) (map[string]cluster.GroupOffsets, error) {
 	result := map[string]cluster.GroupOffsets{}
 	var asked []string
@@ -144,6 +151,7 @@ func (l *lister) offsets(ctx context.Context, names []string, kinds kadm.ListedG
 	return result, err
 }
 
+// hasMembers reports whether the last ListGroups has shown the group with members.
 func (l *lister) hasMembers(name string) bool {
 	state := l.listed[name].State
 	return state != "" && state != "Empty" && state != "Dead"

@@ -8,17 +8,23 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// Mark is the log end offsets that the source's partitions had at a time.
+// This file takes marks, with which a run keeps the commits on the target from getting ahead of the records. The run
+// reads the source's commits, then takes a Mark, and copies those commits only when every mirror has reached the mark.
+// assess.Holders names the partitions that have not.
+
+// Mark is the log end offsets that the source's partitions had at the time At. A copy has reached the mark when it has
+// all records below those offsets.
 type Mark struct {
 	At   time.Time
 	Ends map[cluster.Partition]int64
-	// IDs are those of the topics.
+	// IDs are the topics' IDs at that time, by name. They show whether a topic has been recreated since.
 	IDs map[string]cluster.TopicID
-	// Unknown names the topics and partitions whose ends could not be read. No copy reaches such a mark.
+	// Unknown names the topics and partitions whose ends could not be read. If it has any, the mark is never reached.
 	Unknown []string
 }
 
-// Mark reads the ends of the topics that are being copied, or will be. That includes topics that are newer than the snapshot.
+// Mark reads the log end offsets of the topics that are being copied, or will be. It reads the source's metadata again,
+// so it also covers the topics that were created after the snapshot.
 func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 	k := &Mark{At: time.Now(), Ends: map[cluster.Partition]int64{}, IDs: map[string]cluster.TopicID{}}
 	source, err := o.pair.Source.Metadata(ctx)

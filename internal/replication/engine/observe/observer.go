@@ -13,27 +13,34 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
+// This file takes a Snapshot (snapshot.go) of the topics, which a run does again and again, and a command once.
+// Observer.Snapshot lists the steps, each of which is a read method that fills in some fields. If a request fails for
+// one topic or partition, the step makes that fact unknown and goes on.
+
 // CommandRetries is how long a command that observes only once retries one object. It outlasts a leader election.
 const CommandRetries = 10 * time.Second
 
-// Observer takes snapshots. It remembers since when facts are unknown, and what it has seen.
+// Observer takes snapshots. From one to the next, it remembers which topics and groups it has seen, the source's topic
+// configs, and since when each unknown fact has been unknown.
 type Observer struct {
-	// ConfigsEvery is the age from which the source's configs are read again.
+	// ConfigsEvery is how long a topic's configs on the source are reused before they are read again.
 	ConfigsEvery time.Duration
 	// Await calls work, which reads all groups and can take long. A run replaces it to copy records meanwhile.
 	Await func(ctx context.Context, s *Snapshot, work func(context.Context) error) error
 
 	pair *pair.Pair
-	// source and target give up on one object after a while.
+	// source and target are the pair's clients, limited to the retry time that was passed to New.
 	source, target *cluster.Cluster
 	ages           ages
-	// uncopied are the source's topics that were seen, and that the state does not have.
+	// uncopied are the source's topics that were seen, but have no copy yet. The next snapshot asks for them by name,
+	// so that a list which omits one is not taken for its deletion.
 	uncopied map[string]bool
 	last     *Snapshot
 	groups   groupReader
 }
 
-// New returns an Observer that retries each object for the given time before it calls that unknown.
+// New returns an Observer. It retries a request about one topic, partition or group for the duration retries, and then
+// reports that fact as unknown.
 func New(p *pair.Pair, retries time.Duration) *Observer {
 	o := &Observer{pair: p, target: p.Target.Within(retries), uncopied: map[string]bool{}, last: &Snapshot{}}
 	o.Await = func(ctx context.Context, _ *Snapshot, work func(context.Context) error) error { return work(ctx) }
@@ -71,7 +78,7 @@ func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot,
 	return s, nil
 }
 
-// Survey returns a snapshot with faults, groups and applications, as a command needs it.
+// Survey takes a snapshot, and adds the faults, the groups and the applications to it. Commands such as status use it.
 func (o *Observer) Survey(ctx context.Context, scope pair.Scope) (*Snapshot, error) {
 	s, err := o.Snapshot(ctx, scope)
 	for _, add := range []func(context.Context, *Snapshot) error{o.Inspect, o.Groups, o.Applications} {
@@ -82,14 +89,16 @@ func (o *Observer) Survey(ctx context.Context, scope pair.Scope) (*Snapshot, err
 	return s, err
 }
 
-// copies returns the topics of the state that the target may still have.
+// copies returns the names of the topics that the state lists as copied, except those that the target has certainly
+// deleted.
 func (o *Observer) copies(ctx context.Context, target cluster.Metadata) ([]string, error) {
 	names := slices.Sorted(maps.Keys(o.pair.State().Topics))
 	err := o.pair.Target.Resolve(ctx, target, names)
 	return slices.DeleteFunc(names, func(name string) bool { return !target.MayHave(name) }), err
 }
 
-// readTopics adds the selected topics of the source, and the copies whose topic has vanished.
+// readTopics sets s.Topics to the selected topics of the source, and s.Vanished to the copies whose topic the source
+// has deleted.
 func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 	copies, err := o.copies(ctx, s.Target)
 	if err != nil {
@@ -143,7 +152,8 @@ func (o *Observer) topicOn(m cluster.Metadata, side, name string) Fact[cluster.T
 	return Fact[cluster.Topic]{Certainty: absent(o.ages.now)}
 }
 
-// boundsOn reads the bounds of some partitions, and returns a function that looks them up. Other partitions are absent.
+// boundsOn reads the bounds of the given partitions from one side. It returns a function that gives the fact for one
+// partition: unknown if its request has failed, and absent if it was not among those given.
 func (o *Observer) boundsOn(ctx context.Context, c *cluster.Cluster, partitions []cluster.Partition) (func(cluster.Partition) Fact[cluster.Bounds], error) {
 	bounds, failed, err := c.EachBounds(ctx, partitions)
 	return func(name cluster.Partition) Fact[cluster.Bounds] {
@@ -157,6 +167,7 @@ func (o *Observer) boundsOn(ctx context.Context, c *cluster.Cluster, partitions 
 	}, err
 }
 
+// readTargetBounds sets the Target of every partition, and the Occupied of every topic.
 func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 	var partitions []cluster.Partition
 	for _, t := range s.Topics {
@@ -173,7 +184,8 @@ func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 		for _, name := range t.Target.Value.Partitions() {
 			b := boundsOf(name)
 			t.Occupied += b.Value.End - b.Value.Start
-			// A topic that is no copy may hold data in this partition, so no run may use it yet.
+			// If the target's topic is not a copy, it may hold somebody else's data in the partition that cannot be
+			// read. The whole topic then counts as unknown, so that no run copies into it.
 			if !b.Known() && o.pair.CopyOf(t.Target.Value) == nil {
 				t.Target = Fact[cluster.Topic]{Certainty: b.Certainty}
 			}
@@ -182,6 +194,7 @@ func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 	return nil
 }
 
+// readState reads the state topic, and tells each topic whether it has a copy.
 func (o *Observer) readState(ctx context.Context, s *Snapshot) error {
 	if err := o.pair.ReadState(ctx, s.Target); err != nil {
 		return err
@@ -200,6 +213,7 @@ func (o *Observer) readState(ctx context.Context, s *Snapshot) error {
 	return nil
 }
 
+// readSourceBounds sets the Source of every partition.
 func (o *Observer) readSourceBounds(ctx context.Context, s *Snapshot) error {
 	var partitions []cluster.Partition
 	for _, t := range s.Topics {
@@ -214,8 +228,12 @@ func (o *Observer) readSourceBounds(ctx context.Context, s *Snapshot) error {
 	return err
 }
 
-// readMirrors reads from the target how far each mirror has come, and which were promoted. The
-// configs are newer than the bounds, so the bounds of a mirror cover only imported records.
+// readMirrors finds out from the target which copies are still mirrors, and how far each has come. A mirror has the
+// config mirror.source, which its promotion removes. Its progress is not in the state, but is simply its log end
+// offset.
+//
+// The config is read after the target's bounds. So if a topic still has it, no producer could write there when the
+// bounds were read, and they cover only copied records.
 func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 	var unpromoted []string
 	for _, t := range s.Topics {
@@ -247,7 +265,8 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 	return err
 }
 
-// notePromotion handles a copy that is no longer a mirror on the target, although the state has it as one.
+// notePromotion handles a topic that the target has promoted, although the state still lists it as a mirror. It asks
+// the target where the copied records end, and passes that to the pair.
 func (o *Observer) notePromotion(ctx context.Context, t *Topic) error {
 	ends, err := o.target.ImportedEnds(ctx, t.Target.Value)
 	if cluster.Fatal(ctx, err) {
@@ -272,7 +291,8 @@ func (o *Observer) mirrorOf(name string, d cluster.Description) Fact[string] {
 	return Fact[string]{Certainty: absent(o.ages.now)}
 }
 
-// readConfigs reads those of the source's configs that the last snapshot lacks, or that are too old.
+// readConfigs sets the Configs of each topic. It reuses those of the last snapshot, unless they are older than
+// ConfigsEvery or the topic has been recreated.
 func (o *Observer) readConfigs(ctx context.Context, s *Snapshot) error {
 	var due []string
 	for _, t := range s.Topics {

@@ -13,6 +13,13 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file compares a whole mirror with its source, record by record. A run does so in the background, by calling
+// Comparer.Advance until the comparison, which is called a pass, is done. Comparer.Lacking is for package salvage.
+//
+// Both work on one window of offsets at a time, to bound their memory. They read the mirror's records into a map of
+// hashes, then read the same offsets from the source, and remove each offset that the source has too. What remains in
+// the map are the records that only the mirror has.
+
 // A window ends after this many of the target's records or bytes.
 const windowRecords, windowBytes = 100_000, 16 << 20
 
@@ -35,7 +42,8 @@ var errDamaged = errors.New("the copy is damaged")
 
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
-// scanTarget reads the copy. An unreadable batch returns errDamaged, so that callers can tell it from one of the source.
+// scanTarget reads the copy. It wraps the error of an unreadable batch in errDamaged, so that callers can tell damage
+// on the target from damage on the source.
 func (c Comparer) scanTarget(ctx context.Context, from cluster.Read, end int64, visit func(*cluster.Record) bool) error {
 	err := c.Target.Scan(ctx, from, end, cluster.Uncommitted, visit)
 	if errors.As(err, new(*cluster.BatchError)) {
@@ -65,15 +73,17 @@ func (c Comparer) readWindow(ctx context.Context, target cluster.Ref, from, end 
 	return w, err
 }
 
-// match reports whether the mirror has a record of the source, and removes its offset from unmatched.
+// match reports whether the mirror has the source's record r unchanged. In any case it removes r's offset from
+// unmatched.
 func (w window) match(r *cluster.Record) bool {
 	copied := w.unmatched[r.Offset]
 	delete(w.unmatched, r.Offset)
 	return copied.hash == state.Fingerprint(r)
 }
 
-// Lacking visits the committed records of a source, from an offset on, that its mirror cannot serve at the same
-// offset, until visit returns false. The source's log has the given bounds.
+// Lacking calls visit for each committed record of the source that the mirror cannot serve at the same offset, because
+// the mirror's record is missing, different or unreadable. It reads from the offset from up to r.End, or until visit
+// returns false. source is the bounds of the source's log.
 func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cluster.Bounds, visit func(*cluster.Record) bool) error {
 	more := true
 	for more && from < r.End {
@@ -99,15 +109,15 @@ type Mirror struct {
 	KeyRange
 	// Start is the first offset that both sides should have.
 	Start int64
-	// CompactedBelow is that of the Partition.
+	// CompactedBelow is the offset below which either side may have compacted; see [Partition.CompactedBelow].
 	CompactedBelow int64
 }
 
 // Step is the outcome of [Comparer.Advance].
 type Step struct {
-	// Pass is where to continue. It never moves beyond a mismatch or an error.
+	// Pass is the progress to give to the next call. It never moves beyond a mismatch or an error.
 	Pass state.Pass
-	// Done says that the pass has ended, and has found the copy whole.
+	// Done is true if the pass has ended without finding a difference.
 	Done bool
 	// Mismatch, unless empty, says why the partition must be copied again. See [OnlyTargetLacks].
 	Mismatch string
@@ -134,7 +144,9 @@ func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step 
 	return step, err
 }
 
-// compareWindow compares the records of one window by their offsets.
+// compareWindow compares the records of the window that begins at the offset from. Three differences are a mismatch: a
+// record that the mirror lacks (lacking), one that differs (changed), and one that only the mirror has, and that
+// compaction cannot explain (surplus). Each variable holds the last such offset, or -1.
 func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, from int64) (Step, error) {
 	step := Step{Pass: pass}
 	w, err := c.readWindow(ctx, m.Target, from, pass.End)
@@ -154,13 +166,13 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 	if err != nil {
 		return step, err
 	}
-	if surplus >= 0 { // a policy that has just become compact also removes records without a key
+	if surplus >= 0 { // if the topic has just become compacted, that may have removed records without a key too
 		now, err := c.Source.DescribeTopic(ctx, m.Source.Topic)
 		if err != nil || now.Configs.Compacts() {
 			return step, cmp.Or(err, errPolicyChanged)
 		}
 	}
-	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0 // compaction may explain them, which the last step checks
+	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0 // the source lacks records, so compareLatest must check that compaction explains it
 	switch {
 	case surplus >= start:
 		step.Mismatch = fmt.Sprintf("the source lacks records that the target has, as at offset %d", surplus)
@@ -206,9 +218,10 @@ func (c Comparer) commonStart(ctx context.Context, name cluster.Partition) (star
 	return start, nil
 }
 
-// lastSurplus takes records that only the mirror shows, and looks for one that compaction cannot explain: it has no
-// key, or the source has aborted it. It returns the highest such offset, or -1. The source may have compacted the
-// others under a cleanup.policy that no run has seen.
+// lastSurplus examines records that the mirror has, but that a read_committed consumer of the source does not get. It
+// returns the highest offset of one that compaction cannot explain, or -1. Compaction cannot explain a record without a
+// key, or one that the source still has in an aborted transaction. The source may have compacted any other, under a
+// cleanup.policy that was set and removed again without a run seeing it.
 func (c Comparer) lastSurplus(ctx context.Context, source cluster.Ref, records map[int64]copiedRecord) (int64, error) {
 	last := int64(-1)
 	if len(records) == 0 {
@@ -229,7 +242,8 @@ func (c Comparer) lastSurplus(ctx context.Context, source cluster.Ref, records m
 	return last, err
 }
 
-// compareLatest compares the last record of each key.
+// compareLatest is the last step of a pass over a compacted partition. It compares the last record of each key, and
+// words the mismatch by which side is behind.
 func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) (Step, error) {
 	d, err := c.Keys(ctx, m.KeyRange)
 	if err != nil {
@@ -251,8 +265,9 @@ func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) 
 // targetLacks begins a mismatch in which the source lacks nothing.
 const targetLacks = "the target lacks the source's "
 
-// OnlyTargetLacks reports whether a Mismatch shows no record that only the target has. It has to parse the text,
-// because the state stores nothing else. For the texts of earlier releases it returns false.
+// OnlyTargetLacks reports whether a Step.Mismatch says that the source lacks nothing, so that the copy can be deleted
+// without saving it. It has to parse the text, because the state stores nothing else. For the texts of earlier releases
+// it returns false.
 func OnlyTargetLacks(mismatch string) bool {
 	return strings.HasPrefix(mismatch, targetLacks) || strings.HasPrefix(mismatch, errDamaged.Error())
 }

@@ -2,13 +2,17 @@ package observe
 
 import "strings"
 
-// StartOver is the remedy for a copy that is wrong, and has nothing that the source lacks.
+// This file has the advice with which the messages about a faulty copy end, here and in package assess. The usual
+// remedy is to delete the copy. If the source has lost records, that could destroy the last copy of them, so the advice
+// must then begin with saving it.
+
+// StartOver is the remedy for a faulty copy whose records the source still has.
 const StartOver = "delete the topic on the target to copy it again"
 
-// SaveCopy precedes any remedy that deletes a copy of which the source lacks records.
+// SaveCopy comes before any advice to delete a copy that may have records which the source lacks.
 const SaveCopy = "the target may have the only copy, so save it by running consume TOPIC -o :end --json against the target"
 
-// SaveAndStartOver is StartOver for such a copy.
+// SaveAndStartOver is the remedy for a faulty copy that may have records which the source lacks.
 const SaveAndStartOver = SaveCopy + "; only then " + StartOver
 
 // Cautious returns a message with SaveAndStartOver in the place of a plain StartOver.

@@ -18,14 +18,19 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// Settings is what the two sides have beside their records and commits. A kind that was not compared is unknown.
+// This file reads and pairs the SCRAM users, the cluster's topic defaults and the group configs of both sides.
+// Observer.Settings collects those, together with the ACLs and quotas (access.go). A run passes the result to
+// assess.Reconcile, which decides what to change or report.
+
+// Settings is the comparison of everything but records and commits. A field that nobody has filled in is unknown.
+// [Observer.CompareTopics] fills in Topics and TopicConfigs.
 type Settings struct {
 	ACLs                                 Fact[ACLDifference]
 	Quotas                               Fact[QuotaDifference]
 	Users                                Fact[UserComparison]
 	Topics                               Fact[Comparison[TopicShape]]
 	Defaults, GroupConfigs, TopicConfigs Fact[Comparison[Config]]
-	// Brokers is empty unless it was read.
+	// Brokers is empty unless the caller sets it to the result of [Observer.Brokers].
 	Brokers Brokers
 }
 
@@ -52,8 +57,9 @@ func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s 
 	return s, err
 }
 
-// verified returns the client with which to list the source's settings. A replica removes what a list omits, so
-// its client checks that each response is from the source, and not from another cluster at the same address.
+// verified returns the client with which to list the source's settings. A replica removes from the target whatever the
+// source's list omits, so a list from another cluster at the source's address would do harm. A replica's client
+// therefore checks that each response is from the cluster that the state names as the source.
 func (o *Observer) verified(source *cluster.Cluster) *cluster.Cluster {
 	if o.pair.Options.Replica == nil {
 		return source
@@ -79,17 +85,18 @@ func (u User) Content() (content string) {
 	return content
 }
 
-// InFile reports whether the user is in its gateway's users file.
+// InFile reports whether the user comes from a gateway's sasl.users_file, and so can only be changed in that file.
 func (u User) InFile() bool {
 	return slices.ContainsFunc(security.ScramMechanisms, func(m int8) bool { return u.Credentials[m].Fixed })
 }
 
-// UserComparison compares the users' credentials, or else their mechanisms.
+// UserComparison pairs the users of both sides. If the source reveals credentials, two users are equal if their
+// credentials are. Otherwise it is enough that they have the same SCRAM mechanisms.
 type UserComparison struct {
 	Comparison[User]
 	// Withheld is why the source does not reveal credentials, or empty.
 	Withheld string
-	// SuperUsers are the source's. It names them only if it reveals credentials.
+	// SuperUsers are the source's super users. The source names them only if it reveals credentials.
 	SuperUsers []string
 }
 
@@ -125,8 +132,9 @@ func sortedUsers(users mirror.Users) (all []User) {
 	return all
 }
 
-// DescribeUsers returns all users, and whether the cluster lists them. If credentials is true, it asks for those too.
-// Without them, the export's Refusal says why, and the users have only their mechanisms.
+// DescribeUsers returns all SCRAM users of a cluster. listed is false if the cluster lacks that API. If credentials is
+// true, it asks for the users' credentials too, by an extension of the request that gateways understand. If the result
+// has no credentials, e.Refusal says why, and each user has only its mechanisms.
 func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e mirror.Export, listed bool, err error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	if credentials {
@@ -154,7 +162,8 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 	return e, true, err
 }
 
-// mechanismsOf returns the users of a response with an empty credential for each mechanism, and the first error of one.
+// mechanismsOf returns the users of a response, each with an empty credential for each of its mechanisms. It also
+// returns the first error that the response has for a user.
 func mechanismsOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (users mirror.Users, err error) {
 	users = mirror.Users{}
 	for _, u := range resp.Results {
@@ -167,12 +176,13 @@ func mechanismsOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (users mirror
 	return users, err
 }
 
-// Config is a config of a mirror or of a group or, with neither, a topic default of the cluster.
+// Config is one config as an Item. It belongs to a mirror if Topic is set, and to a group if Group is set. Otherwise it
+// is one of the cluster's defaults for topics.
 type Config struct {
 	Topic, Group, Name, Value string
 	// Mirror is the topic's mirror.source.
 	Mirror string
-	// Longer says that it limits a topic's retention, and that the target keeps more than the source.
+	// Longer is true if the config is a retention limit whose value on the target keeps more than the source's.
 	Longer bool
 }
 
@@ -226,6 +236,7 @@ func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list co
 // catalog knows which broker configs are topic defaults.
 var catalog, _ = topicconfig.NewCatalog(nil)
 
+// topicDefaults is the configLister for the dynamic defaults that apply to all topics of a cluster.
 func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all []Config, _ error) {
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeBroker, []string{""})
 	for name, value := range described[""].Configs {
@@ -238,6 +249,7 @@ func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all [
 	return all, cmp.Or(err, described[""].Err)
 }
 
+// groupConfigs is the configLister for the configs that are set on the selected groups.
 func groupConfigs(ctx context.Context, c *cluster.Cluster, scope pair.Scope) (all []Config, _ error) {
 	req := kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}}
 	var groups []string

@@ -10,6 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file defines Snapshot with its topics and partitions, which is what package assess judges, and what a run plans
+// its work from. It sends no requests: observer.go fills these types in.
+
 // Snapshot is the selected topics and groups on both sides at about one moment. [Observer.Snapshot]
 // fills in the topics, and other methods add the facts that not every operation needs.
 type Snapshot struct {
@@ -22,18 +25,21 @@ type Snapshot struct {
 	// The topics were read between Began and Ended.
 	Began, Ended   time.Time
 	Source, Target cluster.Metadata
-	// Topics are those that the source has or may have, by name.
+	// Topics are the selected topics that the source has or may have, sorted by name.
 	Topics []*Topic
 	// Vanished are the copies whose topic the source is proven to have deleted.
 	Vanished []string
-	// Hidden is set if the source shows no topic, and the client lacks the permission to describe some.
+	// Hidden is the source's authorization error if it shows no topic at all, and the client may not describe all
+	// topics. The source may then have topics that the client cannot see.
 	Hidden error
 
-	// Groups are those with offsets for the selected topics, and those that are unknown, by name.
+	// Groups are the source's groups that have offsets for the selected topics, or whose offsets cannot be read. They
+	// are sorted by name.
 	Groups []*Group
 	// Listing is unknown if there may be more groups.
 	Listing Fact[Listing]
-	// Commits pairs the offsets for mirrors of the known groups of both sides, even of those that only the target has.
+	// Commits pairs the offsets that the groups of both sides have for mirrors. It includes the groups that only the
+	// target has, and omits those that are unknown.
 	Commits Fact[Comparison[Commit]]
 
 	ACLs   Fact[ACLDifference]
@@ -71,15 +77,15 @@ func (s *Snapshot) Partition(name cluster.Partition) *Partition {
 	return nil
 }
 
-// AllGroupsKnown reports whether the snapshot has every offset of the selected groups. The source hides
-// those for a topic that it does not describe.
+// AllGroupsKnown reports whether the snapshot has every offset of the selected groups. That also requires all topics to
+// be known, because the source omits the offsets for a topic that it does not describe.
 func (s *Snapshot) AllGroupsKnown() bool {
 	unknownGroup := func(g *Group) bool { return !g.Known() }
 	hiddenTopic := func(t *Topic) bool { return !t.Source.Known() }
 	return s.Listing.Known() && !slices.ContainsFunc(s.Groups, unknownGroup) && !slices.ContainsFunc(s.Topics, hiddenTopic)
 }
 
-// Topic is a source topic and its counterpart.
+// Topic is a topic of the source, together with the target's topic of the same name.
 type Topic struct {
 	Name           string
 	Source, Target Fact[cluster.Topic]
@@ -89,9 +95,10 @@ type Topic struct {
 	Partitions []*Partition
 	// Configs are the source's.
 	Configs Fact[cluster.Description]
-	// Mirror is the mirror.source that a copy must have, or empty if offsets are translated.
+	// Mirror is the value of the config mirror.source that marks a target topic as the mirror of this source topic. It
+	// is empty if offsets are translated.
 	Mirror string
-	// MirrorOf is the mirror.source that the target topic has.
+	// MirrorOf is the value of mirror.source that the target topic actually has. It is absent unless that is a mirror.
 	MirrorOf Fact[string]
 	// Occupied is the number of offsets in a target topic that is not a copy.
 	Occupied int64
@@ -99,7 +106,7 @@ type Topic struct {
 	Usage Fact[Usage]
 }
 
-// Identified reports whether it is known what the topic is on both sides.
+// Identified reports whether it is known if the topic exists on each side, and if the target's topic is a mirror.
 func (t *Topic) Identified() bool { return t.Source.Known() && t.Target.Known() && t.MirrorOf.Known() }
 
 // Finished reports whether the copy is open to producers.
@@ -108,7 +115,8 @@ func (t *Topic) Finished() bool { return t.State != nil && t.State.Finished }
 // Promoted reports whether the copy was a mirror, and no longer is.
 func (t *Topic) Promoted() bool { return t.Mirror != "" && t.Finished() }
 
-// Recreated reports whether the source topic is proven to be another than the one that was copied.
+// Recreated reports whether the source's topic has another ID than the one that was copied, so that it must have been
+// deleted and created again.
 func (t *Topic) Recreated() bool {
 	return t.State != nil && t.Source.Present() && t.State.Source != t.Source.Value.ID
 }
@@ -149,7 +157,7 @@ func (t *Topic) AddPartition() *Partition {
 	return p
 }
 
-// Partition is a source partition and its counterpart.
+// Partition is a partition of the source, together with the same partition on the target.
 type Partition struct {
 	Name           cluster.Partition
 	Topic          *Topic
@@ -157,12 +165,13 @@ type Partition struct {
 	// Fault is why nothing more can be copied. It is absent only if the copy was compared with the
 	// source in the source's present leader epoch. [Observer.Inspect] or the run sets it.
 	Fault Fact[error]
-	// LostStart is present if the source reports that it has lost the records before its log start offset. A mirror
-	// may delete its copies only if it is absent.
+	// LostStart is present if the source reports that it has lost the records before its log start offset, rather than
+	// deleted them. A mirror may delete its copies of those records only if LostStart is absent; see starts.go.
 	LostStart Certainty
-	// HeldUp says that the run has reached a transaction that stays open.
+	// HeldUp is true if the run cannot copy further, because it has reached a transaction that stays open.
 	HeldUp bool
-	// Positions is true if its records are an application's positions, which the run holds back like commits.
+	// Positions is true if the records say how far an application has come, as in the offsets topic of Kafka Connect.
+	// Like commits, they must not get ahead of the other topics, so the run delays them in the same way.
 	Positions bool
 	// Expired is the target's log start offset if it has deleted records that the source still has, or 0.
 	Expired int64

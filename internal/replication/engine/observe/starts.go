@@ -8,13 +8,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file finds out whether a source has deleted the records before its log start offset, or has lost them.
+// This file finds out, as one step of Observer.Snapshot, why the source's log starts later than its mirror. If the
+// source has deleted its first records on purpose, the mirror deletes them too. If the source has lost them, the mirror
+// may have the only copy, and must keep them.
 //
-// A gateway lists a lost start among its problems, but the list says nothing of offsets, so it must be tied to the
-// start that was read. Say that a snapshot reads the start 1000 from a gateway without its first file, and that the
-// gateway is then restarted with that file, or hands the partition to another. The next list has no problem, and
-// the mirror would delete 1000 records. So the start is read again after the list. It counts as deleted only if the
-// same leader epoch still has it.
+// A source that is a gateway reports such a loss in its list of problems. But that list has no offsets, so it may not
+// be about the log start offset that the snapshot has. Say that a snapshot reads the start 1000 from a gateway that
+// lacks its first file. The gateway is then restarted with that file, or hands the partition to another gateway. Its
+// list now has no problem, and the mirror would delete 1000 records. So the start is read again after the list. The
+// records count as deleted only if the leader epoch is still the same, and the start has not moved back.
 
 // startSide is the methods of [cluster.Cluster] that tell why a start has moved.
 type startSide interface {
@@ -48,8 +50,8 @@ func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
 	return err
 }
 
-// keepsMore reports whether the partition is a mirror that may have, or may have missed, records before the
-// source's log start offset.
+// keepsMore reports whether the partition is a mirror that begins before the source's log start offset. The source has
+// then removed records that the mirror may have, or had yet to copy.
 func (p *Partition) keepsMore() bool {
 	if !p.Topic.MirrorOf.Present() || p.Topic.Recreated() || !p.Source.Present() || !p.Target.Present() {
 		return false
@@ -63,7 +65,9 @@ func (p *Partition) keepsMore() bool {
 	return first < p.Source.Value.Start
 }
 
-// judgeStarts asks the source whether it has lost the records before each partition's start. It returns only a fatal error.
+// judgeStarts asks the source whether it has lost the records before each partition's log start offset. Where the
+// source reports no loss, it reads the bounds again, and puts an error into the report if they have changed as
+// described above. The reports are in the order of partitions. It returns only a fatal error.
 func judgeStarts(ctx context.Context, source startSide, partitions []*Partition) ([]cluster.StartReport, error) {
 	refs := make([]cluster.Ref, len(partitions))
 	for i, p := range partitions {

@@ -10,7 +10,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Tail is what a target partition holds after its last copied record.
+// This file checks the target's side of a copy with translated offsets. A run announces each batch in the state, sends
+// it, and then confirms it there. A batch that is announced but not confirmed is pending: after a crash or a lost
+// response, the target may or may not have it.
+//
+// Say that the state has the copy's end at 100, and a pending batch of 5 records. If the target's log ends at 105, and
+// those records have the batch's hash, the batch was stored and must not be sent again. Any other records there are
+// from another producer. A run calls ReadTail to find that out, and so does Observer.Inspect.
+
+// Tail is what a target partition holds after the last record that the state confirms as copied.
 type Tail struct {
 	// Copied is the pending batch that the tail begins with, or nil.
 	Copied *state.Copied
@@ -21,16 +29,16 @@ type Tail struct {
 // ErrForeign is about records on the target that no run has announced.
 var ErrForeign = errors.New("something else has written to the target")
 
-// ReadTail reads a translated copy from its last copied record up to end, and compares that with the pending
-// batches, which a run has announced but not confirmed. It does not need the source, which may have compacted or
-// deleted those records since.
+// ReadTail reads the target from the last confirmed record up to the offset end, and compares what it finds with the
+// pending batches. It does not read the source, which may have compacted or deleted those records since.
 func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partition, end int64) (t Tail, err error) {
 	if end < p.End {
 		t.Problem = fmt.Errorf("the target has lost records: its log ends at offset %d, not %d; %s", end, p.End, StartOver)
 		return t, nil
 	}
-	// A log that has lost records can have its former end again, if the target has skipped offsets. So the scan
-	// also looks for the last copied record, unless retention may have deleted it.
+	// The log end offset alone does not prove that the target has lost nothing, because a target can skip offsets, and
+	// so reach its former end again. So the scan begins one record earlier, and checks that the last copied record is
+	// there. It does not check that after a finish (Released), because retention may have deleted the record.
 	from := p.End
 	lastIsMissing := p.Records > 0 && !p.Released
 	if lastIsMissing {
@@ -62,13 +70,15 @@ func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partit
 	return t, nil
 }
 
-// tailMatcher finds the longest pending batch that a tail begins with.
+// tailMatcher is given the records after the last confirmed one, one at a time. It finds the longest pending batch that
+// they begin with.
 type tailMatcher struct {
 	pending []state.Batch
 	counts  []int64 // the number of records in each pending batch
 	longest int64   // the highest of counts
 
-	// base is the offset of the tail's first record. The other fields describe the records so far.
+	// base is the offset of the first record. count, hash and times are the number of records so far, the hash of their
+	// content, and the hash of their timestamps.
 	base, count int64
 	hash, times state.Hash
 
@@ -106,13 +116,14 @@ func (m *tailMatcher) add(r *cluster.Record) (more bool) {
 	return m.count <= m.longest
 }
 
-// ambiguous reports whether the records match batches that differ in their timestamps.
+// ambiguous reports whether the records match several batches that differ in their timestamps. It is then unknown which
+// of those was stored.
 func (m *tailMatcher) ambiguous() bool {
 	return slices.ContainsFunc(m.matches, func(b state.Batch) bool { return b.Times != m.matches[0].Times })
 }
 
-// matching returns the pending batches with the count, content and timestamps of some records. Iggy replaces
-// missing timestamps, so if no batch has the timestamps, it returns those with the content.
+// matching returns the pending batches that have the given number of records, hash of their content, and hash of their
+// timestamps. Iggy replaces missing timestamps, so if no batch matches in all three, it ignores the timestamps.
 func matching(pending []state.Batch, counts []int64, count int64, hash, times state.Hash) []state.Batch {
 	var exact, sameContent []state.Batch
 	for i, b := range pending {
@@ -130,7 +141,8 @@ func matching(pending []state.Batch, counts []int64, count int64, hash, times st
 	return sameContent
 }
 
-// LostHead returns an error if the target has deleted copied records before finish allowed it.
+// LostHead returns a fault if the target has deleted the first copied records of a topic that was never finished. Until
+// then a translated copy has no retention, so nothing should delete them.
 func LostHead(p *state.Partition, target cluster.Bounds) error {
 	if p.Records == 0 || p.Released || target.Start <= p.First() {
 		return nil

@@ -5,11 +5,18 @@ import (
 	"slices"
 )
 
-// tailVerdict is the result so far of [Comparer.Ends], which compares the source's records, one at a time, with the
-// last ones that were copied.
+// This file is the decision within Comparer.Ends (truncation.go), and does no I/O. Ends takes the last records that
+// were copied, reads the source from the first of them on, and calls tailRules.judge for each record that it gets.
+//
+// Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, that is a fault.
+// If it has none at 8, but its record at 9 has the same key, compaction may explain that. Ends itself deals with the
+// copied records that are still missing when the read is over.
+
+// tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
 	Match
-	// missing are the copied records that the source has neither shown nor superseded.
+	// missing are the copied records for which the source has shown neither the same record, nor a later one that may
+	// have replaced it in a compaction.
 	missing []fingerprint
 	// matched is the last offset at which both sides have the same record, or -1.
 	matched int64
@@ -24,11 +31,12 @@ type tailRules struct {
 	last int64
 	// mirror says that the copied records were read from the target, which compacts too.
 	mirror bool
-	// compactedBelow is that of the Partition.
+	// compactedBelow is the offset below which either side may have compacted; see [Partition.CompactedBelow].
 	compactedBelow int64
 }
 
-// judge returns the verdict after the source's next record. It changes and keeps none of its arguments.
+// judge takes the verdict so far and the source's next record, and returns the new verdict. It neither modifies nor
+// retains its arguments.
 func (rules tailRules) judge(v tailVerdict, source fingerprint) tailVerdict {
 	i := slices.IndexFunc(v.missing, func(f fingerprint) bool { return f.offset == source.offset })
 	copied := i >= 0

@@ -13,7 +13,11 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
-// Copies is Snapshot without the source. Its topics are the copies on the target, and [Observer.Positions] completes it.
+// This file takes a snapshot from the target and the state alone. The promote command uses it, because it must work
+// when the source is lost.
+
+// Copies is like [Observer.Snapshot], but sends no request to the source. The snapshot's topics are the copies on the
+// target. The caller then calls [Observer.Positions] to add their bounds and the groups.
 func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pair.Scope) (*Snapshot, error) {
 	s := &Snapshot{Scope: scope, State: o.pair.State(), Same: true, TargetOnly: true, Began: time.Now(), Target: target}
 	o.ages.beginRound(s.Began)
@@ -28,7 +32,8 @@ func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pa
 	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
 	for _, name := range names {
 		t := &Topic{Name: name, Target: o.topicOn(target, "target", name), MirrorOf: o.mirrorOf(name, described[name])}
-		// A run may have been killed between the creation of a mirror and its entry in the state.
+		// A topic that the state lacks still counts if it is a mirror of our source, because a run may have been killed
+		// after it created the mirror, and before it stored that in the state.
 		mirrorsSource := strings.HasPrefix(t.MirrorOf.Value, s.State.Claim.Source+"/")
 		if t.Target.Known() && o.pair.CopyOf(t.Target.Value) == nil && !mirrorsSource {
 			continue

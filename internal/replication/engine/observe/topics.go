@@ -14,11 +14,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// TopicShape is a topic as an Item.
+// This file makes Items (compare.go) of topics, of the configs of mirrors, and of commits, so that package assess can
+// treat their differences like those of any other setting. Runs and the status command call CompareTopics, and
+// groups.go calls commitsOf.
+
+// TopicShape is a topic's name and number of partitions, as an Item.
 type TopicShape struct {
 	Name       string
 	Partitions int
-	// Configured says that its configs were compared.
+	// Configured is true if the source's configs of the topic are known, and so are part of the comparison.
 	Configured bool
 }
 
@@ -35,7 +39,8 @@ func (t *Topic) Mirrored() bool {
 	return t != nil && t.Source.Present() && t.MirrorOf.Present() && t.State != nil && !t.Recreated() && !t.Promoted()
 }
 
-// CompareTopics adds the topics and the mirrors' configs to some settings. The source's are those of the snapshot.
+// CompareTopics sets to.Topics and to.TopicConfigs. It takes the source's topics and configs from the snapshot, and
+// reads the mirrors' configs from the target.
 func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings) (err error) {
 	var (
 		source, target []TopicShape
@@ -70,8 +75,10 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 	return err
 }
 
-// configsOf returns the overrides that a mirror needs to behave as its source does, and those that it has. It needs the
-// source's overrides, and also the source's defaults where the target's defaults differ.
+// configsOf returns the overrides, or topic-level configs, that a mirror needs in order to behave like its source
+// (wanted), and those that it has (present). A mirror needs the source's own overrides. It also needs one wherever the
+// defaults differ: if the source keeps records for 30 days by default, and the target for 7, the mirror needs a
+// retention.ms of 30 days.
 func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) {
 	source := t.Configs.Value.Configs.WithImplied()
 	item := func(name, value string) Config {
@@ -82,8 +89,8 @@ func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) 
 		_, setOnTarget := target.Overrides[name]
 		value, known := target.Configs[name]
 		defaultDiffers := known && !setOnTarget && value != source[name]
-		// An override hides the target's default. One that has the source's value stays. Any other is removed, and
-		// the next comparison then sees the default.
+		// If the mirror has an override, the target's default cannot be seen. An override with the source's value may
+		// be needed, so it stays. Any other is removed, and the next comparison then sees the default.
 		alreadyPinned := known && setOnTarget && value == source[name]
 		if !cluster.LocalConfig(name) && (setOnSource || defaultDiffers || alreadyPinned) {
 			wanted = append(wanted, item(name, source[name]))
@@ -102,7 +109,7 @@ func IsRetention(name string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(name, "log."), "retention.")
 }
 
-// KeepsLonger reports whether a config limits retention, and one value of it keeps more than another.
+// KeepsLonger reports whether the config name is a retention limit for which value keeps more records than other.
 func KeepsLonger(name, value, other string) bool {
 	limit, err := strconv.ParseInt(value, 10, 64)
 	otherLimit, otherErr := strconv.ParseInt(other, 10, 64)
@@ -116,7 +123,8 @@ func KeepsLonger(name, value, other string) bool {
 type Commit struct {
 	GroupPartition
 	At int64
-	// Copy says that the target's offset comes from a run, and that the group is not in use there.
+	// Copy is true if the group is not in use on the target, so that its offset there comes from a run. Share is true
+	// for a share group.
 	Copy, Share bool
 }
 
@@ -126,7 +134,7 @@ func (c Commit) Key() string { return c.Partition.String() + " " + c.Group }
 // Content implements Item.
 func (c Commit) Content() string { return strconv.FormatInt(c.At, 10) }
 
-// String is the same for all partitions, so that they share one finding.
+// String omits the partition, so that a group's differences in all partitions of a topic are reported only once.
 func (c Commit) String() string {
 	return fmt.Sprintf("the commit of the group %s for %s", c.Group, c.Partition.Topic)
 }

@@ -11,12 +11,20 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file finds out whether the source has lost records that were already copied, as after an unclean leader
+// election. Say that 100 records were copied, and the source falls back to 90. While its log ends below 100, Truncated
+// shows that. Once producers have filled it up again, offsets 90 to 99 have other records than the copy.
+//
+// Two checks find that case. Comparer.Epochs asks the source where a leader epoch has ended, which only a run can do,
+// because it knows in which epoch it has read. Comparer.Ends compares the last copied records with the source's, and so
+// works for a new run and for commands too.
+
 // Copy is a partition that is being copied.
 type Copy struct {
 	Source, Target cluster.Ref
 	State          *state.Partition
 	Mirror         bool
-	// CompactedBelow is that of the Partition.
+	// CompactedBelow is the offset below which either side may have compacted; see [Partition.CompactedBelow].
 	CompactedBelow int64
 }
 
@@ -34,7 +42,7 @@ type Side interface {
 // Comparer compares copies with their sources. One goroutine at a time may use its clients.
 type Comparer struct{ Source, Target Side }
 
-// Truncated returns a fault if a log of the source ends before its copy does.
+// Truncated returns a fault if end, the source's log end offset, is below the position of the copy p.
 func Truncated(end int64, p *state.Partition) error {
 	if end >= p.Next {
 		return nil
@@ -46,8 +54,9 @@ func replaced(offset int64) error {
 	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, SaveAndStartOver)
 }
 
-// Epochs finds a truncation as a Kafka follower does. The caller has read the source up to the offset read, in
-// the given leader epoch. If the source now says that this epoch has ended earlier, it has lost records.
+// Epochs finds a truncation as a Kafka follower does. The caller has read the source up to the offset read, in the
+// given leader epoch, and now is the source's present bounds. If the caller has read up to 100 in epoch 4, and the
+// source says that epoch 4 has ended at 90, the source has lost the records from 90 on.
 func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, read int64, now cluster.Bounds) (fault, err error) {
 	if epoch < 0 || epoch == now.Epoch || read <= now.Start {
 		return nil, nil
@@ -78,9 +87,9 @@ type fingerprint struct {
 // source that loses only a commit marker can abort records that are not the last.
 const lastRecords = 16
 
-// Ends finds a source that was truncated, even if it has grown again, without knowing in which leader
-// epoch it was read. From the last copied records up to the copy's position, the source must have
-// these records and no others.
+// Ends checks that the source still has the last records that were copied, and no others between them and the copy's
+// position. That reveals a truncation even if the source's log has grown again. source is the source's present bounds.
+// If a transaction is open below the copy's position, the check is incomplete, and Ends returns a temporary error.
 func (c Comparer) Ends(ctx context.Context, p Copy, source cluster.Bounds) (Match, error) {
 	m, err := c.stableEnds(ctx, p, source)
 	if m.Fault == nil && err == nil && source.Stable < p.State.Next {
@@ -89,7 +98,8 @@ func (c Comparer) Ends(ctx context.Context, p Copy, source cluster.Bounds) (Matc
 	return m, err
 }
 
-// stableEnds is Ends up to the source's last stable offset.
+// stableEnds makes the comparison of Ends, but only below the source's last stable offset. For a translated copy it
+// compares one record, whose hash is in the state. For a mirror it reads the last records from the target.
 func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds) (_ Match, err error) {
 	fault := Truncated(source.End, p.State)
 	if fault != nil || p.State.Records == 0 {
@@ -139,7 +149,8 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 	if err != nil || topic.Configs.Compacts() {
 		return Match{Unsure: true}, err
 	}
-	// The source has a later copied record, so it has not lost its tail. The policy may have changed and changed back.
+	// The source has a later copied record, so it has not lost its tail. It may have been compacted for a while,
+	// without a run seeing that policy. So only a record that compaction cannot explain is a fault.
 	if last < matched {
 		records := map[int64]copiedRecord{}
 		for _, f := range missing {
@@ -153,7 +164,8 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 	return Match{Fault: replaced(last)}, nil
 }
 
-// lastOfMirror returns the last records of a mirror from an offset on. They are on the target, and not in the state.
+// lastOfMirror reads up to lastRecords of a mirror's last records from the target, none of them below the offset first.
+// The state has no hashes of a mirror's records.
 func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last []fingerprint, err error) {
 	first = max(first, p.State.End-p.State.Records)
 	// The log may end with offsets that have no records, so the search goes backwards in growing steps.

@@ -10,6 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
+// This file measures how large and how old each unfinished copy is. Runs and commands call Observer.Usage so that
+// package assess can tell whether finishing a topic would make the target delete records.
+
 // Usage is the size and the age of a copy. Retention applies to a copy once it is finished, and package assess
 // uses these figures to warn if it would then delete records that the source still has.
 type Usage struct {
@@ -60,6 +63,7 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	return ctx.Err()
 }
 
+// limitsSize reports whether the source's topic has a retention.bytes.
 func (t *Topic) limitsSize() bool { return t.Configs.Value.Configs.Retention("retention.bytes") >= 0 }
 
 // lowestCommits returns the lowest offset that any group has in each partition of the target.
@@ -76,14 +80,16 @@ func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
 	return lowest
 }
 
-// mayHaveExpired reports whether a mirror has existed for longer than retention.ms. Iggy counts a record's age from
-// when it was copied, and not from its timestamp. CaughtUp stands for the time at which the copy began.
+// mayHaveExpired reports whether a mirror has existed for longer than retention.ms, so that Iggy could delete its first
+// records. Iggy counts a record's age from when it was copied, and not from its timestamp. The state's CaughtUp is used
+// as the time at which the copy began.
 func mayHaveExpired(s *Snapshot, p *Partition) bool {
 	limit := p.Topic.Configs.Value.Configs.Retention("retention.ms")
 	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.Copy().CaughtUp > limit
 }
 
-// addUsage measures one partition, and keeps the highest figures in its topic's Usage. slowest is from lowestCommits.
+// addUsage measures one partition, and raises the figures in its topic's Usage if the partition's are higher. storage
+// has the sizes that the target reports, and slowest the lowest commit in each partition.
 func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, storage map[cluster.Partition]cluster.Stored, slowest map[cluster.Partition]int64) error {
 	target := p.Target.Value
 	first := max(target.Start, p.Source.Value.Start) // the target offset of the first record that the source still has
