@@ -3,7 +3,10 @@
 //
 // # Terms
 //
-// Package observe defines the terms for both sides, such as run, copy, mirror and lost tail. This package adds these:
+// Package observe defines the basic terms. In short, a run is a process that copies topics from a source cluster to a
+// target cluster, and keeps its progress, the state, on the target. A replica is a run inside the target's gateway.
+// A command, such as status, only looks. A mirror is a copy with the source's offsets, and Snapshot.Same says that
+// the copies are mirrors. A lost tail is copied records that the source no longer has. This package adds these terms:
 //
 //	problem  a reason why a topic or group is not safe, or deserves attention; it has a [Kind]
 //	finding  a warning or an error for the operator; every problem with a severity is one
@@ -11,6 +14,11 @@
 //	switch   to move clients from the source to the target; safe means that they lose nothing by it
 //	mark     the source's log end offsets at one time; a copy that has reached it is at least that recent
 //	owned    a setting on the target that a replica has copied, and so may change or remove
+//	finish   to open a copy to producers, and give it the source's configs; for a mirror, that is its promotion
+//	stale    said of a copy whose keys or records differ from the source's, as after a missed tombstone
+//	gate     the mark that all mirrors must reach before a run copies the commits that it read before that mark
+//	holder   a topic or partition that has not reached the gate, and so delays those commits
+//	accept   an operator's decision to go on despite a problem or a lost tail
 //
 // # Invariants
 //
@@ -23,6 +31,8 @@
 //  5. Each problem has a kind and names one topic, partition or group. None hides another.
 //
 // The scenarios in testdata show the verdicts.
+//
+// [Assess] is the place to start. The other entry point is [Reconcile], which decides which settings a run changes.
 package assess
 
 import (
@@ -37,20 +47,24 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file has Assess, which a run calls for each snapshot and a command once, and the questions that callers ask of
+// its Verdict. Assess only sets the order of the checks. They are methods of assessor, mainly in topics.go, groups.go
+// and notices.go, and each adds problems to a topic, to a group or to the verdict as a whole.
+
 // MaxLag is how far a copy may fall behind, and how long a fact may be unknown, before a run is unhealthy.
 const MaxLag = time.Minute
 
 // Input is everything that a verdict depends on.
 type Input struct {
 	*observe.Snapshot
-	// Earlier, unless nil, is a snapshot with which the source is compared to find its active clients.
+	// Earlier is an older snapshot, or nil. If offsets on the source have changed since then, clients still use it.
 	Earlier *observe.Snapshot
 	// Previous is the last verdict of the same operation, or nil.
 	Previous *Verdict
 	Options  pair.Options
 	// Approving is true if the verdict is used to approve a switch. Selecting nothing is then an error.
 	Approving bool
-	// Differences are those that a command has found, or that the replica has reported to it.
+	// Differences are differences in the settings that a command has found, or that the replica has reported to it.
 	Differences []Problem
 	// Run is nil for a command that does not copy. Its verdict uses the problems that a run has stored instead.
 	Run *Run
@@ -58,19 +72,20 @@ type Input struct {
 
 // Run is what a run knows beside its observations.
 type Run struct {
+	// Following is true if the run keeps copying new records, and Finishing if it is going to finish the topics.
 	Following, Finishing bool
-	// Removes says that it deletes the commits that the source has deleted.
+	// Removes is true if the run deletes from the target the commits that the source has deleted.
 	Removes bool
 	// Findings are about the run's own actions.
 	Findings []Finding
-	// Differences are those that [Reconcile] has found last, in a comparison that began at Compared.
+	// Differences are the result of the run's last [Reconcile]. That comparison began at the time Compared.
 	Differences []Problem
 	Compared    time.Time
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
 	UnknownTimeout time.Duration
 	// Gate, unless nil, is the mark that the copy must reach before the run copies the commits that it has read.
 	Gate *observe.Mark
-	// Wait, unless nil, says how long topics must have been quiet.
+	// Wait, unless nil, says how long a topic must have received no records before the run finishes it.
 	Wait *Wait
 }
 
@@ -93,29 +108,30 @@ type Verdict struct {
 	// Findings are the problems that have a severity, and the findings of the run, errors first.
 	Findings []Finding
 
-	// general are the errors that do not show in the state of one topic or group.
+	// general are the errors that belong to no single topic or group. They forbid every step in ReadyFor.
 	general []Finding
 }
 
-// assessor holds one call of Assess.
+// assessor holds the input and the intermediate results of one call of Assess.
 type assessor struct {
 	Input
 	run Run // zero for a command
 	// topics are the verdicts so far, and previous those of the previous verdict, by name.
 	topics, previous map[string]*Topic
-	// problems are those of no topic or group.
+	// problems are those that belong to no single topic or group.
 	problems []Problem
-	// unreliable has the topics that no group can depend on.
+	// unreliable is true for the topics whose copy is faulty or unknown, so that no group that reads them is safe.
 	unreliable map[string]bool
 	// hidden are the topics that the source does not describe.
 	hidden []string
 	// recreated are the topics whose copy is that of a deleted topic.
 	recreated []*observe.Topic
-	// readersOf has the groups with offsets for each topic, and onSource those that are active on the source.
+	// readersOf has, for each topic, the groups with offsets for it. onSource is true for the groups that are still
+	// active on the source.
 	readersOf map[string][]*observe.Group
 	onSource  map[string]bool
-	// leftovers are the copied commits that the source has deleted, and that a run has yet to remove. Each is listed
-	// under its topic and under the subject of its group.
+	// leftovers are commits that the source has deleted, and whose copies a run has yet to remove from the target. Each
+	// can be looked up by the name of its topic, and by the subject of its group.
 	leftovers map[string]observe.Commit
 }
 
@@ -148,6 +164,8 @@ func Assess(in Input) *Verdict {
 	return v
 }
 
+// withSource makes the checks for a snapshot of both sides. The topics come before the groups, because a group is safe
+// only if its topics are. disaster.go has withoutSource.
 func (a *assessor) withSource(v *Verdict) {
 	a.indexGroups()
 	a.commits()
@@ -184,7 +202,7 @@ func (a *assessor) collect(v *Verdict) {
 // Counts are the numbers of errors, of differences, and of topics and groups with problems.
 type Counts struct{ Errors, Differences, StaleTopics, VanishedTopics, UnknownTopics, UnknownGroups, SkippedGroups int }
 
-// Count returns the counts at a time. Nothing is known of any topic once the verdict is older than MaxLag.
+// Count returns the counts at the time now. If the verdict is older than MaxLag by then, all topics count as unknown.
 func (v *Verdict) Count(now time.Time) Counts {
 	// oneIfAny returns 1 if a problem of a kind is reported, and otherwise 0.
 	oneIfAny := func(problems []Problem, kind Kind) int {
@@ -228,7 +246,7 @@ func (v *Verdict) Waiting() bool {
 	return slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.Temporary && p.Severity != Error })
 }
 
-// News returns the findings of the problems that an earlier verdict, which may be nil, did not report.
+// News returns the findings that are new since an earlier verdict, which may be nil.
 func (v *Verdict) News(earlier *Verdict) []Finding {
 	known := map[Problem]bool{}
 	if earlier != nil {
@@ -287,7 +305,8 @@ func (t *Topic) stateAllows(step string) bool {
 	return t.State == "finished"
 }
 
-// Healthy returns nil if everything is being copied, and nothing is more than MaxLag behind at a time.
+// Healthy returns nil if the verdict has no errors, and neither records nor commits are more than MaxLag behind at the
+// time now. Otherwise its error lists the reasons.
 func (v *Verdict) Healthy(now time.Time) error {
 	var reasons []string
 	for _, t := range v.Topics {

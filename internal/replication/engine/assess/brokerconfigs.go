@@ -11,19 +11,22 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file lists the defaults and limits of a cluster that applications depend on. brokers.go compares them.
+// This file lists the broker configs that applications depend on, which are defaults for topics and limits for clients.
+// For each, it says how to read its value, and how an operator can set it on the target. CompareBrokers (brokers.go)
+// goes through the list.
 
-// brokerConfig is one of them, under Kafka's name.
+// brokerConfig is one config to compare, under Kafka's name for it.
 type brokerConfig struct {
 	name string
-	// key is the gateway's configuration key, and unit the suffix of its value. A topic default has none, because it is dynamic.
+	// key is the gateway's own configuration key for it, and unit is the suffix that its value needs there, such as
+	// "ms". A topic default has no key, because it is set with a dynamic config instead.
 	key, unit string
-	// deletes, unless nil, reports whether one value can delete records that another keeps.
+	// deletes, unless nil, reports whether a broker with value can delete records that one with other keeps.
 	deletes func(value, other string) bool
 	// recent is true if older Kafka brokers lack it, together with its feature.
 	recent bool
-	// shared is true if the gateway's key sets other limits too. Those cannot all equal the source's, so only the
-	// highest is compared, and it differs only if the target's is lower.
+	// shared is true if one key of the gateway stands for several of Kafka's configs. The key cannot equal them all, so
+	// only the highest of the source's values is compared, and only a lower value on the target is a difference.
 	shared bool
 }
 
@@ -84,7 +87,7 @@ func BrokerConfigNames() []string {
 	return slices.Compact(names)
 }
 
-// isLower compares two limits, of which a negative one is none.
+// isLower reports whether value is a lower limit than other. A negative number means unlimited.
 func isLower(value, other string) bool {
 	a, _ := strconv.ParseInt(value, 10, 64)
 	b, _ := strconv.ParseInt(other, 10, 64)
@@ -95,11 +98,14 @@ func policiesOf(value string) []string {
 	return slices.Compact(slices.Sorted(strings.FieldsSeq(strings.ReplaceAll(value, ",", " "))))
 }
 
+// addsPolicy reports whether value has a cleanup policy, delete or compact, that other lacks.
 func addsPolicy(value, other string) bool {
 	return slices.ContainsFunc(policiesOf(value), func(policy string) bool { return !slices.Contains(policiesOf(other), policy) })
 }
 
-// effective returns the value that a broker behaves by, in one spelling, if it has reported that.
+// effective returns the value that is in effect for a config, given a broker's configs c. It normalizes the value, so
+// that equal behavior gives equal strings: a retention of 168 hours becomes 604800000 ms. known is false if the broker
+// has not reported the config.
 func effective(c cluster.Configs, name string) (value string, known bool) {
 	value, known = c[name]
 	switch name {
@@ -118,7 +124,8 @@ func effective(c cluster.Configs, name string) (value string, known bool) {
 	return value, known
 }
 
-// retentionOf returns the milliseconds of the finest of Kafka's three configs that is set.
+// retentionOf returns the retention time in milliseconds. Kafka has three configs for it, and uses the one with the
+// smallest unit that is set.
 func retentionOf(c cluster.Configs) (value string, known bool) {
 	finestFirst := []struct {
 		name string
@@ -139,7 +146,7 @@ const centuryMinutes = "52560000"
 // defaultRequestBytes is the default of Kafka and of the gateway, whose default memory_budget has room for it.
 const defaultRequestBytes = "104857600"
 
-// settable returns the nearest value that the target takes.
+// settable returns value, or the nearest value that a gateway can be configured with.
 func (c brokerConfig) settable(value string) string {
 	if c.name == offsetsRetention && isLower(centuryMinutes, value) {
 		return centuryMinutes
@@ -147,6 +154,7 @@ func (c brokerConfig) settable(value string) string {
 	return value
 }
 
+// differs reports whether the target's value would make it behave differently from the source.
 func (c brokerConfig) differs(source, target string) bool {
 	if c.shared {
 		return isLower(target, source)
@@ -158,7 +166,7 @@ func (c brokerConfig) canDelete(value, other string) bool {
 	return c.deletes != nil && c.deletes(value, other)
 }
 
-// remedy says how to give a broker of the target a value.
+// remedy returns the instruction with which an operator can set the config to value on a broker of the target.
 func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string {
 	_, overridden := target.Overrides[c.name]
 	switch {

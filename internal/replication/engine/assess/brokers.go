@@ -10,16 +10,17 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file compares the defaults and limits of the two clusters.
+// This file compares the defaults and limits of the two clusters, which brokerconfigs.go lists. The plan and finish
+// commands call CompareBrokers, and Reconcile does for a replica.
 //
 // A copied topic behaves like its source even if the defaults differ, because it gets the source's default as a config
-// of its own. But that lasts only as long as the config. Say that Kafka keeps records for ever through log.retention.ms,
-// so that a topic's declaration in Terraform has no retention. The next apply removes the config that nobody has declared,
-// and the target's default of seven days deletes the topic's history.
+// of its own. But somebody may remove that config. Say that Kafka keeps records for ever through log.retention.ms, so
+// that a topic's declaration in Terraform has no retention. The next apply removes the config that nobody has declared,
+// and the target's default of seven days then deletes the topic's history.
 
 // BrokerDifference is a default or limit that differs, or that cannot be compared.
 type BrokerDifference struct {
-	// Name is the broker config. It is empty if the message is about those that are unknown.
+	// Name is the broker config that differs. It is empty if the message is about configs that cannot be compared.
 	Name    string
 	Message string
 	// Deletes says that the target can delete records that the source keeps, or that this is unknown.
@@ -47,9 +48,10 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	return differences
 }
 
-// decidesKey is for the configs that share one key of the gateway. It reports whether this config has the highest value,
-// and is the first of equal ones. Only its difference is reported, because its remedy removes the others too, and a
-// configuration file must not set a key twice.
+// decidesKey is for configs that share one key of the gateway, such as group.max.size and group.consumer.max.size. It
+// reports whether c has the highest value among them on the source, and is the first if several do. Only that config's
+// difference is reported, because its remedy removes the other differences too, and a configuration file must not set a
+// key twice.
 func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bool {
 	var name, highest string
 	for _, other := range brokerConfigs {
@@ -65,7 +67,7 @@ func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bo
 	return name == c.name && highest == value
 }
 
-// unknownConfigs reports what the brokers of a side do not reveal.
+// unknownConfigs returns a warning if a broker of a side cannot be asked for its configs, and one if brokers omit some.
 func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []BrokerDifference) {
 	if i := slices.IndexFunc(brokers, func(b cluster.BrokerConfigs) bool { return b.Err != nil }); i >= 0 {
 		message := fmt.Sprintf("it is unknown whether the defaults and limits differ, including %s: %v", retentionMillis, brokers[i].Err)
@@ -115,6 +117,7 @@ func valuesOf(name, side string, brokers []cluster.BrokerConfigs) (values []brok
 	return values
 }
 
+// differenceOf words the message for two values of a config that differ, with the risk and the remedy.
 func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
 	deletes := c.canDelete(target.value, source.value)
 	message := fmt.Sprintf("%s is %s on %s and %s on %s", c.name, cmp.Or(source.value, "empty"), source.where, cmp.Or(target.value, "empty"), target.where)
@@ -130,8 +133,9 @@ func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
 	return BrokerDifference{Name: c.name, Message: message + c.remedy(target.broker, source.value), Deletes: deletes}
 }
 
-// brokers reports a replica's differences, except for the dynamic defaults that it reports anyway. Only those that
-// are known to delete records raise its alert, because a replica may well have other limits on purpose.
+// brokers adds the result of CompareBrokers to the differences. It skips a config that also differs as a dynamic
+// default, because r.configs reports that. Only a difference that is known to delete records has the kind Differs,
+// which raises the replica's alert. The others are notices, because a replica may well have other limits on purpose.
 func (r *reconciler) brokers(s observe.Settings) {
 	for _, d := range CompareBrokers(s.Brokers) {
 		if slices.ContainsFunc(s.Defaults.Value.Settings, func(c configSetting) bool { return !c.Equal && c.Item().Name == d.Name }) {
@@ -145,8 +149,9 @@ func (r *reconciler) brokers(s observe.Settings) {
 	}
 }
 
-// withoutRemedies returns the topic defaults, except those that an operator has set on the target to match a static
-// config of the source's brokers. Only the target has such a dynamic default, but it is no difference.
+// withoutRemedies returns the comparison of the dynamic topic defaults, without those that an operator has set on the
+// target as brokerConfig.remedy advises. Say that the source has log.retention.ms in its server.properties, and the
+// target has the same value as a dynamic default. Only the target lists that default, but both sides behave alike.
 func (r *reconciler) withoutRemedies(s observe.Settings) []configSetting {
 	return slices.DeleteFunc(slices.Clone(s.Defaults.Value.Settings), func(c configSetting) bool {
 		if c.Source != nil || r.State.Owned[c.Target.Key()] {

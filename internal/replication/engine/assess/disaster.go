@@ -9,8 +9,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// withoutSource assesses the copies from the target and the state alone, for a promotion after the source is lost.
-// Nothing can be waited for or repaired then, so every finding is a warning.
+// This file assesses the copies when the source is lost. Assess comes here for a snapshot of the target alone, which
+// the promote command takes. Nothing can be compared, so the verdict says how recent the records and commits were
+// according to the last run, and warns of whatever the operator may lose by the promotion.
+
+// withoutSource makes the checks for a snapshot of the target alone. Without a source, nothing can be waited for or
+// repaired, so every finding is a warning.
 func (a *assessor) withoutSource() {
 	mirrorsLeft := false
 	for _, t := range a.Topics {
@@ -46,7 +50,9 @@ func (a *assessor) withoutSource() {
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
 		p := a.State.Problems[subject]
-		// A temporary problem matters only to a mirror, and not if it is just the marker of the last quotas or of a promotion.
+		// Repeat the problems that the last run has stored. A temporary one matters only while a mirror is left. Two
+		// temporary ones are skipped, because they are only markers: of the last quotas that finish sets, and of a
+		// promotion.
 		isMarker := subject == QuotaSubject || subject == state.EndSubject
 		if !p.Temporary || (mirrorsLeft && !isMarker) {
 			a.notice(Warning, subject, "%s", reported(p))
@@ -54,7 +60,8 @@ func (a *assessor) withoutSource() {
 	}
 }
 
-// lastKnown gives a copy the times that the last run has stored, unless the target has lost records or commits since.
+// lastKnown sets v.Complete and v.Commits, the times up to which the copy has all records and all commits, to those
+// that the last run has stored. It clears a time if the target may have lost records or commits since.
 func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
 	if t.State.Complete > 0 {
 		v.Complete = time.UnixMilli(t.State.Complete).UTC()
@@ -76,7 +83,8 @@ func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
 	if v.mismatch {
 		v.Complete = time.Time{}
 	}
-	// Only the Limits are needed. promote applies them, so that retention is no problem.
+	// checkRetention is called only because it sets v.Limits. The promote command applies those higher limits, so
+	// retention deletes nothing, and the problems about it are dropped.
 	a.checkRetention(t, v)
 	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == Retention })
 }

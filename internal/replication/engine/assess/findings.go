@@ -7,6 +7,9 @@ import (
 	"slices"
 )
 
+// This file defines findings, the warnings and errors that an operator sees. Runs and commands collect theirs in a
+// Findings, which keeps each only once, however often a check repeats it.
+
 // Severity says whether a finding keeps something from being copied.
 type Severity string
 
@@ -50,7 +53,8 @@ func (f *Findings) Put(findings ...Finding) {
 	}
 }
 
-// Update replaces the subject's finding of a kind. It is for messages that change while a run goes on.
+// Update adds a finding, or replaces the one with the same severity, subject and kind. kind is any text that the caller
+// chooses to identify a finding whose message changes while a run goes on. Put uses the message itself.
 func (f *Findings) Update(kind string, finding Finding) {
 	if f.set == nil {
 		f.set = map[findingKey]Finding{}
@@ -64,7 +68,8 @@ func (f *Findings) Update(kind string, finding Finding) {
 	}
 }
 
-// Recheck calls check, and then drops the errors that it has not found again, unless it fails.
+// Recheck calls check, which is expected to add to f every error that still applies. Recheck then removes the older
+// errors that check has not added again. Warnings stay. If check fails, nothing is removed.
 func (f *Findings) Recheck(check func() error) error {
 	f.unconfirmed = maps.Clone(f.set)
 	if err := check(); err != nil {
@@ -78,7 +83,7 @@ func (f *Findings) Recheck(check func() error) error {
 	return nil
 }
 
-// Failed reports whether a subject has an error that is not left over from before Recheck.
+// Failed reports whether a subject has an error that was added since the last Recheck began.
 func (f *Findings) Failed(subject string) bool {
 	for key := range f.set {
 		_, old := f.unconfirmed[key]

@@ -8,15 +8,17 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file has the problems that only matter to finishing a topic.
+// This file has two checks that matter only when a topic is about to be finished. assessTopic (topics.go) calls both.
+// checkRetention asks whether the source's retention limits, once they apply to the copy, would delete records.
+// checkQuiet asks whether the producers have really stopped, or are only between two records.
 
 const retentionRemedy = "; raise it on the source, or use --accept retention"
 
-// checkRetention adds a problem for each retention limit that would delete records once it applies to the copy,
-// although the source still has them. It also sets the higher limits with which the target would keep them.
+// checkRetention adds a problem for each retention limit that would make the finished copy delete records that the
+// source still has. It also sets v.Limits to higher limits with which the target would keep those records.
 //
-// The source can have more than its limits say, because Kafka deletes only whole segments. The same records
-// can also take more bytes on Iggy.
+// The same limit can delete more on the target than on the source. Kafka deletes only whole segments, so the source can
+// have more than its limits say. The same records can also take more bytes on Iggy.
 func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
 	if t.Usage.Reason == nil && !t.Usage.Present() { // no limit could delete anything, or nobody has measured
 		return
@@ -25,6 +27,7 @@ func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
 	checkTimeLimit(t, v)
 }
 
+// checkSizeLimit is the part of checkRetention for retention.bytes. The raised limit leaves room for one more segment.
 func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
 	configs, usage := t.Configs.Value.Configs, t.Usage.Value
 	limit := configs.Retention("retention.bytes")
@@ -45,6 +48,8 @@ func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
 	}
 }
 
+// checkTimeLimit is the part of checkRetention for retention.ms. It objects only if a group has yet to read the
+// records.
 func checkTimeLimit(t *observe.Topic, v *Topic) {
 	configs := t.Configs.Value.Configs
 	limit := configs.Retention("retention.ms")
@@ -57,7 +62,8 @@ func checkTimeLimit(t *observe.Topic, v *Topic) {
 	v.add(Retention, Warning, v, "retention.ms=%d would delete records that the source still has, and that a group has yet to read"+retentionRemedy, limit)
 }
 
-// raiseLimit sets one of Limits. A sum that has overflowed becomes -1, which means no limit.
+// raiseLimit sets one config in t.Limits. If to is negative, because the caller's sum has overflowed, the config
+// becomes -1, which means unlimited.
 func (t *Topic) raiseLimit(config string, to int64) {
 	if t.Limits == nil {
 		t.Limits = cluster.Configs{}
@@ -67,23 +73,25 @@ func (t *Topic) raiseLimit(config string, to int64) {
 
 // Wait says how long the topics must have received no records before they are finished.
 type Wait struct {
-	// Gaps are the longest recent times between two records, by topic. Others are unknown.
+	// Gaps has the longest recent time between two records of each topic; see observe.Observer.Gaps. It omits the
+	// topics for which that is unknown.
 	Gaps map[string]time.Duration
-	// Min is the time for which every topic is watched anyway. Max limits how long a topic must be quiet.
+	// Min is how long finish watches every topic anyway. Max is the longest that any topic has to be quiet.
 	Min, Max time.Duration
 }
 
 const (
-	// gapsToWait is how many times its longest gap a topic must be quiet.
+	// A topic must be quiet for gapsToWait times its longest gap. With records up to 5 s apart, that is 20 s.
 	gapsToWait = 4
-	// enoughGrowth is how often a topic must be seen to grow, to know its gaps without timestamps.
+	// If Gaps lacks a topic, the gaps between the snapshots that saw it grow are used, once it has grown enoughGrowth
+	// times.
 	enoughGrowth = 3
 )
 
-// activity is what the snapshots have shown of a topic's producers.
+// activity is what consecutive snapshots have shown of a topic's producers. Each verdict hands it on to the next.
 type activity struct {
-	// end is the sum of the log end offsets. It has not changed from quietSince until checkedAt. After a
-	// change, checkedAt is zero until the next snapshot.
+	// end is the sum of the topic's log end offsets on the source. It was the same from quietSince until checkedAt.
+	// After end has changed, checkedAt is zero until the next snapshot.
 	end                   int64
 	quietSince, checkedAt time.Time
 	// grown is how often end has changed, and longestQuiet the longest time between two changes.
@@ -91,7 +99,7 @@ type activity struct {
 	longestQuiet time.Duration
 }
 
-// after returns the activity after a snapshot that shows the given end.
+// after returns the new activity, given a snapshot s in which the topic's log end offsets add up to end.
 func (last activity) after(s *observe.Snapshot, end int64) activity {
 	switch {
 	case last.quietSince.IsZero(): // the first snapshot

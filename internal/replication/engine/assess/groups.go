@@ -10,6 +10,11 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
+// This file decides for each group whether its consumers can switch to the target without losing records. assessGroup
+// first judges the group's members and offsets (judgeOffsets). If those are safe, it checks what else the group needs
+// on the target, such as the changelogs of Kafka Streams (checkNeeds). Assess calls it after it has assessed the
+// topics.
+
 // Group says whether a group's consumers can switch.
 type Group struct {
 	Name string `json:"name"`
@@ -20,7 +25,8 @@ type Group struct {
 	Offsets  []Offset  `json:"offsets"`
 	Problems []Problem `json:"problems,omitempty"`
 
-	// needsFinish says that it is a Kafka Streams application, and that a topic is unfinished.
+	// needsFinish is true for a Kafka Streams application that must not start on the target yet, because one of its
+	// topics is not finished.
 	needsFinish bool
 }
 
@@ -50,7 +56,8 @@ func (a *assessor) indexGroups() {
 			a.readersOf[anyTopic] = append(a.readersOf[anyTopic], g)
 			continue
 		}
-		// Consumers that assign partitions themselves are no members, and show only by their commits.
+		// Consumers that assign partitions themselves are not members of the group. Only a change of its offsets since
+		// the earlier snapshot shows that they are running.
 		a.onSource[g.Name] = g.OnSource || committedSince(earlier[g.Name], g)
 		for _, o := range g.Offsets {
 			readers := a.readersOf[o.Partition.Topic]
@@ -70,7 +77,8 @@ func committedSince(earlier, now *observe.Group) bool {
 	return !slices.EqualFunc(earlier.Offsets, now.Offsets, func(a, b observe.Offset) bool { return a.Source.At == b.Source.At })
 }
 
-// commits adds how the commits differ, beyond their lag, and fills leftovers. No switch is approved while there are some.
+// commits adds a problem for each difference between the commits of both sides that is more than ordinary lag, such as
+// a commit that only the target has. It also fills a.leftovers, and forbids a switch while there are any.
 func (a *assessor) commits() {
 	// A command knows from the state whether the run is a replica, which removes commits.
 	removes := a.run.Removes || (a.Run == nil && a.State.Claim.ByGateway())
@@ -162,13 +170,15 @@ func (a *assessor) checkNeeds(g *observe.Group, v *Group) {
 // LeftAlone describes a group that is active on the target.
 const LeftAlone = "it is active on the target, so its offsets there are left alone"
 
-// checkSkipped adds why a run does not copy a group's commits.
+// checkSkipped adds a problem if a run does not copy a group's commits: because the group is active on the target, or
+// because the source has an offset for it that no copy can ever reach.
 func (a *assessor) checkSkipped(g *observe.Group, v *Group) {
 	var severity Severity // a command shows it in the group's state
 	if a.Run != nil {
 		severity = Warning
 	}
-	// A commit can be newer than the bounds, so it is beyond the end only if the previous verdict had it too.
+	// The commits are read after the source's bounds, so a new commit can seem to be beyond the end of the log. It
+	// counts as unreachable only if the previous verdict said the same of the group.
 	beyondEnd := func(o observe.Offset) bool { return o.BeyondEnd && !o.Promoted }
 	sameVerdict := func(old Group) bool { return old.Name == g.Name && old.Detail == v.Detail }
 	unreachable := slices.ContainsFunc(g.Offsets, beyondEnd) && slices.ContainsFunc(a.Previous.Groups, sameVerdict)
@@ -181,13 +191,15 @@ func (a *assessor) checkSkipped(g *observe.Group, v *Group) {
 	}
 }
 
-// unfinished reports whether finish has yet to be run for one of a group's topics, or for one of some others.
+// unfinished reports whether finish has yet to complete for a topic that the group reads, or for one of the topics in
+// others.
 func (a *assessor) unfinished(g *observe.Group, others []string) bool {
 	open := func(name string) bool { return a.State.Topics[name] == nil || !a.State.Topics[name].Applied }
 	return slices.ContainsFunc(others, open) || slices.ContainsFunc(g.Offsets, func(o observe.Offset) bool { return open(o.Partition.Topic) })
 }
 
-// loss describes what keeps a group from reading on the target what it would read on the source, or is empty.
+// loss explains why a group might not find on the target all the records or state that it has on the source. It returns
+// "" if there is no such reason.
 func (a *assessor) loss(g *observe.Group) string {
 	if len(a.hidden) > 0 {
 		return "the source hides any offsets that it has for " + strings.Join(a.hidden, ", ")
@@ -254,7 +266,8 @@ func (a *assessor) judgeOffsets(g *observe.Group) Group {
 	return v
 }
 
-// checkListing adds the groups that may be missing, and the patterns that match none.
+// checkListing adds a problem if the list of the source's groups may be incomplete, and one for each of the operator's
+// patterns for groups that matches none.
 func (a *assessor) checkListing() {
 	if err := a.Listing.Value.Unscanned; err != nil {
 		a.notice(Warning, GroupsSubject, "%s cannot be read, so groups without members may be missed; name them with --groups: %v", observe.OffsetsTopic, err)

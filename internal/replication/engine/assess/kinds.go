@@ -9,9 +9,14 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// The function follow (settings.go) takes the comparison of one kind of item, reports the differences, and returns
-// the changes that make the target like the source. This file calls it for users, topics, configs and commits, each
-// with its own rules. The type kind explains those rules: elsewhere, anyRun, copied and hold.
+// This file has the rules by which a run makes users, topics, configs and commits on the target like the source's. Each
+// function describes one sort of item in a value of the type kind, and passes that to follow (both in settings.go).
+// follow reports the differences and returns the changes. For an item that differs, it consults these callbacks:
+//
+//	elsewhere  true if another part of the run handles this difference, so that follow ignores it
+//	anyRun     true if every run may make the change, and not only a replica
+//	copied     true if the target's item counts as owned, although the state does not list it
+//	hold       the reason why the item must stay as it is, or ""
 
 type (
 	topicSetting  = observe.Setting[observe.TopicShape]
@@ -54,7 +59,8 @@ func (r *reconciler) holdUser(s userSetting, c observe.UserComparison) string {
 	return ""
 }
 
-// topics only reports differences. A run creates topics and partitions before it copies, and never deletes any.
+// topics reports the topics that only the target has, or that have more partitions there. It changes nothing: a run
+// creates topics and partitions before it copies, and never deletes any.
 func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape]]) {
 	follow(r, kind[observe.TopicShape]{
 		subject: TopicsSubject,
@@ -75,9 +81,11 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 	}, f.Presence, f.Value)
 }
 
-// configs finds the changes of topic defaults, group configs or mirrors' configs, as the prefix keys says.
-// keepsLonger reports whether an operator has made the target keep records for longer than the source does.
-// A run leaves such a config alone, because its change would delete records.
+// configs finds the changes of one sort of configs. keys says which: it is observe.DefaultKeys for the topic defaults,
+// observe.GroupKeys for those of groups, or observe.ConfigKeys for those of mirrors.
+//
+// keepsLonger reports whether an operator has made the target keep records for longer than the source does. A run
+// leaves such a config alone, because changing it would delete records.
 func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[observe.Config]], keepsLonger func(configSetting) bool) {
 	if f.Reason != nil {
 		r.differs(ConfigSubject, "some cannot be compared: %v", f.Reason)
@@ -94,8 +102,9 @@ func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[obse
 	}
 	if keys == observe.ConfigKeys { // those of mirrors
 		k.anyRun = func(configSetting) bool { return true }
-		// Until the note ConfigsOwned is stored, the state does not list which of a mirror's configs are copies. They
-		// all are, because a run has just created the mirror, or a run of release 0.6.0 has removed all others.
+		// Until a mirror has the note ConfigsOwned, the state does not list which of its configs were copied. All of
+		// them count as copied then, because either a run has just created the mirror, or a run of release 0.6.0 has
+		// removed every config that the source lacks.
 		k.copied = func(c observe.Config) bool { return r.State.Topics[c.Topic].Notes[state.ConfigsOwned] == "" }
 	}
 	r.Configs = append(r.Configs, follow(r, k, f.Presence, f.Value)...)
@@ -109,12 +118,15 @@ func (r *reconciler) raisedOnTarget(s configSetting) bool {
 	return observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.changed(*s.Target)
 }
 
-// topicConfigs finds the changes of mirrors' configs. r.Configs must so far have only the changes of the topic defaults.
+// topicConfigs finds the changes of the mirrors' configs. It must be called after the topic defaults and before the
+// group configs, because it takes whatever is in r.Configs for changes of the defaults.
 func (r *reconciler) topicConfigs(s observe.Settings) {
 	changedDefaults := len(r.Configs)
 	hasOwnRetention := slices.ContainsFunc(s.Defaults.Value.Settings, func(d configSetting) bool {
 		return !d.Equal && d.Target != nil && observe.IsRetention(d.Target.Name)
 	})
+	// A longer retention on the target is the operator's choice if it comes from a default that differs from the
+	// source's, or from an override that the run has not copied, or that was changed since.
 	keepsLonger := func(c configSetting) bool {
 		if c.Target == nil { // the mirror uses the target's default
 			return c.Source.Longer && hasOwnRetention
@@ -122,7 +134,8 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 		return c.Target.Longer && (!r.State.Owned[c.Target.Key()] || r.changed(*c.Target))
 	}
 	r.configs(observe.ConfigKeys, s.TopicConfigs, keepsLonger)
-	// The overrides that a mirror needs depend on the defaults. While those change, the mirrors wait for the next pass.
+	// Which overrides a mirror needs depends on the target's defaults. So if those are about to change, drop the
+	// mirrors' changes. The next call of Reconcile finds the right ones.
 	if changedDefaults > 0 {
 		r.Configs = r.Configs[:changedDefaults]
 	}
@@ -135,8 +148,9 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 	}
 }
 
-// ReconcileCommits returns the copied commits to remove, because the source has deleted them. There are none unless
-// removes is true. It also returns the differences between commits, except those that already show as a group's lag.
+// ReconcileCommits returns the commits that a run has to delete from the target, because it has copied them and the
+// source has deleted them since. There are none unless removes is true. It also returns the differences between the
+// commits of both sides, except those that already show as a group's lag.
 func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetting, differences []Problem) {
 	r := &reconciler{SettingRules: SettingRules{State: s.State}}
 	removals = follow(r, kind[observe.Commit]{
@@ -145,7 +159,8 @@ func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetti
 			if c.Source == nil {
 				return !c.Target.Copy && !removes // in a migration, groups switch one by one and then commit on the target
 			}
-			// A run copies this commit, unless it would move the group back after the source has lost a tail.
+			// Package commits copies the source's commit as usual, so follow can ignore it. The exception is a commit
+			// that would move the group back after the source has lost a tail, which waits for the operator.
 			rewinds := c.Target != nil && c.Target.Copy && c.Source.At < c.Target.At
 			return !rewinds || s.State.Notes[state.LostTail] == ""
 		},

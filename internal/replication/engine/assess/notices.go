@@ -10,6 +10,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
+// This file words the findings that are not about the state of one copy: about the selection of topics, ACLs and
+// quotas, and applications that need special care. Assess calls the check methods. Runs and commands call the Report
+// functions themselves, to add to their own Findings.
+
 // The subjects of findings about a kind of object.
 const (
 	TopicsSubject = "topics"
@@ -21,7 +25,8 @@ const (
 	BrokerSubject = "broker configs"
 )
 
-// checkSelection adds the topics that have vanished, and the patterns that match none.
+// checkSelection adds a problem if no topic is selected, for each of the operator's patterns that matches no topic, and
+// for each copy whose topic the source has deleted.
 func (a *assessor) checkSelection() {
 	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics))
 	switch {
@@ -58,7 +63,8 @@ func Abandoned(topics []string) (findings []Finding) {
 	return findings
 }
 
-// checkAccess adds the ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
+// checkAccess reports the ACLs that differ. Missing ones are a warning, or an error if a run has stored that it failed
+// to copy them. Such a stored failure is ignored once the target is known to lack none.
 func (a *assessor) checkAccess() {
 	if a.Same {
 		a.extraACLs(a.ACLs.Value.ExtraNames())
@@ -75,14 +81,14 @@ func (a *assessor) checkAccess() {
 	a.checkQuotas()
 }
 
-// checkQuotas adds a run's error about quotas, if the target may still lack some.
+// checkQuotas repeats the error that a run has stored about quotas, unless the target is known to have them all by now.
 func (a *assessor) checkQuotas() {
 	p, failed := a.stored(QuotaSubject)
 	mayLack := len(a.Quotas.Value.Missing) > 0 || a.Quotas.Reason != nil
 	if !failed || !mayLack {
 		return
 	}
-	// finish sets the last quotas once all topics are finished, so they are not overdue before that.
+	// The finish command sets the last quotas only when all topics are finished. Until then they are not overdue.
 	if p.Temporary && a.anyUnfinished() {
 		return
 	}
@@ -111,7 +117,9 @@ func (a *assessor) extraACLs(names []string) {
 	}
 }
 
-// ReportACLs adds what a run cannot copy of the ACLs, and what it leaves on the target. It never deletes any.
+// ReportACLs adds a finding if the ACLs cannot be copied, or if the target has ACLs that the source lacks, which a run
+// that reports this way never deletes. If the copies are mirrors (same), it names each of those. Otherwise it only
+// counts them.
 func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings) {
 	d := acls.Value
 	switch {
@@ -137,7 +145,8 @@ func ReportQuotas(quotas observe.Fact[observe.QuotaDifference], f *Findings) {
 	}
 }
 
-// ReportUnreadable is ReportACLs and ReportQuotas for a run that reports its differences through [Reconcile].
+// ReportUnreadable adds an error if the ACLs or the quotas cannot be read. It replaces ReportACLs and ReportQuotas in a
+// run that reports the differences themselves through [Reconcile].
 func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference], f *Findings) {
 	if !acls.Known() {
 		ReportACLs(acls, true, f)
@@ -147,7 +156,9 @@ func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.F
 	}
 }
 
-// ReplicaDifferences returns the differences that only a replica inside the target can find. status may be nil.
+// ReplicaDifferences picks from a replica's status the problems that a command cannot find by itself, such as different
+// passwords, so that the command can show them too. A change that waits for the operator after a lost tail is an error,
+// and the others are warnings. status may be nil.
 func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	if status == nil {
 		return nil
@@ -167,7 +178,8 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 const streamsAdvice = "stop all instances, run finish, and delete the local state of every instance (its directory in state.dir) before you " +
 	"start it on the target; local state holds offsets of the source, and silently gives wrong results"
 
-// ReportStreams says how to move each Kafka Streams application. It reports the topics of one whose group is not selected.
+// ReportStreams adds advice on how to move each Kafka Streams application, if offsets are translated. It recognizes an
+// application by its group or, if that is not selected, by its internal topics.
 func ReportStreams(s *observe.Snapshot, f *Findings) {
 	if s.Same { // its local state stays valid
 		return

@@ -7,10 +7,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file is about records that the source has lost, and that the target still has.
+// This file protects records that the source has lost, and of which the target may have the only copy. It tells the
+// operator about them, and makes sure that no message advises deleting the topic without saving them first. assessTopic
+// (topics.go) calls it.
 
-// checkStart adds why a mirror keeps the records before the source's log start offset. That keeps nothing from being
-// copied, so it does not make the topic unsafe.
+// checkStart adds a problem if a mirror keeps records from before the source's log start offset, because the source has
+// lost them or may have. New records are still copied, so the problem does not make the topic unsafe.
 func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
 	switch {
 	case p.LostStart.Present():
@@ -31,7 +33,9 @@ func (t *Topic) MayBeOnlyCopy() bool {
 	return slices.ContainsFunc(t.Problems, func(p Problem) bool { return p.Kind == Kept || strings.Contains(p.Message, observe.SaveCopy) })
 }
 
-// protectOnlyCopy keeps the remedy for one partition from deleting the only copy of another's records.
+// protectOnlyCopy adds the advice to save the copy to every message that advises deleting it, if any partition may hold
+// the only copy of some records. The remedy for a fault in partition 0 deletes the whole topic, and so would also
+// destroy the records that only partition 1 has.
 func (t *Topic) protectOnlyCopy() {
 	if !t.MayBeOnlyCopy() {
 		return

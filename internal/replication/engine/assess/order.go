@@ -10,9 +10,16 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file orders the changes of ACLs and users, so that the target never allows what both it and the
-// source deny, whichever changes fail. A change waits only for those that it could get ahead of, so a
-// refused ACL does not keep others from being revoked.
+// This file orders a replica's changes of ACLs and users. Reconcile (settings.go) calls order last, to drop the changes
+// that must wait for a later round. The goal is that the target never allows what both its old state and the source
+// deny, whichever changes fail.
+//
+// Say that the source has gained an ALLOW for all topics, and a DENY for the topic "pay". If the ALLOW were copied and
+// the DENY failed, the user could read "pay". So the ALLOW waits until the target has the DENY. A change waits only for
+// those that it could overtake in this way, so an ACL that the target refuses does not keep others from being revoked.
+//
+// A change widens access if it adds an ALLOW or removes a DENY, and narrows it otherwise. In a setting that differs, a
+// nil Source means that the change is a removal, and a nil Target that it is an addition.
 
 type (
 	aclSetting  = observe.Setting[observe.ACL]
@@ -22,11 +29,11 @@ type (
 // aclFacts is what the order of changes depends on.
 type aclFacts struct {
 	allowIfNoACL bool
-	// narrowing are the ACLs whose change takes permissions away, or would if the replica owned them.
+	// narrowing are the ACLs that differ, and whose change would narrow access, even if the replica may not make it.
 	narrowing []observe.ACL
 	// missing are those that the target lacks.
 	missing []observe.ACL
-	// lasting has the resource patterns with an ACL that stays.
+	// lasting has the resource patterns for which both sides have an equal ACL, so that they never are without one.
 	lasting map[observe.ACL]bool
 }
 
@@ -46,14 +53,14 @@ func (r *reconciler) aclFacts(acls []aclSetting) aclFacts {
 	return f
 }
 
-// affectsAll reports whether a change can concern every principal. With AllowIfNoACL, a resource's first ACL
-// closes it to everyone, and the removal of its last opens it.
+// affectsAll reports whether a change can concern every principal. If the target allows access to resources without any
+// ACL (AllowIfNoACL), a resource's first ACL closes it to everyone else, and the removal of its last opens it.
 func (f aclFacts) affectsAll(s aclSetting) bool {
 	return f.allowIfNoACL && !f.lasting[patternOf(s.Item())]
 }
 
-// order drops the changes that must wait. For each principal, permissions are taken away first. Then
-// its password changes, and then it gains permissions.
+// order removes from r.ACLs and r.Users the changes that must wait. For each principal, permissions are taken away
+// first. Then its password changes, and only then does it gain permissions. acls is the comparison of all ACLs.
 func (r *reconciler) order(acls []aclSetting) {
 	f := r.aclFacts(acls)
 	mustWait := func(s aclSetting) bool {
@@ -61,11 +68,13 @@ func (r *reconciler) order(acls []aclSetting) {
 		// A resource's last ACL must stay until the source's ACLs for that resource have been added.
 		mayOpen := s.Source == nil && f.affectsAll(s)
 		opens := mayOpen && slices.ContainsFunc(f.missing, func(b observe.ACL) bool { return shareResources(a, b) })
-		// An added ALLOW needs the source's DENYs. A DENY also holds back the ALLOWs that the source lacks.
+		// A new ALLOW waits until the target has the source's DENYs. The removal of a DENY also waits until the ALLOWs
+		// that the source lacks are removed, because only the DENY keeps those from taking effect.
 		overtakes := widens(s) && slices.ContainsFunc(f.narrowing, func(b observe.ACL) bool {
 			return (a.Denies() || b.Denies()) && shareResources(a, b) && sharePrincipals(a.Principal, b.Principal)
 		})
-		// A password that is about to be changed or removed must not gain permissions.
+		// While a user's old password is about to be changed or removed, the user must not gain permissions, because
+		// whoever knows that password would gain them too.
 		oldPassword := slices.ContainsFunc(r.Users, func(u userSetting) bool {
 			gains := mayOpen || (widens(s) && covers(a, u))
 			return u.Target != nil && gains
@@ -77,8 +86,9 @@ func (r *reconciler) order(acls []aclSetting) {
 	r.Users = f.orderUsers(r.Users, due)
 }
 
-// orderUsers returns the changes of users that can be made now. A new password waits while a change of an ACL
-// is due that takes permissions from its user.
+// orderUsers returns the changes of users that can be made now. due are the changes of ACLs that have yet to be made.
+// If one of them takes permissions from a user, the user's new password must wait, or it would have those permissions
+// for a while. The change then becomes a removal of the user, or is dropped if the target lacks the user.
 func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []userSetting) {
 	for _, u := range users {
 		restricts := func(s aclSetting) bool {
@@ -105,6 +115,7 @@ func covers(a observe.ACL, u userSetting) bool {
 
 func sharePrincipals(a, b string) bool { return a == b || a == "User:*" || b == "User:*" }
 
+// patternOf returns only the resource pattern of an ACL, for use as a map key.
 func patternOf(a observe.ACL) observe.ACL {
 	return observe.ACL{Resource: a.Resource, Name: a.Name, Pattern: a.Pattern}
 }

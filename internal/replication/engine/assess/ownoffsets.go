@@ -6,17 +6,22 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// OffsetsSubject is that of the findings about the migration's mode.
+// This file warns of applications that store Kafka offsets in a place of their own. If a migration translates offsets,
+// the record at offset 500 of the source may be at 320 on the target. A run corrects the commits of groups, but cannot
+// correct an offset in a Spark checkpoint. The plan command calls ReportOwnOffsets.
+
+// OffsetsSubject is the subject of the findings about whether a migration keeps or translates offsets.
 const OffsetsSubject = "offsets"
 
 // offsetKeeper is an application that stores offsets where a migration does not translate them.
 type offsetKeeper struct {
-	// topic and group match the names that it has by default. Either may be nil.
+	// topic and group match the default names of the application's topics and groups. Either may be nil.
 	topic, group *regexp.Regexp
 	name, effect string
 }
 
-// offsetKeepers has the more specific names first. ReportStreams covers Kafka Streams.
+// offsetKeepers are the known applications. The first match counts, so the more specific patterns come first. Kafka
+// Streams is missing, because ReportStreams covers it.
 var offsetKeepers = []offsetKeeper{
 	{
 		topic: regexp.MustCompile(`^control-iceberg`), group: regexp.MustCompile(`^(connect-.+-coord$|cg-control-)`),

@@ -11,10 +11,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file defines Problem and its kinds, and the helpers with which the checks in the other files create problems. A
+// problem without a severity is normal during a migration, like a copy that is still behind: it keeps a topic from
+// being finished, but is neither a warning nor an error.
+
 // Kind names a problem.
 type Kind string
 
-// The kinds of problems that keep a topic from being finished. The first that a topic has decides its state.
+// The kinds of problems that keep a topic from being finished, the most serious first. If a topic has several, the
+// first in this order decides its state.
 const (
 	Diverged    Kind = "diverged"    // the source has received something that a promoted topic never gets
 	Recreated   Kind = "recreated"   // the source topic is another than the one that was copied
@@ -45,7 +50,8 @@ const (
 	Notice   Kind = "notice"   // anything else
 )
 
-// Acceptable are the kinds that an operator can accept. For all others, only promote finishes the topic.
+// Acceptable are the kinds despite which finish goes on if the operator names them in --accept. While a topic has any
+// other of the kinds in byPriority, only the promote command can finish it.
 var Acceptable = []string{string(Stale), string(Retention)}
 
 // Problem is one reason why something is not safe, or deserves attention.
@@ -56,13 +62,14 @@ type Problem struct {
 	Message string `json:"message"`
 	// Severity is empty unless the problem is also a finding.
 	Severity Severity `json:"severity,omitempty"`
-	// Accepted says that it does not keep the topic from being finished.
+	// Accepted is true if the operator has accepted the problem, so that the topic can be finished despite it.
 	Accepted bool `json:"accepted,omitempty"`
-	// Temporary says that it is an unknown fact, whose reason may pass.
+	// Temporary is true if the problem is an unknown fact, and the failed request may succeed when it is retried.
 	Temporary bool `json:"-"`
 }
 
-// identity is the same for a problem whose message only changes in details.
+// identity returns a value by which two verdicts can tell that they have the same problem. It omits the message, which
+// may hold changing offsets, except for the kinds in which only the message tells problems apart.
 func (p Problem) identity() Problem {
 	if p.Kind != Notice && p.Kind != Differs {
 		p.Message = ""
@@ -70,7 +77,7 @@ func (p Problem) identity() Problem {
 	return p
 }
 
-// Located returns the message, after the partition if the problem is about one.
+// Located returns the message, prefixed with "partition N: " if the problem is about one partition.
 func (p Problem) Located() string {
 	if _, index, isPartition := strings.Cut(p.Subject, "/"); isPartition {
 		return "partition " + index + ": " + p.Message
@@ -78,7 +85,8 @@ func (p Problem) Located() string {
 	return p.Message
 }
 
-// Passing reports whether the problem ends by itself, once the source's clients have stopped.
+// Passing reports whether the problem is going to end by itself once the source's clients have stopped, so that it is
+// worth waiting for.
 func (p Problem) Passing() bool {
 	if p.Kind == Unknown {
 		return p.Severity != Error
@@ -108,8 +116,9 @@ func (a *assessor) notice(severity Severity, subject, format string, args ...any
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknown returns the problem of an unknown fact. The text, unless empty, comes before the reason. If the reason
-// is temporary, a run reports nothing at first, then a warning, and after UnknownTimeout an error.
+// unknown returns the problem for a fact that cannot be read. Its message is text, unless that is empty, and then the
+// reason. The problem is an error, unless the reason is temporary and a run is retrying. Then it has no severity at
+// first, becomes a warning after grace, and an error only after UnknownTimeout.
 func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
 	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Reason), ": ")
 	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Temporary: cluster.Temporary(c.Reason)}
@@ -125,13 +134,14 @@ func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
 	return p
 }
 
-// stored returns the problem that a run has stored for a subject. A run has its own findings instead.
+// stored returns the problem that a run has stored in the state for a subject, so that a command can report it. In a
+// run, exists is always false, because the run has its own, current findings.
 func (a *assessor) stored(subject string) (p state.Problem, exists bool) {
 	p, exists = a.State.Problems[subject]
 	return p, exists && a.Run == nil
 }
 
-// kindOf returns the kind of a stored problem: Retrying if the run still retries, and otherwise final.
+// kindOf returns Retrying if the run that has stored p is still retrying, and otherwise the kind final.
 func kindOf(p state.Problem, final Kind) Kind {
 	if p.Temporary {
 		return Retrying

@@ -10,7 +10,14 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// mark is the log end offsets that the partitions of a source topic had at a time.
+// This file works out how recent the copy is, which is what a failover would lose. setRecency finds the time up to
+// which the target has all records of a topic, and commitsAsOf the same for the commits. Assess calls both.
+//
+// The second half is about the gate. Package commits calls Holders and Outdated to decide when a run may copy the
+// commits that it has read, and checkHeldCommits warns if they have to wait for long.
+
+// mark is the log end offsets that one source topic had at a time, by partition. observe.Mark is the same for all
+// topics.
 type mark struct {
 	at   time.Time
 	ends []int64
@@ -27,7 +34,7 @@ func (k *mark) reachedBy(t *state.Topic) bool {
 	return true
 }
 
-// storedMark returns the mark that an earlier run has reached, or nil.
+// storedMark returns the last mark that an earlier run has stored as reached, or nil if there is none.
 func storedMark(t *state.Topic) *mark {
 	if t.Complete == 0 {
 		return nil
@@ -42,9 +49,11 @@ func storedMark(t *state.Topic) *mark {
 	return k
 }
 
-// setRecency sets Complete, the time up to which a topic's copy has all records. The copy of a busy topic never has
-// the latest ones. So a verdict keeps the source's log end offsets as a mark, in next. When a later verdict finds that
-// the copy has reached this mark, Complete becomes the mark's time, and the present offsets become the next mark.
+// setRecency sets v.Complete, the time up to which a topic's copy has all records.
+//
+// The copy of a busy topic never has the very latest records. So a verdict remembers the source's log end offsets as a
+// mark, in v.next. Say that the source ends at 100 at 12:00:00. A later verdict finds the copy at 120 and the source at
+// 150. The copy has passed 100, so Complete becomes 12:00:00, and 150 becomes the next mark.
 func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 	if t.State == nil || v.mismatch {
 		return
@@ -78,6 +87,7 @@ func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 	}
 }
 
+// reach records that the copy has reached the mark k.
 func (t *Topic) reach(k *mark) { t.Complete, t.Ends = k.at, k.ends }
 
 // commitsAsOf returns the time up to which the target has all of the source's commits. That is when the groups
@@ -119,11 +129,13 @@ func (a *assessor) commitsAsOf() time.Time {
 	return asOf
 }
 
-// Holders names the topics and partitions that hold commits back. A run copies a commit only once all mirrors
-// are known to have reached the mark that it took after reading that commit; see package commits.
+// Holders names the topics and partitions that have not reached the mark k, and so keep a run from copying commits. The
+// run takes a mark after it has read the source's commits, and copies those only when Holders returns nothing. A group
+// that fails over thus finds every record that the source had when it committed; see package commits.
 //
-// It does not wait for a copy that can never reach the mark: one that is promoted, or whose source is deleted,
-// recreated or has lost its tail. Nor does it wait for an application's positions, which are held back like commits.
+// A copy that can never reach the mark is no holder: one that is promoted, or whose source is deleted, recreated or has
+// lost its tail. Nor is a partition with an application's positions (observe.Partition.Positions), because its own
+// records wait for the mark, like commits.
 func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 	holders := slices.Clone(k.Unknown)
 	for name, end := range k.Ends {
@@ -135,7 +147,8 @@ func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 	return holders
 }
 
-// holdsBack reports whether one partition of a mark is among its Holders.
+// holdsBack reports whether one partition of the mark k is a holder. Even a copy that has come far enough is one until
+// it has been checked for faults, because the source may have other records at those offsets by now.
 func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) bool {
 	t := s.Topic(name.Topic)
 	if t == nil {
@@ -157,8 +170,8 @@ func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) boo
 	return !reached || p.Fault.Presence != observe.Absent
 }
 
-// Outdated reports whether a copy might never reach a mark, because a log of the source has since
-// been replaced or truncated, or because the mark is incomplete.
+// Outdated reports whether the run should give up the mark k and take a new one, because the copies might never reach
+// it. That is so if a topic of the source has since been replaced or truncated, or if the mark is incomplete.
 func Outdated(s *observe.Snapshot, k *observe.Mark) bool {
 	for name, end := range k.Ends {
 		t := s.Topic(name.Topic)
@@ -176,7 +189,8 @@ func Outdated(s *observe.Snapshot, k *observe.Mark) bool {
 	return len(k.Unknown) > 0
 }
 
-// checkHeldCommits warns of the Holders that are failing, and of all Holders once the commits have waited for MaxLag.
+// checkHeldCommits warns that the commits are waiting at the gate. A short wait is normal, so at first it names only
+// the holders that are failing. After MaxLag it names them all.
 func (a *assessor) checkHeldCommits() {
 	if a.run.Gate == nil {
 		return

@@ -12,14 +12,19 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file decides, for every kind of observe.Item, which differences a run repairs, and reports all
-// of them. A replica changes only what it owns: what it has copied or found equal to the source's, and
-// users that an operator has adopted. It removes only what also has the value that was copied.
+// This file decides which differences between the settings of both sides a run repairs, and reports all of them. A run
+// passes observe's comparison to Reconcile, makes the changes that it returns, and compares again. The status command
+// only shows the differences. The function follow does the work for each kind of item, and kinds.go has the rules of
+// most kinds.
+//
+// A replica must not destroy what an operator has set up on the target. So it changes only the items that it owns:
+// those that it has copied or found equal to the source's, and the users that an operator has handed to it with migrate
+// adopt. It removes an item only if that also still has the value that was copied.
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
-	// Replica is nil for a run outside the target. Such a run adds ACLs and quotas by itself, so Reconcile only
-	// reports those that remain.
+	// Replica is nil for a run outside the target, such as migrate run. Such a run adds ACLs and quotas without
+	// Reconcile, which then reports only those that the target has and the source lacks.
 	Replica *pair.Replica
 	// State says what the replica owns, and whether the source has lost a tail.
 	State *state.State
@@ -27,10 +32,12 @@ type SettingRules struct {
 	Refused map[observe.Config]error
 }
 
-// Changes are the next steps towards the source's settings. Each makes one setting like the source's, or
-// removes it if it has no Source. Any of them may be made, in any order. Further steps may wait for these.
+// Changes are the next steps that make the target's settings like the source's. Each Setting in it is to be given its
+// Source's value, or to be removed if it has no Source. The run may make any of them, in any order. Changes that must
+// wait for these are returned by a later call.
 type Changes struct {
-	// Own are the keys that the replica begins to own. They and the Notes must be stored before any change.
+	// Own are the keys of the items that the replica begins to own, and Notes has the hashes of the copied values. The
+	// run must store both in the state before it makes any change.
 	Own   []string
 	Notes []state.Entry
 	// Disown are the owned keys of items that neither side has.
@@ -39,11 +46,11 @@ type Changes struct {
 	Quotas  []observe.Setting[observe.Quota]
 	Users   []observe.Setting[observe.User]
 	Configs []observe.Setting[observe.Config]
-	// Differences are those before the changes.
+	// Differences are all differences that were found, including those that these changes repair.
 	Differences []Problem
 }
 
-// MaxPasses is the most rounds of Changes that it can take until no change waits for another.
+// MaxPasses is the most calls of Reconcile that it can take until no change has to wait for another.
 const MaxPasses = 6
 
 // reconciler holds one call of Reconcile.
@@ -58,7 +65,7 @@ func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	if n := s.ACLs.Value.Unenforced; n > 0 {
 		r.differs(ACLSubject, unenforced, n)
 	}
-	// A run reports an error if it cannot read the ACLs or the quotas.
+	// If the ACLs or the quotas cannot be read, nothing is reported here, because the run calls ReportUnreadable.
 	r.ACLs = follow(r, accessKind[observe.ACL](r, ACLSubject, observe.ACLKeys), s.ACLs.Presence, s.ACLs.Value.Comparison)
 	r.Quotas = follow(r, accessKind[observe.Quota](r, QuotaSubject, observe.QuotaKeys), s.Quotas.Presence, s.Quotas.Value.Comparison)
 	r.users(s.Users)
@@ -78,19 +85,20 @@ func (r *reconciler) differs(subject, format string, args ...any) {
 	r.Differences = append(r.Differences, problem(Differs, Warning, subject, format, args...))
 }
 
-// kind has what differs between the kinds of items. Its functions may be nil.
+// kind has the rules that follow applies to one kind of item, such as ACLs. Each of its functions may be nil.
 type kind[T observe.Item] struct {
 	subject string
 	// keys is the prefix of its items' keys. It is empty for a kind that State.Owned does not cover.
 	keys string
-	// access is true if its changes wait after a lost tail.
+	// access is true if its changes must wait for the operator after a lost tail. The source may then be a restored
+	// backup, whose old settings would undo newer ones.
 	access bool
 	// adoption, unless empty, tells the operator how to make the replica own an item. The replica then does not
 	// own one merely because it equals the source's.
 	adoption string
 	// elsewhere reports whether another part of a run repairs and reports a difference.
 	elsewhere func(observe.Setting[T]) bool
-	// anyRun reports whether even a run that only adds repairs a difference.
+	// anyRun reports whether every run repairs this difference. Otherwise only a replica does.
 	anyRun func(observe.Setting[T]) bool
 	// copied reports whether the target's item is a copy, although State.Owned lacks it.
 	copied func(T) bool
@@ -98,6 +106,7 @@ type kind[T observe.Item] struct {
 	hold func(observe.Setting[T]) string
 }
 
+// accessKind returns the rules for ACLs or quotas.
 func accessKind[T observe.Item](r *reconciler, subject, keys string) kind[T] {
 	addedByRun := func(s observe.Setting[T]) bool { return r.Replica == nil && s.Source != nil }
 	return kind[T]{subject: subject, keys: keys, access: true, elsewhere: addedByRun}
@@ -106,7 +115,9 @@ func accessKind[T observe.Item](r *reconciler, subject, keys string) kind[T] {
 // AwaitsAccept ends the message of a change that waits after a lost tail.
 const AwaitsAccept = "it waits, because the source has lost records and may be a restored backup: promote the replica if it is the better copy, or else run migrate accept"
 
-// follow returns the settings of a kind that the run has to change, and reports all that differ.
+// follow goes through the comparison of one kind of item. It returns the settings that the run has to change, and adds
+// every difference to r.Differences. It also updates which keys the replica owns. It does nothing unless p says that
+// the comparison has succeeded.
 func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c observe.Comparison[T]) (changes []observe.Setting[T]) {
 	if p != observe.Present {
 		return nil
@@ -145,27 +156,29 @@ type kindReconciler[T observe.Item] struct {
 	changes  []observe.Setting[T]
 }
 
-// acts reports whether this run repairs such a setting.
+// acts reports whether this run is one that may change the setting: a replica, or any run if the kind allows that.
 func (f *kindReconciler[T]) acts(s observe.Setting[T]) bool {
 	return f.Replica != nil || (f.kind.anyRun != nil && f.kind.anyRun(s))
 }
 
-// knownCopy reports whether the target's item counts as a copy, whatever the state says about its key.
+// knownCopy reports whether the kind's copied function counts the target's item as a copy, whatever State.Owned says.
 func (f *kindReconciler[T]) knownCopy(s observe.Setting[T]) bool {
 	return s.Target != nil && f.kind.copied != nil && f.kind.copied(*s.Target)
 }
 
+// owns reports whether the run may treat the target's item as its own copy.
 func (f *kindReconciler[T]) owns(s observe.Setting[T], key string) bool {
 	return f.knownCopy(s) || (f.kind.keys != "" && f.State.Owned[key])
 }
 
-// edited reports whether somebody has changed the target's item since it was copied. For a known copy, it ignores
-// the state, which can still have the values of a deleted mirror of the same name.
+// edited reports whether somebody has changed the target's item since it was copied. It returns false for a knownCopy
+// without asking the state, which may still have the values of a deleted mirror of the same name.
 func (f *kindReconciler[T]) edited(s observe.Setting[T]) bool {
 	return !f.knownCopy(s) && f.changed(*s.Target)
 }
 
-// keep handles a setting that is equal on both sides. The replica owns it from now on, unless that takes an adoption.
+// keep handles a setting that is equal on both sides. The replica owns it from now on, unless its kind requires an
+// operator to adopt it first.
 func (f *kindReconciler[T]) keep(s observe.Setting[T], key string) {
 	mayOwn := f.owns(s, key) || (f.listed && f.kind.adoption == "")
 	if mayOwn && f.acts(s) {
@@ -219,7 +232,8 @@ func (f *kindReconciler[T]) obstacle(s observe.Setting[T], owned bool) (why stri
 	return "", Warning
 }
 
-// copiedValues returns the fingerprints of the values that count as copies while a setting is being changed.
+// copiedValues returns the fingerprints to store for a setting that is about to be changed. Later runs take a value on
+// the target for a copy if it has one of these, and otherwise for an operator's edit.
 func (f *kindReconciler[T]) copiedValues(s observe.Setting[T]) string {
 	switch {
 	case s.Source == nil:
@@ -231,7 +245,8 @@ func (f *kindReconciler[T]) copiedValues(s observe.Setting[T]) string {
 	return fingerprint(*s.Source) + fingerprint(*s.Target)
 }
 
-// fingerprint identifies an item's content in the state, which must not hold credentials.
+// fingerprint returns a hash of an item's content. The state stores that instead of the content, which may be a
+// credential. It ends with a semicolon, so that several fingerprints can be concatenated.
 func fingerprint(item observe.Item) string {
 	if item.Content() == "" {
 		return ""
@@ -239,7 +254,8 @@ func fingerprint(item observe.Item) string {
 	return strconv.FormatUint(xxh3.HashString(item.Content()), 36) + ";"
 }
 
-// own notes that the replica owns a key of a kind, and which values it has copied.
+// own adds the state entries that say that the replica owns the item key, and has copied the values with these
+// fingerprints. keys is kind.keys, and is empty if the state does not track the kind.
 func (r *reconciler) own(keys, key, fingerprints string) {
 	if keys == "" {
 		return
@@ -256,6 +272,7 @@ func (r *reconciler) changed(item observe.Item) bool {
 	return copied != "" && !strings.Contains(copied, fingerprint(item))
 }
 
+// difference describes a setting that differs.
 func difference[T observe.Item](s observe.Setting[T]) string {
 	switch {
 	case s.Source == nil:

@@ -12,6 +12,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// This file decides for each topic whether it can be finished, so that its producers can switch to the target. Assess
+// calls assessTopic, which runs the checks in turn. In each check, t or p is what was observed, and v is the verdict to
+// which the check adds its problems. At the end, setState sums the problems up in the state that the operator sees.
+
 // Topic says whether a topic's producers can switch.
 type Topic struct {
 	Name string `json:"name"`
@@ -32,16 +36,17 @@ type Topic struct {
 	// Ends are the log end offsets that the source had then.
 	Complete time.Time `json:"-"`
 	Ends     []int64   `json:"-"`
-	// Commits is Verdict.Commits for this topic. It is set only if the source was not asked.
+	// Commits is the time up to which the target has the commits for this topic. It is set only in a verdict without
+	// the source; any other has Verdict.Commits.
 	Commits time.Time `json:"-"`
 	// Limits are the retention configs with which the target would delete nothing that the source keeps.
 	Limits cluster.Configs `json:"-"`
 
-	// hidden says that the source does not describe it, and so hides the groups' offsets for it too.
+	// hidden is true if the source does not describe the topic, and so omits the groups' offsets for it too.
 	hidden bool
-	// mismatch says that some of its records differ, so that it has never been complete.
+	// mismatch is true if a comparison has found records that differ, so that Complete must stay zero.
 	mismatch bool
-	// copy is the state that the verdict is about. It is replaced if the topic is copied again.
+	// copy is the topic's entry in the state. If the next verdict sees another pointer, the topic is being copied anew.
 	copy *state.Topic
 	// next is the mark that the copy has to reach before Complete advances.
 	next     *mark
@@ -63,8 +68,9 @@ func (t *Topic) Has(kinds ...Kind) bool {
 	return found
 }
 
-// having says by name which topics have a problem of some kinds. A topic has a problem for each group that
-// is behind, so a call of Has for each group would take quadratic time, during which no record is copied.
+// having returns the result of Has for every topic, by name. It is computed once for all groups. A topic has a problem
+// for each group that is behind, so calling Has for each group would take quadratic time, during which no record is
+// copied.
 func having(topics []Topic, kinds ...Kind) map[string]bool {
 	has := make(map[string]bool, len(topics))
 	for i := range topics {
@@ -73,7 +79,8 @@ func having(topics []Topic, kinds ...Kind) map[string]bool {
 	return has
 }
 
-// first returns a problem of the first of some kinds that the topic has. It prefers errors.
+// first goes through kinds in order, and returns a problem of the first kind that the topic has. It skips accepted
+// problems, and prefers an error to other problems of the same kind.
 func (t *Topic) first(kinds []Kind) (first Problem, found bool) {
 	for _, kind := range kinds {
 		for _, p := range t.Problems {
@@ -95,7 +102,7 @@ func (t *Topic) first(kinds []Kind) (first Problem, found bool) {
 // Refusal returns the main reason not to finish the topic, if there is one.
 func (t *Topic) Refusal() (p Problem, refused bool) { return t.first(byPriority) }
 
-// faulty are the kinds with which a copy cannot be trusted to have the offsets below its position.
+// faulty are the kinds of problems with which a copy may lack records that it has already passed.
 var faulty = []Kind{Recreated, Blocked, Stopped, Stale, Unknown}
 
 const (
@@ -157,7 +164,8 @@ func (a *assessor) assessTopic(t *observe.Topic, v *Topic) {
 	a.setState(t, v)
 }
 
-// checkIdentity adds the problems of the topic as a whole.
+// checkIdentity adds the problems of the topic as a whole: that a side does not describe it, that the source has
+// recreated it, that the target has another topic of its name, or that a run has failed to prepare it.
 func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 	obstacle := Obstacle(t)
 	switch {
@@ -191,7 +199,8 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 	}
 }
 
-// checkContents adds what the state tells of the records in a partition's copy.
+// checkContents adds the problems that runs have stored about the records of one partition: offsets that the source
+// deleted before they were copied, records or keys that differ, and a comparison that has failed.
 func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *Topic) {
 	if lost := p.Deleted - v.copy.Purged(name.Index); lost > 0 {
 		v.Deleted += lost
@@ -229,7 +238,7 @@ func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *
 	}
 }
 
-// checkFault adds what keeps a partition from being copied.
+// checkFault adds a problem if a partition cannot be copied any further, or if it is unknown whether it can.
 func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
 	copied := p.Copy()
 	subject := p.Name.String()
@@ -258,7 +267,8 @@ func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
 	}
 }
 
-// addFault adds a fault that is present. Foreign records stop nothing if they follow a complete copy.
+// addFault adds the problem for a partition's fault. Records that another producer has written to the target are
+// harmless if the topic was copied completely before them, and is finished or being finished.
 func (a *assessor) addFault(p *observe.Partition, v *Topic) {
 	afterCompleteCopy := errors.Is(p.Fault.Value, observe.ErrForeign) && p.Topic.Complete()
 	switch {
@@ -271,7 +281,8 @@ func (a *assessor) addFault(p *observe.Partition, v *Topic) {
 	}
 }
 
-// checkPosition adds what the source has, or still receives, that the copy lacks.
+// checkPosition compares how far a partition is copied with the source's log end offset. It adds a problem if records
+// are left to copy, producers still write to the source, or a transaction is open there.
 func (a *assessor) checkPosition(p *observe.Partition, v *Topic) {
 	if !p.Source.Present() {
 		return
@@ -319,7 +330,8 @@ func OpenTransaction(b cluster.Bounds) string {
 	return fmt.Sprintf("a transaction is open on the source, so the %d offsets from %d on cannot be read until it ends", b.End-b.Stable, b.Stable)
 }
 
-// checkReaders adds the commits that the promotion of a mirror would leave behind.
+// checkReaders adds a problem for each group that keeps a mirror from being promoted. No run copies a topic's commits
+// after its promotion, so its groups must have stopped on the source, and the target must have their last commits.
 func (a *assessor) checkReaders(v *Topic) {
 	if a.Listing.Reason != nil {
 		v.add(Commits, "", v, "the groups cannot be listed")
@@ -340,7 +352,8 @@ func (a *assessor) checkReaders(v *Topic) {
 	}
 }
 
-// stateOfKind has the state of a topic for the kinds that decide one, and its detail unless the problems give that.
+// stateOfKind gives the state of a topic that has a problem of a kind. The first entry that applies counts. If its
+// detail is empty, the messages of those problems become the detail.
 var stateOfKind = []struct {
 	kind          Kind
 	state, detail string
@@ -391,7 +404,8 @@ func (a *assessor) setState(t *observe.Topic, v *Topic) {
 	}
 }
 
-// describe joins the topic's problems of a kind. Partitions with the same message share it.
+// describe joins the messages of the topic's problems of one kind. A message that several partitions have appears once,
+// as in "partitions 0, 2: ...".
 func (t *Topic) describe(kind Kind) string {
 	var messages []string
 	partitions := map[string][]string{}
