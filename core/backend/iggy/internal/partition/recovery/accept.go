@@ -19,21 +19,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file is the only code that gives records up. Each function that does so takes a principal, which
-// names whoever has consented.
+// This file is the only code that gives records up. Its entry point is Loss.Accept, which is called when an operator
+// accepts a loss, or by Loss.Examine if iggy.accept_truncation is set. There is an accept function for each cause of a
+// loss. Each takes a principal, which names whoever has consented, for the log message.
 
 // configured is the principal of the losses that iggy.accept_truncation accepts.
 const configured = "iggy.accept_truncation"
 
 var errOutdated = errors.New("the loss is another by now")
 
-// Outdated reports whether an error says that a finding is no longer current. Nothing is given up then.
+// Outdated reports whether an error of Accept means that the partition has changed since the finding was made. Nothing
+// was given up then, and the caller has to examine the partition again.
 func Outdated(err error) bool {
 	return errors.Is(err, errOutdated) || errors.Is(err, stored.ErrTruncatedMeanwhile) || errors.Is(err, cleaner.ErrStale)
 }
 
-// Preview returns the loss that Accept would report for a finding. Padding can make that smaller than the
-// finding's. If Preview cannot find out, it returns the whole loss.
+// Preview returns the offsets that Accept would give up for a finding, and changes nothing. They can be fewer than the
+// finding's, because padding saves the records that the base still has. If Preview cannot find that out, it returns the
+// finding's whole loss.
 func (r *Loss) Preview(ctx context.Context, found loss.Finding) backend.Loss {
 	if to, _ := r.planPadding(ctx, found); to > 0 {
 		return found.ContinuedAt(message.Mark{Position: to, Offset: int64(to)}, found.To).Loss
@@ -65,7 +68,8 @@ func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string)
 	}
 }
 
-// acceptTruncation lets a log continue where it ends, so that other records get the lost offsets.
+// acceptTruncation lets a truncated log continue at its present end. If it had reached offset 100 and now ends at 90,
+// the next record gets offset 90.
 func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, principal string) (loss.Finding, error) {
 	if err := r.Confirm(ctx); err != nil {
 		return found, err
@@ -85,7 +89,7 @@ func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, princip
 	return found, err
 }
 
-// truncate makes a recorded loss as small as possible, and commits what is left of it.
+// truncate pads the log if that saves records, measures what is still lost, and gives that up in the journal.
 func (r *Loss) truncate(ctx context.Context, found loss.Finding, principal string) (_ loss.Finding, err error) {
 	found.Shortfall, err = r.spareBase(ctx, found)
 	if err != nil {
@@ -98,8 +102,8 @@ func (r *Loss) truncate(ctx context.Context, found loss.Finding, principal strin
 	return found, r.commitTruncation(ctx, found, principal)
 }
 
-// spareBase pads the log if that keeps the base's records from being given up with the lost ones.
-// It returns the shortfall that is left.
+// spareBase pads a log that now ends before the base's cut, so that the base's records are not given up with the lost
+// ones. It returns the shortfall that is left.
 func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfall, error) {
 	left := found.Shortfall
 	base := r.Hidden.Compacted.Load().Base()
@@ -110,7 +114,8 @@ func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfal
 	if left.From > found.Shortfall.From {
 		base.Cut = int64(left.From) // the log may have no earlier message
 		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
-		// Otherwise measure could find nothing lost, and the caller would not commit the new end.
+		// Record that the log has reached beyond the padding. Otherwise measure could find that nothing is lost, and
+		// truncate would not commit the new end.
 		r.Bounds.ObserveDurable(left.From + 1)
 	}
 	return left, err
@@ -171,7 +176,8 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 	})
 }
 
-// acceptRefusedBase calls acceptBase, if the finding is still that of the latest CheckBase.
+// acceptRefusedBase calls acceptBase, unless the finding is no longer the one for which CheckBase refuses the
+// partition.
 func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, principal string) error {
 	last := r.base.refusal.Load()
 	if last == nil || last.Finding.Loss != found.Loss || r.Hidden.Compacted.Load() != found.State {
@@ -181,7 +187,8 @@ func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, princi
 	return part.NotSent(r.acceptBase(ctx, found, principal))
 }
 
-// acceptBase continues with another base, which has whatever can be salvaged from an unusable one.
+// acceptBase replaces the partition's base with found.Next. If the base is unusable, it first tries to build the
+// replacement from the records that can still be read.
 func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal string) error {
 	damaged := found.State.Base()
 	if found.Cause == loss.UnusableBase && damaged.Exists() {

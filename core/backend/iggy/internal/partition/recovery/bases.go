@@ -20,19 +20,26 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
+// This file checks the base of a compacted partition. Iggy cannot remove single messages, so a rewrite copies the
+// surviving older records into a base, commits that in the journal, and deletes the log's segments before the cut.
+// After a power failure, the journal, the base and the log may no longer fit together.
+//
+// Package partition calls CheckBase before it uses such a partition. CheckBase gathers facts, and package loss returns
+// a verdict. If a repair loses no record, examineBase makes it and looks again. Otherwise the partition is refused.
+
 // baseCheck is what CheckBase remembers.
 type baseCheck struct {
 	busy part.Mutex // held while the base is diagnosed, repaired or given up
 	// opened is when this gateway got the partition. If the journal has lost the commit of a base, that
 	// base was written before then, so any later list of Iggy's bases has it.
 	opened time.Time
-	// listed and settled are the facts of the same names in loss.Bases.
+	// listed and settled remember the results of earlier checks; see Listed and Settled in loss.Bases.
 	listed  atomic.Bool
 	settled atomic.Int64
 	refusal atomic.Pointer[baseRefusal]
 }
 
-// baseRefusal is why a partition is not served, as last seen.
+// baseRefusal is why the last check has refused the partition, and when. CheckBase reuses it for bounds.LossTTL.
 type baseRefusal struct {
 	loss.Refusal
 	at time.Time
@@ -45,8 +52,8 @@ func (c *baseCheck) expire() {
 	}
 }
 
-// CheckBase returns nil if the partition needs no base, or its base exists and reaches the log. It
-// usually sends no request.
+// CheckBase returns nil if the partition needs no base, or if its base exists and no offsets are missing between the
+// base and the log. Otherwise it repairs the partition, or returns a loss.Refusal. It usually sends no request.
 func (r *Loss) CheckBase(ctx context.Context) error {
 	if !r.mayHaveBase() || r.baseKnownSound() {
 		return nil
@@ -85,11 +92,12 @@ func (r *Loss) mayHaveBase() bool {
 	if topic == nil {
 		return false
 	}
-	// The effective config would not do: it depends on a cleanup.policy that may be lost with the journal.
+	// This looks at the topic's own overrides. Its effective config also depends on a cleanup.policy that may have been
+	// lost with the journal, which is one of the faults to find.
 	return topicconfig.Rewrites(topic.Info.Overrides) || r.Hidden.Compacted.Load().Base().Exists()
 }
 
-// baseKnownSound reports whether the check passes on what is known without a request.
+// baseKnownSound reports whether the facts in memory already show that the base is fine, so that no request is needed.
 func (r *Loss) baseKnownSound() bool {
 	s := r.Bounds.Snapshot()
 	if r.base.refusal.Load() != nil || !s.KnowsHead() {
@@ -191,7 +199,8 @@ func (r *Loss) gatherFacts(ctx context.Context) (f loss.Bases, state *cleaner.St
 	return f, state, err
 }
 
-// PollBounds polls the bounds and finds their offsets. Either can show a truncation.
+// PollBounds asks the server where the log starts and ends, and finds the Kafka offsets of those positions. Either step
+// can discover a truncation.
 func (r *Loss) PollBounds(ctx context.Context) error {
 	if _, err := r.Stored.Probe(ctx); err != nil {
 		return err
@@ -199,7 +208,8 @@ func (r *Loss) PollBounds(ctx context.Context) error {
 	return r.Format.Refresh(ctx)
 }
 
-// pollHead is PollBounds, but ignores a hole that hides only the end.
+// pollHead is PollBounds for a caller that needs only the head, which is the start of the log. It ignores the error of
+// a hole that hides only the end.
 func (r *Loss) pollHead(ctx context.Context) error {
 	err := r.PollBounds(ctx)
 	if stored.AtHole(err) && r.Bounds.Snapshot().KnowsHead() {
@@ -208,7 +218,7 @@ func (r *Loss) pollHead(ctx context.Context) error {
 	return err
 }
 
-// repair takes the step Pad, Drop, Bridge or Adopt.
+// repair carries out a verdict that loses no record. loss.Step explains Pad, Drop, Bridge and Adopt.
 func (r *Loss) repair(ctx context.Context, v loss.Verdict) error {
 	switch v.Step {
 	case loss.Pad:
@@ -248,7 +258,8 @@ func (r *Loss) replaceBase(ctx context.Context, state *cleaner.State, next rewri
 	return r.SaveState(ctx, state, new(cleaner.State).On(next))
 }
 
-// DoubtBase makes the next check find out whether Iggy has the base, although no consumer has asked for it.
+// DoubtBase asks Iggy whether it still has the base, and makes the next CheckBase examine a refused partition again. A
+// missing base is thus noticed even if no consumer reads it.
 func (r *Loss) DoubtBase(ctx context.Context) {
 	if b := r.Hidden.Compacted.Load().Base(); b.Exists() {
 		_, _ = r.Bases.Describe(ctx, b.Name) // it closes a base that is missing

@@ -12,6 +12,12 @@
 // Package logend defines position, offset, floor and lineage. Package loss explains facts, verdicts and findings.
 //
 //	journal      the gateway's metadata log in Iggy
+//	checkpoint   the periodic commit to the journal of each log's end, and of its transaction index
+//	native       said of a client that uses Iggy directly, and may append to a partition at any time
+//	format       the record format has one message for each record, the batch format one for each batch
+//	conditional  said of a send in the batch format, whose messages hold the offsets that were planned for them
+//	receipt      the server's response to a successful send, which may lack the position of the messages
+//	question     a request that package loss needs made before it can give its verdict
 //	unanswered   a send without a response, which the server may have executed, or may still execute
 //	settled      an unanswered send that the server has finished with, whatever its outcome
 //	fence        a position from which readers skip the messages of earlier sends; see package fence
@@ -27,4 +33,5 @@
 //	to accept    to give lost records up, with an operator's consent, and serve the partition again
 //	base, cut    the copy of a compacted partition's older records, and the offset at which the log takes over
 //	incarnation  the server's number for one life of a partition, which changes if that is recreated
+//	padding      messages that fill the positions which a truncated log has lost below the cut (padding.go)
 package recovery

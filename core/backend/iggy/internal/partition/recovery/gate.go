@@ -6,14 +6,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 )
 
-// Gate keeps a partition's sends apart from the deletion of its topic. Requests name
-// the topic, so a late send would reach a new topic of the same name.
+// This file has the lock between a partition's writer and the deletion of its topic.
+
+// Gate keeps a partition from sending while its topic is being deleted. Requests to Iggy name the topic, so a late send
+// would reach a new topic of the same name.
 //
-// A deletion (partition.Logs.Quiesce) normally waits for Attempt. If the writer holds that for too long,
-// the deletion calls AddDeleters instead, which blocks further sends. It may then proceed only if no
-// send is in flight.
+// A deletion (partition.Logs.Quiesce) normally just locks Attempt, and so waits for the writer. But the writer can hold
+// that lock for long, while it finds out what became of a send. The deletion then calls AddDeleters instead, which
+// blocks further sends. It may proceed only if no send is in flight.
 type Gate struct {
-	// Attempt is held by the writer during an attempt, and by a deletion until it has finished.
+	// Attempt is held by the writer while it plans and makes one send, and by a deletion until that has finished.
 	Attempt part.Mutex
 
 	mu       sync.Mutex
@@ -21,7 +23,8 @@ type Gate struct {
 	deleters int  // deletions that did not get Attempt, and block sends instead
 }
 
-// beginSend returns false if the topic is being deleted.
+// beginSend records that a send is in flight. If the topic is being deleted, it returns false, and the Sender must not
+// send.
 func (g *Gate) beginSend() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -39,7 +42,8 @@ func (g *Gate) endSend() {
 	g.inFlight = false
 }
 
-// AddDeleters adds n to the number of deletions that block sends, and reports whether no send is in flight.
+// AddDeleters adds n to the number of deletions that block sends. A deletion passes 1 when it begins, and -1 when it
+// ends. The result is true if no send is in flight.
 func (g *Gate) AddDeleters(n int) (idle bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

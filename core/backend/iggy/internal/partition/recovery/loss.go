@@ -24,6 +24,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
+// This file defines Loss, with its locks and the requests that it makes for package loss. That package does no I/O:
+// when it needs to know more, such as the log's first message, it returns a question, and Loss.answer asks the server.
+// Package partition creates a Loss for each partition, and supplies its callbacks.
+
 // LossBounds is what a Loss needs of a bounds.Tracker.
 type LossBounds interface {
 	Snapshot() bounds.Snapshot
@@ -64,7 +68,8 @@ type Loss struct {
 	Incarnations     driver.Incarnations
 	AcceptTruncation bool
 	Checkpoints      *Checkpoints
-	RaiseEpoch       func(context.Context) error
+	// RaiseEpoch gives the partition a new leader epoch, by which clients detect a truncation.
+	RaiseEpoch func(context.Context) error
 	// Confirm returns an error if the topic was deleted, because a response may then be about a new one of its name.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
@@ -89,7 +94,8 @@ func (r *Loss) Open() {
 	}
 }
 
-// diagnose asks package loss for its verdict, and answers its questions. That changes no record and no known bound.
+// diagnose returns the verdict of package loss on some facts, and makes the requests that it asks for on the way. That
+// changes no record, and nothing that is known about the log's bounds.
 func (r *Loss) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
 	return loss.Inquire(f, func(q loss.Question) (loss.Answer, error) { return r.answer(ctx, q) })
 }
@@ -122,7 +128,8 @@ func (r *Loss) answer(ctx context.Context, q loss.Question) (a loss.Answer, err 
 	return a, err
 }
 
-// peek polls one message. If the question is optional, an unreadable message is answered like a missing one.
+// peek answers a question about a message by polling just that one. If the question is optional, and the message is
+// unreadable, the answer is the same as if there were none.
 func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional bool) (loss.Answer, error) {
 	polled, err := r.Stored.Peek(ctx, from, 1)
 	defer polled.Release()
@@ -159,8 +166,9 @@ func (r *Loss) Known() (found loss.Finding) {
 	return found
 }
 
-// Checkpoints is a lock that all partitions share. A checkpoint holds it while it stores their log end offsets in
-// the journal, and so does an accepted truncation. Otherwise an end from before the truncation could be stored after it.
+// Checkpoints is a lock that all partitions share. The periodic checkpoint holds it while it reads their log end
+// offsets and stores them in the journal, and so does the acceptance of a truncation. Otherwise a checkpoint could read
+// the end 100, a truncation could store 90, and the checkpoint could then overwrite that with 100.
 type Checkpoints struct{ busy *semaphore.Weighted }
 
 // NewCheckpoints returns the Checkpoints that all partitions of a gateway share.
@@ -175,19 +183,21 @@ func (c *Checkpoints) Exclusively(ctx context.Context, do func() error) error {
 	return do()
 }
 
-// BetweenTruncations calls do after any truncation in progress, and before the next. do must not poll.
+// BetweenTruncations calls do after any truncation in progress, and before the next. do must not poll, because a poll
+// that finds a truncation takes the same lock.
 func (r *Loss) BetweenTruncations(do func() error) error {
 	r.truncating.Lock()
 	defer r.truncating.Unlock()
 	return do()
 }
 
-// pausePartition calls do while no other truncation runs, and the transaction index is not being stored.
+// pausePartition calls do while it holds the locks that exclude other truncations of this partition, and the saving of
+// its transaction index.
 func (r *Loss) pausePartition(do func() error) error {
 	return r.BetweenTruncations(func() error { return r.Txns.BetweenCheckpoints(do) })
 }
 
-// pauseAll is like pausePartition, and also keeps the log end offsets of all partitions from being stored.
+// pauseAll is like pausePartition, but also holds Checkpoints, so that no log end offset is stored meanwhile.
 func (r *Loss) pauseAll(ctx context.Context, do func() error) error {
 	return r.pausePartition(func() error { return r.Checkpoints.Exclusively(ctx, do) })
 }

@@ -12,9 +12,15 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Padding fills the positions that a truncated log has lost, so that new records do not get offsets
-// that the base still has. It consists of abort markers that belong to no transaction. Every reader skips
-// them, so a send of padding that arrives late does no harm. Package loss decides when a log needs it.
+// This file pads a truncated log. Say that a base has the records below offset 100, and that a power failure cuts the
+// log back to 90. In the record format an offset is a position, so the next record would get offset 90, which the base
+// still has. Ten messages of padding make it get 100 instead. Package loss decides when a log needs that, and accept.go
+// and bases.go call pad.
+//
+// Padding consists of abort markers that belong to no transaction. Every reader skips them, so a send of padding that
+// arrives late does no harm.
+
+// The size of a send of padding, and the producer ID by which padding is recognized.
 const (
 	paddingPerSend = 10_000
 	// paddingProducer is an ID that no producer gets.
@@ -39,9 +45,9 @@ func (r *Loss) planPadding(ctx context.Context, found loss.Finding) (message.Pos
 	return v.PadTo, err
 }
 
-// pad appends padding until the log reaches the position to, and has at least one message from s.From on.
-// It returns the shortfall that is left, which begins at to. If the server has skipped positions after a
-// crash, and put the last send above to, the shortfall begins at that send.
+// pad appends padding until the log reaches the position to, and has at least one message from s.From on. It returns
+// the part of the loss that remains, which begins at to. After a crash, the server may skip positions, and put a send
+// above to. The remaining loss then begins at that send.
 func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
 	server := r.Stored.Server
 	layout := server.Capabilities().Layout

@@ -9,6 +9,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// This file searches the log for the messages of a send, by their IDs. verify.go calls readBack after the first send on
+// a connection, to learn whether consumers can read it. resolve.go uses countStored and hasMessages.
+//
+// Usually one poll finds the first message at the planned position. Otherwise a native client has written first, the
+// send was not executed, or the message is torn. A torn message cannot be read, so it is identified by what follows it:
+// if position 7 is unreadable, and 8 has the send's second message, then 7 has its first. The "offsets" in this file
+// are Iggy's, and so are positions.
+
 // readBack is what can be read of the messages of one send.
 type readBack struct {
 	base  message.Position // the position of the first message
@@ -28,13 +36,15 @@ type tornRange struct {
 	ours, foreign bool
 }
 
-// parts returns the ranges that hold parts of a send that is not readable as a whole.
+// parts returns the ranges of the log that hold pieces of a send which is not readable as a whole, so that the caller
+// can discard them. acknowledged is true if the server has confirmed the send, and messages is its number of messages.
 func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 	if r.count > 0 {
 		return []gaps.Range{{First: r.base, Next: r.base + message.Position(r.count)}}
 	}
 	for _, t := range r.torn {
-		// An acknowledged message must be somewhere. If it was sent alone, no later message can identify it.
+		// If a send of a single message is torn, no second message can identify it. But an acknowledged message must be
+		// somewhere, so a torn one is taken for it, unless that is known to be another's.
 		presumedOurs := acknowledged && messages == 1 && !t.foreign
 		if t.ours || presumedOurs {
 			parts = append(parts, t.Range)
@@ -43,8 +53,8 @@ func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 	return parts
 }
 
-// readBack searches for sent messages from an offset on. Unlike Scan, it treats a message
-// that cannot be polled by its offset as absent.
+// readBack searches the log for the sent messages, from the position from on. Unlike Scanner.Scan, it treats a message
+// as absent if a poll of exactly its position does not return it.
 func (s *Sender) readBack(ctx context.Context, from message.Position, messages []message.Message) (r readBack, err error) {
 	first := messages[0].Header.Id
 	found, err := s.hasMessage(ctx, from, first)
@@ -81,13 +91,15 @@ func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id mes
 	return message.PositionOf(m) == offset && s.isLiveCopy(m, id), nil
 }
 
-// isLiveCopy reports whether a message has an ID, and is not a late write that a fence hides.
+// isLiveCopy reports whether m has the given ID, and counts. A late write of an earlier send has the same ID, but a
+// fence makes readers skip it.
 func (s *Sender) isLiveCopy(m *message.Message, id message.ID) bool {
 	return m.Header.Id == id && !s.Hidden.FenceList().Voids(m)
 }
 
-// searchFirst searches for a message from r.base on. It sets all of r but the count. One torn message
-// makes a whole poll fail, so it halves a failing poll until it has found that message.
+// searchFirst searches the log from r.base to its end for the message with the given ID. It sets every field of r but
+// count. One torn message makes a whole poll fail. So after such a failure it polls half as many messages, until it has
+// isolated the torn one, which it adds to r.torn and skips.
 func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (found bool, err error) {
 	r.end, err = s.Stored.RefreshEnd(ctx)
 	if err != nil {
@@ -117,8 +129,8 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 	return false, nil
 }
 
-// searchResponse searches the response to a poll from an offset on. It returns the offset
-// after what the response covers.
+// searchResponse looks for the ID in polled, which is the response to a poll at the position from. If the message is
+// there, it sets r.base. Otherwise it returns the position at which the search continues.
 func (s *Sender) searchResponse(ctx context.Context, r *readBack, from message.Position, polled driver.Polled, id message.ID) (next message.Position, found bool, err error) {
 	messages := stored.Between(polled.Messages, from, r.end)
 	if len(messages) == 0 || message.PositionOf(&messages[0]) > from {
@@ -158,8 +170,9 @@ func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []mess
 	return nil
 }
 
-// attribute finds out whether a torn message is the first of the sent ones. It is if the second follows it.
-// Otherwise its ID decides, if that can be salvaged.
+// attribute finds out whether the torn message at t.First is the first message of the send. It is if the send's second
+// message follows it, and t is then extended over the rest of the send. Otherwise the torn message's own ID decides, if
+// the scanner can salvage that.
 func (s *Sender) attribute(ctx context.Context, t *tornRange, end message.Position, messages []message.Message) error {
 	if len(messages) > 1 && t.Next < end {
 		secondFollows, err := s.hasMessage(ctx, t.Next, messages[1].Header.Id)
@@ -185,8 +198,8 @@ func (s *Sender) attribute(ctx context.Context, t *tornRange, end message.Positi
 	return nil
 }
 
-// countStored counts the messages that the log has consecutively from base, where the first
-// one is. A send is stored whole, unless the server was killed during the write.
+// countStored returns how many of the messages the log has in a row, given that the first is at base. A send is stored
+// whole unless the server was killed during the write, so it first polls only for the last message.
 func (s *Sender) countStored(ctx context.Context, base, end message.Position, messages []message.Message) (int, error) {
 	last := len(messages) - 1
 	if last == 0 {
@@ -210,8 +223,8 @@ func (s *Sender) countStored(ctx context.Context, base, end message.Position, me
 	return n, err
 }
 
-// hasMessages reports whether the log has these messages from base on. It compares their
-// content, because another batch may have had the same sequences.
+// hasMessages reports whether the log has these messages from base on. It compares their content. IDs would not do,
+// because they are made of sequence numbers, which another batch may have had too.
 func (s *Sender) hasMessages(ctx context.Context, base message.Position, messages []message.Message) (bool, error) {
 	n := 0
 	err := s.Scanner.Scan(ctx, base, base+message.Position(len(messages)), func(m *message.Message) bool {

@@ -17,6 +17,14 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file handles a send that did not simply succeed. Sender.store (send.go) calls afterError.
+//
+// If the server has rejected the send, nothing is stored, and only the error has to be translated. An unanswered send
+// is harder: failing it could lose records, and repeating it could store them twice. So resolve waits until the server
+// has finished with the send, stores a fence against a late write if one is possible, and searches the log. Say that
+// the send had five messages. If all five are there, it has succeeded. If none is, the writer sends it again. If the
+// server was killed after three, those are discarded, and the writer sends all five again.
+
 const (
 	// provenEnd is the shortest log that Iggy's response tells apart from an empty one. It reports the
 	// position of the last message, which is 0 both for no message and for one.
@@ -32,7 +40,8 @@ var ErrUnresolved = fmt.Errorf("%w: the outcome of an earlier request is not kno
 // errMovedDuringSend must not match backend.ErrNotLeader, which says that nothing was stored.
 var errMovedDuringSend = fmt.Errorf("%w: the gateway gave the partition up during the send", backend.ErrOutcomeUnknown)
 
-// afterError handles the error of a send. Its results are those of Method.Store.
+// afterError decides what follows from the error of a send. Its results are those of Method.Store. If the connection is
+// in doubt, it clears s.verified, so that the next send is read back where the server needs that; see verify.go.
 func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (Placement, error) {
 	if unanswered := driver.AsUnanswered(sendErr); unanswered != nil {
 		s.verified = 0
@@ -81,7 +90,8 @@ func (s *Sender) sendError(err error) error {
 	return fmt.Errorf("%w: send to partition %d of %s: %w", kind, s.Partition.Index, s.Partition.At.Name, err)
 }
 
-// reportVanished handles records that the server has acknowledged and does not have.
+// reportVanished handles a send that the server has acknowledged, but that is not in the log. It logs that, drops what
+// is known of the log, and returns the error for the producers.
 func (s *Sender) reportVanished() error {
 	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", s.Bounds.Snapshot().Tail.Offset))
 	s.Partition.Invalidate()
@@ -139,11 +149,14 @@ func (s *Sender) searchLog(ctx context.Context, r *Request) (at Placement, count
 	return at, count, err
 }
 
-// resolve calls step, which establishes the outcome of a send, until a retry would change nothing.
-// If the send is unanswered, resolve first waits until it is settled. The queue rejects all batches
-// meanwhile, so that none overtakes the send.
+// resolve calls step until that succeeds, or fails in a way that no retry can change. step is whatever the caller must
+// complete before the next send, such as a search of the log or a commit to the journal.
 //
-// It returns an error if the partition is gone, diskguard.ErrUnsaved, or
+// unanswered is the send whose response was lost, or nil. If there is one, resolve first waits until it is settled, and
+// stores a fence if that is due. While resolve waits or retries, the queue rejects all batches, so that none overtakes
+// the send.
+//
+// It returns an error if the partition is gone, diskguard.ErrUnsaved if the log ends with unsaved messages, or
 // backend.ErrOutcomeUnknown if the partition is broken, the lease is lost or the store closes.
 func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, step func() error) error {
 	if unanswered == nil {
@@ -182,8 +195,8 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 	})
 }
 
-// settle waits until the server has finished with an unanswered send, and checks that the send has
-// left no unsaved messages.
+// settle waits until the server has finished with an unanswered send. It then lets a deletion of the topic proceed, and
+// checks that the send has left no unsaved messages.
 func (s *Sender) settle(ctx context.Context, unanswered *driver.Unanswered) error {
 	if err := unanswered.Settle(ctx); err != nil {
 		return err
@@ -212,7 +225,8 @@ func (s *Sender) retry(ctx context.Context, try func() (final bool, err error)) 
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, lastErr)
 }
 
-// finalResult reports whether a retry would change nothing, and returns the batch's error.
+// finalResult classifies the result of a step of resolve. It is final after a success, if the partition is gone, or
+// after a storage error. In the last case the batch may be stored, so its producer gets backend.ErrOutcomeUnknown.
 func finalResult(err error) (final bool, result error) {
 	if errors.Is(err, backend.ErrStorage) {
 		return true, fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
@@ -220,8 +234,9 @@ func finalResult(err error) (final bool, result error) {
 	return err == nil || part.IsGone(err), err
 }
 
-// checkSaved suspends the partition and returns diskguard.ErrUnsaved if its log ends with
-// unsaved messages.
+// checkSaved asks the server whether the log ends with unsaved messages. If so, it suspends the partition, and returns
+// diskguard.ErrUnsaved. If not, it lets the log end offset advance again. known identifies the send that may have left
+// such messages, and is zero if there is none.
 func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error {
 	from, unsaved, err := s.Suspension.findUnsaved(ctx, known)
 	// An error response of the server is ignored here, because the caller's next poll reports it.
@@ -239,8 +254,9 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 	return diskguard.ErrUnsaved
 }
 
-// FinishFence retries the commit of a fence that has failed, however long that takes. The log end
-// offset cannot advance without the fence, and there may be no further batch that would retry it.
+// FinishFence stores a fence that is still due because its commit has failed, however long that takes. The writer calls
+// it after its sends. The log end offset cannot advance without the fence, and there may be no further batch whose send
+// would store it.
 func (s *Sender) FinishFence(ctx context.Context) {
 	if !s.fenceDue || !s.Bounds.Snapshot().Fencing {
 		return
@@ -254,12 +270,12 @@ func (s *Sender) FinishFence(ctx context.Context) {
 	})
 }
 
-// FenceFirstRecords adds a fence behind a log's first records, before they are acknowledged.
-// Its errors are those of resolve.
+// FenceFirstRecords stores a fence behind the first records of a log, which now ends at end. The writer calls it before
+// it acknowledges a send, and it does nothing for later sends. Its errors are those of resolve.
 //
-// A server that has not loaded a partition, or fails to read it, describes it as empty. The
-// next owner would then put its fence at the start, and hide every record. A stored fence
-// proves how far the log has reached, as a checkpoint does some seconds later.
+// A server that has not loaded a partition, or fails to read it, describes it as empty. The next gateway to own the
+// partition would then put its fence at position 0, and so hide every record. A stored fence proves that the log is not
+// empty. A checkpoint proves that too, but only some seconds later.
 func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) error {
 	if !s.Stamps || s.Hidden.FenceList().Latest().Position >= min(end, provenEnd) {
 		return nil

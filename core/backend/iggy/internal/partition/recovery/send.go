@@ -20,11 +20,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// This file is the normal path of a send. Package writer plans a Request, and calls Sender.Prepare and Sender.Store.
+// Store sends the messages, and returns the position that they got, which is later than planned if a native client
+// wrote first. If the receipt lacks that position, locate finds it out. resolve.go handles every other outcome.
+
 // A request that gets one of these errors is not stored, and never will be.
 var (
-	// ErrResend asks for a new plan of the same batches.
+	// ErrResend tells the writer to plan and send the same batches again.
 	ErrResend = errors.New("send the batches again")
-	// ErrResendEach means that the server may have rejected only one of the batches.
+	// ErrResendEach tells the writer to send each batch alone, because the server may have rejected only one of them.
 	ErrResendEach = errors.New("send each batch alone")
 	// ErrDisplaced means that a native client's messages took the positions of a conditional request.
 	// The writer may plan the batches again, but the next send can be displaced too.
@@ -38,7 +42,7 @@ type Request struct {
 	End  message.Position // the expected position after the last one
 	// Conditional is true if the messages count only at these positions.
 	Conditional bool
-	// Foreign is true if another client has written since our messages were last read back.
+	// Foreign is true if a native client has written since the writer last found its own messages at the log's end.
 	Foreign bool
 	// Awaited reports whether a producer still waits for the first batch.
 	Awaited func() bool
@@ -77,8 +81,9 @@ func (r *Request) lastID() message.ID {
 // scanFunc is Scanner.Scan or Scanner.ScanBackward.
 type scanFunc func(ctx context.Context, from, to message.Position, visit func(*message.Message) bool) error
 
-// find searches the messages that were appended since the request was planned for any of its own.
-// It returns the position of the request's first message, or -1.
+// find scans the messages that were appended since the request was planned, until it meets one of the request's IDs.
+// From that message's place in the request, it computes and returns the position of the request's first message. It
+// returns -1 if it meets none.
 func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position) (message.Position, error) {
 	index := make(map[message.ID]message.Position, r.End-r.Base)
 	next := message.Position(0)
@@ -123,8 +128,8 @@ type Deps struct {
 	Suspension *Suspension
 	Gate       *Gate
 	Cache      *batchcache.Partition
-	// Fence makes sure that this gateway has stored a fence for the partition. If another is true, it
-	// stores a new one in any case.
+	// Fence makes sure that this gateway has stored a fence for the partition, so that no late send of an earlier
+	// gateway counts. If another is true, it stores a new one in any case, against an unanswered send of this gateway.
 	Fence func(ctx context.Context, another bool) error
 	// Stamps is true if messages carry their writer's epoch, without which a fence has no effect.
 	Stamps bool
@@ -134,32 +139,32 @@ type Deps struct {
 	Resent *atomic.Int64
 }
 
-// Queue has the batches that wait behind a send.
+// Queue is the writer's queue of the batches that wait for the next send.
 type Queue interface {
-	// Reject fails them, and all that arrive until Accept.
+	// Reject fails the queued batches, and all that arrive until Accept is called.
 	Reject(cause error)
 	Accept()
 }
 
-// State is the writer's view of the log.
+// State is what the writer remembers of the log. The Sender invalidates it when a fault may have made it wrong.
 type State interface {
-	// Resync makes the writer read the log's end again, and Reset also its producers.
+	// Resync makes the writer read the log's end again before its next send. Reset also makes it rebuild the sequence
+	// numbers of its producers from the log.
 	Resync()
 	Reset()
 }
 
-// Sender sends a partition's requests, and finds out what became of each. It belongs to the
-// writer's goroutine. This file is the normal send; resolve.go handles every other outcome.
+// Sender sends a partition's requests, and finds out what became of each. Only the writer's goroutine uses it.
 //
-// Invariant: a batch is sent again only when the log shows that no earlier copy counts, or ever
-// will. Until then the queue rejects all batches, so none overtakes it.
+// Invariant: a batch is sent again only when the log shows that no earlier copy counts, or ever will. Until then the
+// queue rejects all batches, so that none overtakes it.
 type Sender struct {
 	Deps
 	Method
 	queue  Queue
 	state  State
-	sparse bool // driver.Capabilities.SparseOffsets
-	// servesUnsaved is true for a server with driver.FailedWrites.
+	sparse bool // the server may skip positions; see driver.Capabilities.SparseOffsets
+	// servesUnsaved is true if the server can return messages that it has failed to write; see unsaved.go.
 	servesUnsaved bool
 
 	started bool // the log has been checked for unsaved messages
@@ -167,12 +172,13 @@ type Sender struct {
 	fenceDue bool
 	// failed identifies the last unanswered send, if the server reported a failed write.
 	failed driver.FailedSend
-	// verified is the connection whose first message was read back, or 0; see verify.go.
+	// verified identifies the connection on which a send was read back successfully, or is 0; see verify.go.
 	verified uint64
 	denied   bool // the server denies writes, and that has been logged
 }
 
-// Method is how requests are stored on one kind of server.
+// Method is the part of sending that depends on the server. It is tornWrites (verify.go) for a server that can
+// acknowledge torn messages, and trusting for any other.
 type Method interface {
 	// Store sends a request and returns where its messages are. Its error is ErrResend,
 	// ErrResendEach, or that of all batches.
@@ -224,8 +230,8 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 	return Placement{r.Base, r.End}, nil
 }
 
-// Prepare makes sure that no earlier send has left unsaved messages, or can still add messages
-// that count.
+// Prepare is called before the writer plans a send. It makes sure that no earlier send has left unsaved messages, or
+// can still add messages that count.
 func (s *Sender) Prepare(ctx context.Context) error {
 	if s.Suspension.Guard.Rejects(s.Partition.ID) {
 		return diskguard.ErrUnsaved
@@ -248,7 +254,8 @@ func (s *Sender) fence(ctx context.Context) error {
 	return err
 }
 
-// store is Method.Store for a request that needs no verification.
+// store sends a request that need not be read back, and returns where it is. transmit makes the actual call to the
+// server, which differs between the Methods.
 func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
 	before := s.Bounds.BeginPoll()
 	receipt, err := s.send(r, r.Base, transmit)
@@ -259,11 +266,12 @@ func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.
 	return s.locate(ctx, r, receipt, before)
 }
 
-// send calls transmit, unless the topic is being deleted or is gone. base is the lowest position
-// that the request can get.
+// send calls transmit once, unless the topic is being deleted or is gone. base is the lowest position that the request
+// can get.
 //
-// If the send is unanswered, the gate treats it as in flight until resolve has settled it. The log
-// end offset then stays frozen until checkSaved has found no unsaved messages.
+// If the server can show unsaved messages, the log end offset is frozen during the send, so that readers do not see
+// them. If the send is unanswered, the end stays frozen until checkSaved has found none, and the gate treats the send
+// as in flight until resolve has settled it.
 func (s *Sender) send(r *Request, base message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
 	if !s.Gate.beginSend() {
 		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.At.Name)
@@ -290,8 +298,9 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	return receipt, err
 }
 
-// locate returns the position of an acknowledged send. It polls if the receipt has no plausible one.
-// before is what was known about the log before the send.
+// locate returns the position of an acknowledged send. It takes that from the receipt, unless the receipt has none or a
+// lower one than planned. Without one, the planned position is right if nobody else can append and the server skips no
+// positions. In all other cases it polls. before is what was known about the log before the send.
 func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
 	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base >= r.Base {
@@ -329,10 +338,11 @@ func (s *Sender) findAcknowledged(ctx context.Context, r *Request, receipt drive
 	if err != nil {
 		return Placement{}, err
 	}
-	// If another client has written too, either may have been first. If that write failed, ours cannot be read.
+	// If a native client has written too, its messages may come before or after ours. And if its write has failed, ours
+	// may be unreadable. Either way the log has to be searched.
 	othersWrote := end > r.End || r.Foreign
-	// A receipt with an offset gets here only if that is lower than planned. A server with sparse offsets
-	// gives none if it takes the send for a duplicate.
+	// The log also has to be searched if the receipt has a position, which here is always lower than planned. The same
+	// goes for a server that skips positions, whose receipt has none if it takes the send for a duplicate.
 	if !othersWrote && !receipt.HasOffset && !s.sparse {
 		return Placement{r.Base, end}, nil
 	}

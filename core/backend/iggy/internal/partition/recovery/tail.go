@@ -17,6 +17,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
+// This file handles a log that has lost its end, as after a power failure of the server. Package stored calls Examine
+// when a poll does not fit what the gateway knows, for example if the log ends at 90 although it had reached 100. A
+// Sender calls it when a send gets a position that was already used.
+//
+// If package loss confirms the truncation, it is handled in three steps. record notes it in memory, measure finds the
+// lost Kafka offsets, and resume refuses the partition or lets it continue. accept.go uses the same steps when the loss
+// is given up. restore ends a refusal if the records come back.
+
 // Examine handles a response that may show a truncated log. If many responses show the same loss, it
 // acts only once. Unless iggy.accept_truncation is set, it refuses the partition and returns a
 // loss.Refusal. If it returns stored.ErrTruncatedMeanwhile, the caller has to poll again.
@@ -54,8 +62,9 @@ func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
 	})
 }
 
-// record adds a shortfall to the lineage, and returns it extended by any earlier loss. It fails if the
-// log has been truncated or restored since the request that showed the shortfall. The caller holds truncating.
+// record notes a shortfall in the log's lineage, so that the loss is remembered even if the log grows again. It returns
+// the shortfall, extended by any earlier loss. It fails with stored.ErrTruncatedMeanwhile if the log has been truncated
+// or restored since the request that showed the shortfall. The caller holds r.truncating.
 func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 	then, now := s.Before.Lineage, r.Bounds.Snapshot()
 	restored := then.Lost && !now.Lineage.Lost
@@ -77,8 +86,8 @@ func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 	return s, nil
 }
 
-// measure adds the range of lost offsets to the finding of a truncated log. That range is empty if the
-// log has all the records that the gateway knows of.
+// measure translates the positions that a truncated log has lost into Kafka offsets, and adds them to the finding. That
+// range is empty if the log has all the records that the gateway knows of.
 func (r *Loss) measure(ctx context.Context, found loss.Finding) (loss.Finding, error) {
 	at, err := r.Format.Surviving(ctx, found.Shortfall.From)
 	end, offset := r.Bounds.Reached()
@@ -109,8 +118,8 @@ func (r *Loss) resume(ctx context.Context, found loss.Finding, err error) error 
 	return err
 }
 
-// saveLoss stores a loss that the journal lacks; truncating is held. After an error, the next poll
-// or checkpoint tries again.
+// saveLoss stores the loss in the journal, unless that has it already, so that the next gateway refuses the partition
+// too. After an error, the next poll or checkpoint tries again. The caller holds r.truncating.
 func (r *Loss) saveLoss(ctx context.Context) {
 	if r.Checkpoint.UnsavedLineage() == nil {
 		return
@@ -142,9 +151,10 @@ func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
 	})
 }
 
-// A native client can remove a topic's last partitions and add them again. The topic keeps its
-// id, and a new log may soon be longer than the old one. If the server has incarnations, they
-// tell the two apart even without a logend.Lineage. Both are stored with a fence or a log end offset.
+// The rest of this file handles a recreated partition. A native client can remove a topic's last partitions and add
+// them again. The topic keeps its ID, and the new log may soon be longer than the old one. If the server has
+// incarnations, they tell the two logs apart even without a logend.Lineage. The journal gets the incarnation and the
+// lineage together with a fence or a log end offset.
 
 // HandleRecreation treats a recreated partition as one that has lost all its records. If it returns
 // nil, the caller has to poll again.
@@ -164,9 +174,9 @@ func (r *Loss) HandleRecreation(ctx context.Context, before logend.PollStart, re
 	return r.switchIncarnation(ctx, recreated.Incarnation)
 }
 
-// switchIncarnation stores an incarnation before the driver may use it. After an error, the next
-// poll finds the partition recreated again. The locks keep a fence or a checkpoint from storing
-// the former incarnation afterwards.
+// switchIncarnation stores the partition's new incarnation in the journal, and only then tells the driver about it.
+// After an error, the next poll finds the partition recreated again. It holds the locks of pauseAll, so that no fence
+// or checkpoint can store the former incarnation afterwards.
 func (r *Loss) switchIncarnation(ctx context.Context, incarnation uint64) error {
 	return r.pauseAll(ctx, func() error {
 		if err := r.Partition.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
@@ -185,8 +195,9 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 	return metastore.SetNumber(r.Partition.Key(metastore.KeyIncarnation), int64(incarnation))
 }
 
-// UnsavedIdentity returns the changes that let later leaders recognize the log, unless the journal
-// has them. It is called within BetweenTruncations or Checkpoints.Exclusively.
+// UnsavedIdentity returns the changes that store the log's lineage and incarnation, as far as the journal lacks them.
+// By those, the partition's later leaders recognize the log. It must be called within BetweenTruncations or
+// Checkpoints.Exclusively.
 func (r *Loss) UnsavedIdentity() []journal.Change {
 	changes := r.Checkpoint.UnsavedLineage()
 	current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index)

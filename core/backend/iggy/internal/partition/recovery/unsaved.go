@@ -17,16 +17,20 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file suspends a partition after the server has failed to write it, usually because its disk is full.
+// Sender.checkSaved (resolve.go) finds the unsaved messages, and calls suspend. A background task then calls tryResume
+// until they are gone. The journal keeps the identity of the failed send, so that a gateway which takes the partition
+// over can continue the suspension with Restore.
+
 // Freezer is what a Suspension needs of a bounds.Tracker.
 type Freezer interface {
 	FreezeEnd(frozen bool)
 	FreezeEndAt(message.Position)
 }
 
-// Suspension is for a server with driver.FailedWrites, which serves the messages of a failed
-// send from memory, and damages whatever is sent to that partition next. Such a partition is
-// suspended: it rejects writes, and readers do not see the unsaved messages. It resumes when
-// the server has dropped them, which takes a restart of the server.
+// Suspension is for a server with driver.FailedWrites. Such a server keeps serving the messages of a failed write from
+// memory, and damages whatever is sent to that partition next. So a suspended partition rejects writes, and hides the
+// unsaved messages from readers. It resumes when the server has dropped them, which takes a restart of the server.
 type Suspension struct {
 	Partition    *part.Identity
 	Bounds       Freezer
@@ -35,7 +39,8 @@ type Suspension struct {
 	Tasks        *tasks.Group
 }
 
-// unsavedResult returns the error of the send that left the unsaved messages.
+// unsavedResult returns the error for the producers of the send that has left unsaved messages. Unless it is certain
+// that nothing was written, the error also says that the outcome is unknown.
 func unsavedResult(unanswered *driver.Unanswered) error {
 	if unanswered.Write == driver.NothingWritten {
 		return diskguard.ErrUnsaved
@@ -66,7 +71,8 @@ func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
 		zap.Int64("offset", int64(from)))
 	s.Bounds.FreezeEndAt(from)
 	s.Guard.Suspend(s.Partition.ID)
-	// Closing a partition ends its suspension. If that happened before Suspend, nobody else would end this one.
+	// Closing a partition ends its suspension. If the partition was closed just before the call of Suspend above,
+	// nobody would end this one, so it is ended here.
 	if s.Partition.Deleted() || s.Partition.Refused() != nil {
 		s.Guard.Resume(s.Partition.ID)
 	}
@@ -101,7 +107,8 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 	return true
 }
 
-// Restore checks the partition if the previous gateway left it suspended.
+// Restore continues a suspension that the previous gateway has left in the journal. If the unsaved messages are gone by
+// now, it deletes that entry instead.
 func (s *Suspension) Restore(ctx context.Context) error {
 	key := s.Partition.Key(metastore.KeyFailedSend)
 	value, ok := s.Partition.Meta.Get(key)

@@ -14,22 +14,22 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// A server with driver.TornWrites can acknowledge a message that it can never return by its
-// offset, and nothing shows that beforehand. Behind every new connection there may be a
-// restarted server. So the first batch on a connection is sent alone, and its first message
-// is read back before the batch is acknowledged or visible.
+// This file is the Method for a server with driver.TornWrites. After such a server was killed during a write, it can
+// acknowledge the next message and never be able to return it. Nothing shows that beforehand, and behind every new
+// connection there may be a restarted server. So the first batch on a connection is sent alone, and its first message
+// is read back (readback.go) before the batch is acknowledged or visible.
 //
-// If that message is unreadable, the stored part of the batch is discarded and the whole
-// batch is sent again. Its records then have consecutive offsets, with no message of a
-// native client between them. Later batches on the same connection need no such check.
+// If that message is unreadable, the stored part of the batch is discarded, and the whole batch is sent again. Its
+// records then have consecutive offsets, with no message of a native client between them. If it is readable, the
+// connection is verified (Sender.verified), and later batches on it need no such check.
 
 const (
-	// MissTries and MissDuration are how often and how long a stored message must be absent
-	// from responses, without an error, before the server counts as misindexed and not slow.
+	// A miss is a poll that succeeds, but lacks a message that the server has stored. A slow server can cause a few.
+	// After MissTries misses over at least MissDuration, the partition counts as misindexed.
 	MissTries    = 5
 	MissDuration = 2 * time.Second
-	// missApart is the longest time between two consecutive misses. It is longer than a
-	// producer's retry backoff.
+	// missApart is the longest time between two misses that count as consecutive. It is longer than a producer's retry
+	// backoff, so that the count continues across the producer's retries.
 	missApart = 10 * time.Second
 	// lastMessagePolls is how often one call of CheckLastMessage polls.
 	lastMessagePolls = 3
@@ -41,7 +41,7 @@ var missLimit = gaps.Limit{Tries: MissTries, During: MissDuration, Apart: missAp
 // because it was killed while it wrote the first message of a segment.
 var errMisindexed = fmt.Errorf("%w: the Iggy server does not find messages at the offsets that it assigns", backend.ErrStorage)
 
-// tornWrites is the Method for such a server.
+// tornWrites is the Method that reads the first send on each connection back.
 type tornWrites struct {
 	s      *Sender
 	server driver.TornWrites
@@ -63,8 +63,9 @@ func (t *tornWrites) Store(ctx context.Context, r *Request) (Placement, error) {
 	})
 }
 
-// CheckLastMessage makes sure that the server finds the last message at its offset. It gives a slow
-// server some time, and the next call continues the count.
+// CheckLastMessage makes sure that the server finds the log's last message at its position. After a few misses it
+// returns a retriable error, because the server may only be slow. The next call continues to count the misses, until
+// the partition counts as misindexed.
 func (t *tornWrites) CheckLastMessage(ctx context.Context, last message.Position) error {
 	for polls := range part.Backoff.Attempts(ctx) {
 		found, err := t.findsLastMessage(ctx, last)
@@ -107,8 +108,9 @@ func (t *tornWrites) markMisindexed(offset message.Position) error {
 	return errMisindexed
 }
 
-// sendVerified sends a request with one batch until all of it is readable. Its errors are those
-// of a backend.
+// sendVerified sends a request with one batch, and reads it back. If the batch is not readable as a whole, it discards
+// what was stored and sends the batch again, for as long as its producer waits. Readers see nothing new meanwhile. Its
+// errors are meant for the producer, and never ask the writer to resend.
 func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, error) {
 	s := t.s
 	v := verifiedSend{tornWrites: t, messages: r.messages(), from: r.Base}
@@ -153,7 +155,8 @@ type verifiedSend struct {
 	torn     uint64           // the connection on which the batch was last stored unreadably
 }
 
-// check finds out what the log has of the batch.
+// check reads the batch back, and returns what the log has of it. unanswered is nil if the server has acknowledged the
+// send. Sender.resolve repeats the search for as long as it fails with a temporary error.
 func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered) (found readBack, err error) {
 	var misses gaps.Misses
 	ctx = driver.WithCause(ctx, driver.CauseReadBack)
@@ -180,8 +183,9 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 	return found, err
 }
 
-// undo discards the stored part of a batch that is not readable as a whole. connection is 0
-// if the send was unanswered.
+// undo discards what the log has of a batch that is not readable as a whole, so that it can be sent again. It returns
+// an error if another send would not help. connection is the one that the batch was sent on, or 0 if the send was
+// unanswered.
 func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint64, acknowledged bool) error {
 	s := v.s
 	parts := found.parts(acknowledged, len(v.messages))
