@@ -17,9 +17,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// A partition's transaction index is stored in the journal at an interval. After a start, an
-// active partition applies the log from that checkpoint on. If the log has lost records, or
-// the checkpoint is corrupt, it applies the whole log.
+// This file stores the index in the journal, and loads it again, so that a new gateway need not read the whole log.
+// Package partition calls Load when it opens a partition, and Save at an interval.
+//
+// Say that the checkpoint covers the offsets below 100, and the log ends at 130. If the checkpoint says that the
+// partition is active, the new gateway reads and applies offsets 100 to 129. If it does not, those offsets have no
+// transactions, and nothing is read. If the log has lost records, or the checkpoint is corrupt, the index starts over:
+// it is emptied, and the whole log is applied again.
 
 const (
 	// MaxAborted is the number of aborted transactions in all logs at which no further
@@ -27,23 +31,25 @@ const (
 	MaxAborted = 1_000_000
 	// QuietTime is how long a partition stays active after its last transactional send.
 	QuietTime = time.Minute
-	// trimAge is the age at which a checkpoint refreshes the log start offset, to shrink the index.
+	// trimAge is how old the known log start offset may be before NeedsRefresh asks for a new one. The index can forget
+	// the aborted transactions before that offset.
 	trimAge = time.Minute
 )
 
-// progress is what the journal has of a partition's transactions.
+// progress is what an Index knows about its checkpoint in the journal.
 type progress struct {
 	exists  bool  // there is a checkpoint, or a commit of unknown outcome may have stored one
 	active  bool  // the checkpoint is certainly that of an active partition
-	covered int64 // by the checkpoint
+	covered int64 // the offset before which the checkpoint has applied the log
 	// stale is true if the checkpoint has to be written although it covers the same offsets.
 	stale bool
 	// unknown is true if it is not known which aborted transactions the journal has, as after a failed
 	// commit. The next save then compares all of them, instead of storing only the index's changes.
 	unknown bool
-	// invalid is true if the index has started over, and the checkpoint may not say so yet.
+	// invalid is true if the index has started over, but the journal may still have a checkpoint from before that.
 	invalid bool
-	// truncating is true if a loss may have been accepted in the journal, but not in the index.
+	// truncating is true from LossChanges until Truncate. In between, the journal may already have the truncation,
+	// while the index is still that of the longer log.
 	truncating bool
 }
 
@@ -76,7 +82,8 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 	return t
 }
 
-// startOver makes the index apply the whole log, if that has ever had transactions.
+// startOver empties the index, so that CatchUp applies the whole log again. It does nothing if the partition has never
+// had a transaction, and so has no checkpoint.
 func (t *Index) startOver() {
 	if !t.saved.exists {
 		return
@@ -90,7 +97,8 @@ func (t *Index) startOver() {
 	t.loadLosses()
 }
 
-// invalidation returns the change that makes a later gateway apply the whole log.
+// invalidation returns a journal change that replaces the checkpoint with an active one that covers nothing. A gateway
+// that loads it applies the whole log.
 func (t *Index) invalidation() journal.Change {
 	return metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})
 }
@@ -103,7 +111,8 @@ func (t *Index) BetweenCheckpoints(do func() error) error {
 	return do()
 }
 
-// activate stores that the log may have transactional messages from an offset on.
+// activate marks the partition as active in the journal, because the log may have transactional messages from the
+// offset from on.
 func (t *Index) activate(ctx context.Context, from int64) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -138,7 +147,8 @@ func (t *Index) SaveAborted(ctx context.Context) error {
 	return t.saveLocked(ctx)
 }
 
-// SaveUpTo makes sure that no later gateway needs the log before an offset for its index.
+// SaveUpTo stores the index, so that no later gateway needs the log before offset to rebuild it. A rewrite calls it
+// before it deletes that part of the log. It fails if the partition is active, and the index has not come that far yet.
 func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -206,8 +216,8 @@ type checkpoint struct {
 func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// A truncation whose commit returned an error may be in the journal. This index is from before it,
-	// and must not replace the invalidation that the truncation has stored.
+	// The commit of a truncation has returned an error, but may have succeeded. In that case the journal has the
+	// invalidation, and this index, which is from before the truncation, must not replace it.
 	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating {
 		return c, false, loss
 	}
@@ -227,8 +237,9 @@ func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
 
 // commit writes a checkpoint to the journal.
 //
-// That may take several commits, and the gateway can crash between them. So an invalid checkpoint is
-// replaced first, then the aborted transactions change, and the checkpoint that covers them comes last.
+// That may take several commits, and the gateway can crash between any two. So the order matters. If the index has
+// started over, the old checkpoint is invalidated first. Then the aborted transactions, which have their own journal
+// entries, are changed. The checkpoint that relies on them comes last.
 func (t *Index) commit(ctx context.Context, c checkpoint) error {
 	if c.before.unknown {
 		c.added, c.removed = t.who.Meta.DiffAborted(t.who.ID, c.aborted)
@@ -243,7 +254,8 @@ func (t *Index) commit(ctx context.Context, c checkpoint) error {
 	return t.who.Meta.CommitAll(ctx, slices.Concat(t.who.Meta.RequireTransactions(), changes))
 }
 
-// shrinkIndex forgets the aborted transactions that clients no longer see; mu is held.
+// shrinkIndex forgets the aborted transactions whose records clients can no longer get, because retention or compaction
+// has removed them. The caller holds mu.
 func (t *Index) shrinkIndex() {
 	t.index.Trim(max(t.bounds.Visible().Start, t.hidden.Compacted.Load().Base().Cut))
 	if state := t.hidden.Compacted.Load(); state != t.compacted {
@@ -254,7 +266,8 @@ func (t *Index) shrinkIndex() {
 	}
 }
 
-// NeedsRefresh reports whether a checkpoint should read the log and its start first.
+// NeedsRefresh reports whether the caller should poll the log's bounds and call CatchUp before the next Save. An active
+// partition may have new transactions, and any other may have aborted ones that retention has deleted.
 func (t *Index) NeedsRefresh() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -265,7 +278,8 @@ func (t *Index) NeedsRefresh() bool {
 	return hasAborted && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > trimAge
 }
 
-// DeactivateIfQuiet ends the activity of a partition that has had no transaction for a while.
+// DeactivateIfQuiet marks the partition as inactive if the index has applied the whole log, no transaction is open, and
+// there has been no transactional send for QuietTime. The next Save stores that.
 func (t *Index) DeactivateIfQuiet() {
 	t.saving.Lock()
 	defer t.saving.Unlock()

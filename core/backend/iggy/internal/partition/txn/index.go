@@ -13,12 +13,16 @@
 // # Terms
 //
 //	journal     the gateway's metadata log in Iggy
+//	marker      the control batch that commits or aborts a producer's transaction in this partition
+//	apply       to update the index with a batch of the log
+//	request     one send of the partition's writer to Iggy, with one or more batches
 //	active      said of a partition whose log may have transactional messages that its checkpoint lacks
 //	covered     the offset before which the index, or its checkpoint, has applied the log
 //	checkpoint  the copy of the index in the journal (checkpoint.go)
 //	loss        a range of offsets that Iggy has lost, and that an operator has given up (loss.go)
 //
-// Package recovery defines truncation, hole, base and cut.
+// Package recovery defines the other terms. In short, a truncation is the loss of a log's end, and a hole an unreadable
+// range within it. A compacted partition keeps its older records in a base, and its log takes over at the cut.
 package txn
 
 import (
@@ -42,6 +46,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
+
+// This file defines Index, and keeps it in step with the log. Readers call Stable. For each request, package writer
+// calls CatchUp, Admit for each batch that it has to check, BeginRequest, and then ApplyRequest or EndRequest. Kafka's
+// rules for transactions are in txnindex.Index, which this type feeds and guards with a lock.
 
 // Settings are what the indexes of all partitions have in common.
 type Settings struct {
@@ -87,19 +95,22 @@ type Index struct {
 	covered int64
 	// sending is true while the writer has a request in flight, which it will apply itself.
 	sending bool
-	usedAt  time.Time // of the last transactional send, or of the start
-	// written is true once the writer has begun a request, before which it brings the index up to date.
+	usedAt  time.Time // the time of the last transactional send, or else of Load
+	// written is true once this gateway's writer has begun a request. The writer calls CatchUp first, so the index has
+	// then seen everything that earlier gateways wrote.
 	written bool
 	// losses are the accepted losses that the index has yet to apply, in the order of their offsets.
 	losses []txnindex.Loss
 	// compacted is the compaction state at the last call of shrinkIndex.
 	compacted *cleaner.State
-	// compactedEnd is the offset from which the index still has every aborted transaction, by its marker.
+	// compactedEnd is the offset below which shrinkIndex may have forgotten aborted transactions because of compaction.
+	// The index still has every one whose marker is at or after it.
 	compactedEnd int64
 	saved        progress
 }
 
-// Stable returns the decided part of the log, without a request.
+// Stable returns the log's bounds, its last stable offset and its aborted transactions. It sends no request. In an
+// active partition, the last stable offset is at most covered, because the rest of the log may begin a transaction.
 func (t *Index) Stable() backend.Stable {
 	stable, _ := t.StableAt()
 	return stable
@@ -126,7 +137,8 @@ func (t *Index) Truncate(at message.Mark) {
 	t.bounds.Truncate(at)
 }
 
-// unapplied returns the offsets that CatchUp has to read.
+// unapplied returns the range of offsets that CatchUp has to read, and how often the log has been truncated so far. The
+// range is empty if the partition is inactive, or while the writer has a request in flight.
 func (t *Index) unapplied() (from, to int64, truncations int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,7 +154,8 @@ func (t *Index) Lags() bool {
 	return from < to
 }
 
-// CatchUp reads and applies what the index lacks. It keeps its progress after an error.
+// CatchUp reads the log from covered to its end, and applies it to the index. After an error, the next call continues
+// where this one has stopped.
 func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Format) error {
 	if !t.Lags() {
 		return nil
@@ -188,8 +201,9 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 	return nil
 }
 
-// advance applies b, unless it is nil, and moves covered to the offset next. truncations is the number
-// of truncations when the caller began to read. If there has been another, advance only returns false.
+// advance applies b, unless it is nil, and moves covered to the offset next. storedAt is when b was appended, in ms.
+// truncations is the count that unapplied returned when the caller began to read. If the log has been truncated since,
+// what the caller has read may be gone, so advance changes nothing and returns false.
 func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt int64) (current bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -208,9 +222,12 @@ func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt i
 	return true
 }
 
-// Admit applies the rules for transactions to a batch, and returns why it must be rejected. sequenceErr
-// and duplicate are the results of the check of its sequence number, and sequenced is true if the partition
-// knows its producer. fenced is true if the batch has an outdated epoch, which overrides those results.
+// Admit checks a batch against the rules for transactions, and returns the error with which the writer must reject it,
+// or nil. marker is set if the batch is a transaction marker, and guard is what Guard returned for the batch.
+//
+// The writer has already checked the batch's sequence number, and passes in the results: sequenced is true if the
+// partition knows the producer, duplicate if the batch is a retry, and sequenceErr is that check's error. Admit returns
+// fenced if the batch has an outdated producer epoch, which takes precedence over all of those.
 func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Guard, sequenced, duplicate bool, sequenceErr error, now int64) (fenced bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -244,8 +261,9 @@ func (t *Index) InTransaction(producerID int64) bool {
 	return t.index.IsOpen(producerID)
 }
 
-// BeginRequest pauses CatchUp until ApplyRequest or EndRequest, because the writer applies its own batches.
-// If the request is transactional, it makes sure that the journal has the partition as active.
+// BeginRequest is called before the writer sends a request whose first offset is base. Until ApplyRequest or
+// EndRequest, CatchUp does nothing, because the writer applies its own batches without reading them back. If the
+// request is transactional, BeginRequest makes sure that the journal has the partition as active.
 func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool) error {
 	t.mu.Lock()
 	t.sending = true
@@ -261,8 +279,8 @@ func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool
 	return t.activate(ctx, base)
 }
 
-// ApplyRequest applies a request whose batches are stored and have their offsets, and ends it.
-// If other messages precede them, CatchUp applies both.
+// ApplyRequest applies the batches of a request that was stored, and ends the request. The batches have their final
+// offsets. If they do not begin at covered, because other messages came first, it leaves all of them to CatchUp.
 func (t *Index) ApplyRequest(batches []record.Batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -277,8 +295,8 @@ func (t *Index) ApplyRequest(batches []record.Batch) {
 	t.covered = batches[len(batches)-1].LastOffset() + 1
 }
 
-// EndRequest ends a request that was not applied. Readers may be waiting for what it has left
-// in the log.
+// EndRequest ends a request, if ApplyRequest has not done so. A failed request may still have left messages in the log,
+// so it wakes the waiting readers, which then call CatchUp.
 func (t *Index) EndRequest() {
 	t.mu.Lock()
 	wake := t.sending && t.active

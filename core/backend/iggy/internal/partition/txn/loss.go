@@ -14,9 +14,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 )
 
-// The records of an accepted loss may include transaction markers. An index that is rebuilt from the log
-// would then not know how those transactions ended. So the journal keeps the outcomes that the index knew
-// at the time, for as long as the log has earlier records. When the index reaches the lost offsets, it
+// This file keeps the outcomes of transactions whose markers are lost. Say that a transaction has records at offsets 10
+// to 19 and its abort marker at 25, and that an operator accepts the loss of offsets 20 to 29. An index that is rebuilt
+// from the log would find no marker, and would not know how the transaction ended.
+//
+// So recovery.Loss calls LossChanges when it accepts a loss. That stores the outcomes that the index knows at the time,
+// and the journal keeps them for as long as the log has earlier records. When an index reaches the lost offsets, settle
 // applies those outcomes in place of the markers.
 
 // storedLosses returns the accepted losses in the order of their offsets.
@@ -29,7 +32,7 @@ func (t *Index) storedLosses() (losses []txnindex.Loss) {
 	return losses
 }
 
-// loadLosses makes the index apply the stored losses that it has not passed; mu is held.
+// loadLosses sets t.losses to the stored losses that the index has not passed yet. The caller holds mu.
 func (t *Index) loadLosses() {
 	t.losses = slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < t.covered })
 }
@@ -52,8 +55,9 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	if lost.From < t.compactedEnd {
 		abortsKnownUpTo = 0 // the index has forgotten some aborted transactions
 	}
-	// A truncation may also have taken markers that a former gateway wrote beyond the end that the journal
-	// knows. The index has seen those only if this gateway has written since.
+	// The index knows all lost markers only if it has applied all lost offsets. But a truncation may also have taken
+	// markers that a former gateway wrote beyond the end that the journal knows. The index has certainly seen those
+	// only if this gateway has written since.
 	sawAllLost := t.covered >= lost.To && (t.written || !truncated)
 	losses = append(losses, t.index.Loss(lost.From, abortsKnownUpTo, sawAllLost))
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })
@@ -73,7 +77,7 @@ func (t *Index) PassLoss() {
 	t.loadLosses()
 }
 
-// settle applies the losses up to an offset; mu is held.
+// settle applies the stored outcomes of each loss that begins at or before offset. The caller holds mu.
 func (t *Index) settle(offset int64) {
 	for len(t.losses) > 0 && t.losses[0].At <= offset {
 		outcomes := t.index.Settle(t.losses[0])
@@ -86,7 +90,8 @@ func (t *Index) settle(offset int64) {
 	}
 }
 
-// Resolve returns the marker to write in place of m. It differs only if a loss has left the transaction's outcome in doubt.
+// Resolve returns the marker that the writer should append when the transaction coordinator asks for m. That is m
+// itself, unless a loss has left the transaction's outcome in doubt.
 func (t *Index) Resolve(m backend.Marker) backend.Marker {
 	t.mu.Lock()
 	defer t.mu.Unlock()
