@@ -19,6 +19,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file is the caller's half of an append, which package partition starts with Append. In the caller's goroutine,
+// enqueue encodes each batch as Iggy messages, reserves memory for it, and puts it into its partition's queue as a
+// pending. The caller then waits until the writer's goroutine (writer.go) has called resolve on each of its batches.
+
 // appendCall is one call of Append that waits for its batches.
 type appendCall struct {
 	mu      sync.Mutex
@@ -33,8 +37,8 @@ type pending struct {
 	index    int  // among the batches of the call
 	resolved bool // it has its result; guarded by call.mu
 	queue    *queue
-	// batch is a copy, because the caller may leave before the server responds, and readers get the
-	// batch afterwards. If no reader is expected, its Bytes are only the header.
+	// batch is a copy of the caller's, because the caller may return before the server responds, and the batch is
+	// handed to readers after that. If no reader is expected, its Bytes are only the header.
 	batch     record.Batch
 	buffer    *batchcache.Buffer // holds batch.Bytes
 	run       *driver.Run        // the batch in Iggy's wire format
@@ -44,9 +48,9 @@ type pending struct {
 	created   int64              // its largest timestamp, as its producer set it
 	verdict   verdict
 	guard     backend.Guard
-	follows   bool            // see backend.Append
+	follows   bool            // an earlier batch of its producer was still in progress; see backend.Append
 	marker    *backend.Marker // set if the batch is a transaction marker
-	imported  *importing      // set if it has its offsets already
+	imported  *importing      // set if it is copied from another cluster with its offsets; see import.go
 	displaced int             // how many of its sends got recovery.ErrDisplaced
 	// expectedEnd is set if the batch may be stored only at that offset.
 	expectedEnd *int64
@@ -66,7 +70,7 @@ func Append(ctx context.Context, writerOf Lookup, batches []backend.Append) []ba
 	})
 }
 
-// AppendMarkers is Append for transaction markers, which get a timestamp in ms.
+// AppendMarkers is Append for transaction markers. ms is their timestamp, in Unix milliseconds.
 func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marker, ms int64) []backend.Appended {
 	return appendAll(ctx, len(markers), func(b *pending) error {
 		w, err := writerOf(ctx, markers[b.index].Partition)
@@ -80,8 +84,8 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 	})
 }
 
-// Fill appends a message of at least size bytes that takes no offset. The partition must have the
-// batch format.
+// Fill appends a filler, which is a message of at least size bytes that has no records and takes no offset. The rewrite
+// of a compacted partition uses it. The partition must have the batch format.
 func (w *Writer) Fill(ctx context.Context, size int) error {
 	results := appendAll(ctx, 1, func(b *pending) error {
 		return w.enqueue(ctx, b, &backend.Append{Batch: message.NewFiller(size)})
@@ -89,7 +93,8 @@ func (w *Writer) Fill(ctx context.Context, size int) error {
 	return results[0].Err
 }
 
-// appendAll calls enqueue for each of n batches, and waits for their results.
+// appendAll creates n pending batches, and waits until all have their results or ctx ends. It calls enqueue for each,
+// which must fill in the batch with the number b.index, and queue it.
 func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backend.Appended {
 	if n == 0 {
 		return nil
@@ -164,8 +169,9 @@ func (w *Writer) copyForReaders(b *pending) {
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
 }
 
-// reserve takes the queue's capacity for a converted batch. If it has to wait, it drops the messages
-// and converts the batch again afterwards, because no limit would cover their memory meanwhile.
+// reserve takes the queue's capacity for a batch that is already converted to messages. If it has to wait for capacity,
+// it frees the messages first, and converts the batch again afterwards. Otherwise any number of waiting callers could
+// hold memory that no limit covers.
 func (w *Writer) reserve(ctx context.Context, b *pending, whole record.Batch, maxRecordBytes int32) error {
 	size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost()
 	if w.queue.tryReserve(b, size) {
@@ -212,6 +218,7 @@ func (b *pending) idempotent() bool { return b.batch.ProducerID >= 0 }
 
 func (b *pending) transactional() bool { return b.batch.Transactional() }
 
+// bulk reports whether the batch is large enough to suggest that its producer has a backlog; see queue.gather.
 func (b *pending) bulk() bool { return len(b.run.Bytes) >= bulkBytes }
 
 // resolve sets the result of a batch, unless it has one.
@@ -250,8 +257,8 @@ func (b *pending) awaited() bool {
 	return !b.resolved
 }
 
-// abandon resolves the batches of a caller whose context has ended. A queued batch is
-// withdrawn. A batch in flight may or may not be stored.
+// abandon fails the unfinished batches of a caller whose context has ended. A batch that is still queued is removed,
+// and so is certainly not stored. One that the writer has taken may be stored, and gets backend.ErrOutcomeUnknown.
 func abandon(batches []pending, cause error) {
 	for i := range batches {
 		b := &batches[i]
@@ -276,16 +283,17 @@ func (b *pending) stamp(ms int64) {
 	b.batch.SetLogAppendTime(ms)
 }
 
-// Envelopes counts a topic's records that were stored in an envelope. Native clients do not
-// get their value as the payload.
+// Envelopes counts a topic's records that were stored in an envelope. That is a wrapper for a record which does not fit
+// a plain Iggy message, so native clients do not get the record's value as the payload.
 type Envelopes struct {
 	Count atomic.Int64
 	// marked is true once the topic has metastore.KeyEnvelopes, or while that is being stored.
 	marked atomic.Bool
 }
 
-// add counts stored records, and marks the topic in the journal for doctor. Producers
-// do not wait for that. After an error, the next such record tries again.
+// add counts n records that were stored in envelopes. The first time, it also notes in the journal that the topic has
+// envelopes, for the doctor command to report. That happens in the background, so producers do not wait for it. After
+// an error, the next such record tries again.
 func (e *Envelopes) add(p *part.Identity, running *tasks.Group, n int) {
 	if n == 0 {
 		return

@@ -9,8 +9,14 @@ import (
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
-// AppendAt is a storage.ConditionalAppender. Each attempt checks the log end offset again. The batch
-// format is needed because its messages count only at the offset for which they were planned.
+// This file has the append that succeeds only if the log still ends where the caller expects. AppendAt only queues the
+// batch with that offset, and appendState.judge (producers.go) compares the two.
+
+// AppendAt appends a batch at the offset a.End, and fails if the log ends anywhere else. It implements
+// storage.ConditionalAppender. Each attempt to send the batch checks the log end offset again.
+//
+// The partition must have the batch format. There a message holds its planned offset, and readers skip it if it lands
+// elsewhere, so a write that slips in after the check cannot move the batch to another offset.
 func (w *Writer) AppendAt(ctx context.Context, a storage.ConditionalAppend) error {
 	if !w.Format.Conditional() {
 		return fmt.Errorf("%w: a conditional append needs the batch format", errors.ErrUnsupported)

@@ -8,20 +8,27 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file appends to a mirror, which is a topic that keeps the offsets of a topic in another cluster. An import is
+// one call with consecutive batches that already have their offsets. They go through the queue like any others. When
+// the writer plans a send, appendState.judge (producers.go) calls admitImported for each, in place of the checks for
+// producers.
+
 // importing is what the batches of one import share. After they are queued, it belongs to the
 // writer's goroutine.
 type importing struct {
+	// source names the topic that the batches come from. It must equal the mirror's config mirror.source.
 	source string
 	// stored is the number of leading batches that are in the log.
 	stored int
 }
 
-// Import appends batches that have their offsets, as backend.Mirrors describes. It ignores
-// in.LogStart. The partition must have the batch format.
+// Import appends batches that already have their offsets, as backend.Mirrors describes. It ignores in.LogStart. The
+// partition must have the batch format. Each attempt to send checks again that the topic is a mirror of in.Source, and
+// that its log ends where the batches begin.
 //
-// Each attempt checks the topic's source and the log end offset again. Without batches, Import waits
-// for the send in flight and then makes the same checks. If the result is nil, backend.ErrNotMirror or
-// backend.ErrOffsetOutOfRange, the caller knows that no earlier send can still add records.
+// An import without batches waits for the send in flight, and then makes the same checks against in.ExpectedEnd. If the
+// result is nil, backend.ErrNotMirror or backend.ErrOffsetOutOfRange, the caller knows that no earlier send can still
+// add records.
 func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported {
 	var err error
 	switch {
@@ -56,7 +63,8 @@ func (w *Writer) importBatches(ctx context.Context, in *backend.Import) error {
 	return nil
 }
 
-// checkImport returns why an import cannot continue a log that ends at an offset.
+// checkImport returns an error unless the topic is a mirror of source, and its log end offset, end, is the expected
+// one.
 func (w *Writer) checkImport(source string, expected, end int64) error {
 	switch t := w.Partition.Topic(); {
 	case t == nil:
@@ -69,11 +77,11 @@ func (w *Writer) checkImport(source string, expected, end int64) error {
 	return nil
 }
 
-// errImportBroken is for the batches of an import that follow a failed one. They may match the log
-// end offset by chance, but the import as a whole did not.
+// errImportBroken is for the batches of an import that follow a failed one. Such a batch may begin at the log end
+// offset by chance, but must not be stored without those before it.
 var errImportBroken = fmt.Errorf("%w: an earlier batch of the import was not stored", backend.ErrOffsetOutOfRange)
 
-// admitImported returns why an imported batch cannot be the next one of a request.
+// admitImported returns nil if the imported batch b can be added to the request r, which is being planned.
 func (w *Writer) admitImported(r *request, b *pending) error {
 	// The import continues after its stored batches, or after its last batch in this request.
 	expected := b.imported.stored

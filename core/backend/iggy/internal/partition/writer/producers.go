@@ -21,38 +21,48 @@ import (
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
+// This file decides which batches go into a send, and at which offsets. Writer.attempt (writer.go) first brings the
+// appendState up to date with sync and recoverProducers (rebuild.go), and then calls plan. To judge a batch is to make
+// a Kafka broker's checks: of its producer epoch, its sequence number and its transaction.
+//
+// Say that a producer has stored the sequence numbers 0 to 9. A batch that begins with 10 is sent. A retry of its last
+// batch is answered with the original offset, and a batch that begins with 20 is rejected. Neither of those is sent.
+
 // expiryInterval is the time between two removals of idle producers.
 const expiryInterval = 10 * time.Minute
 
 var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a native Iggy client has imitated a batch", backend.ErrStorage)
 
-// appendState is the writer's view of the log: where the next batch goes, and what its
-// producers have stored. It belongs to the writer's goroutine.
+// appendState is the writer's view of the log: where the next batch goes, and what each producer has stored. Only the
+// writer's goroutine uses it.
 //
-// Invariant: table reflects every batch before the position recovered, except those that tail has
-// not read yet. The writer judges a batch only when the unread ones cannot change the result.
+// Invariant: table reflects every batch before the position recovered, except the older ones that tail has not read
+// yet. The writer judges a batch only when those unread batches cannot change the result.
 type appendState struct {
 	*Shared
-	bounds        Bounds
-	history       *bounds.History
-	skew          *bounds.Skew
-	txns          *txn.Index
-	scanner       *stored.Scanner
-	format        format.Format
-	bases         *base.Store
-	producerIDs   ProducerIDs
-	checkLast     func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
+	bounds      Bounds
+	history     *bounds.History
+	skew        *bounds.Skew
+	txns        *txn.Index
+	scanner     *stored.Scanner
+	format      format.Format
+	bases       *base.Store
+	producerIDs ProducerIDs
+	checkLast   func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
+	// admitImported is Writer.admitImported (import.go), which judge calls for an imported batch.
 	admitImported func(*request, *pending) error
 
-	// next is the expected end of the log. It is synced if the server has answered every
-	// request since it was read.
+	// next is where the writer expects the log to end. synced is false if a fault may have made that wrong, and the
+	// next attempt must then read the end again.
 	next   message.Mark
 	synced bool
 	// everSynced stays true after Resync and Reset.
 	everSynced bool
-	// foreign is true if another client has written since our messages were last read back.
+	// foreign is true if a native client has written since the writer last found its own messages at the log's end.
 	foreign bool
 
+	// table has each producer's epoch and last batches. tail reads older batches into it on demand (rebuild.go), and
+	// unsaved has the producers that may have to be saved in the journal (saved.go).
 	table     producerstate.Table
 	recovered message.Position // -1 if table covers nothing
 	tail      tailReader
@@ -60,12 +70,13 @@ type appendState struct {
 	expiredAt time.Time
 	// truncations is the number of accepted truncations that table reflects.
 	truncations int
-	// inherited is true while the log is as earlier gateways left it, and so has no producer ID that this one has issued.
+	// inherited is true while the log has only what earlier gateways wrote. It then has no batch with a producer ID
+	// that this gateway has issued, so the writer need not search for one.
 	inherited bool
 }
 
-// sync moves next to the end of the log, which the caller has read after the given number of
-// truncations. It forgets the producers if their state may no longer match the log.
+// sync sets next to end, which is the end of the log as the caller has just found it. truncations is how often the log
+// had been truncated before that. sync forgets the producers if their state may no longer match the log.
 func (s *appendState) sync(end message.Mark, truncations int) {
 	// Lost records take their producers' state with them, even if native clients have refilled the log.
 	if end.Position < s.recovered || truncations != s.truncations {
@@ -90,7 +101,8 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 	s.advance(end) // only native clients, which have no producer state, can have written
 }
 
-// advance moves next over records that need no recovery.
+// advance moves next to end, over messages that table need not read: either it has them already, or they are a native
+// client's. So if table was up to date before, it still is.
 func (s *appendState) advance(end message.Mark) {
 	if s.recovered == s.next.Position {
 		s.recovered = end.Position
@@ -107,15 +119,18 @@ func (s *appendState) Reset() {
 	s.synced = false
 }
 
+// forgetProducers empties the producer state, so that it is rebuilt from the log when a batch needs it. The new table
+// asks txns which producers it must keep, and reports its changes to saved.go.
 func (s *appendState) forgetProducers() {
 	s.table = producerstate.Table{Pinned: s.txns.InTransaction, Changed: s.noteUnsaved, Forgot: s.unsaved.forget}
 	s.recovered = -1
 	s.tail = tailReader{}
 }
 
-// plan builds the request for some batches. It judges them in order, each as if the earlier ones were
-// stored, and leaves out duplicates and invalid batches. Those get their result at once, unless it
-// depends on an earlier batch of the request.
+// plan builds the request for the next send. It judges the batches in order, each as if the earlier ones were already
+// stored, and leaves out duplicates and invalid batches. Those get their result at once, unless it depends on an
+// earlier batch of the same request. For example, a batch and its retry can be queued together. The retry is a
+// duplicate only if the first gets stored, so it waits in r.dependent.
 func (s *appendState) plan(batches []*pending) *request {
 	now := s.Now()
 	r := &request{
@@ -158,7 +173,7 @@ func (s *appendState) plan(batches []*pending) *request {
 	return r
 }
 
-// judge decides whether a batch can be the next one of a request.
+// judge decides whether b can be added to the request r. now and the producer expiration are in milliseconds.
 func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdict {
 	// The first checks concern the batch's offset, which depends on all batches before it.
 	dependent := len(r.batches) > 0
@@ -178,7 +193,7 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdi
 		v, producerKnown = s.checkSequence(r, b, now, expiration)
 	}
 	fenced, err := s.txns.Admit(&b.batch, b.marker, b.guard, producerKnown, v.duplicate, v.err, now)
-	if fenced { // whatever becomes of the other batches
+	if fenced { // the epoch is outdated whether or not the earlier batches get stored
 		return verdict{err: err}
 	}
 	v.err = err
@@ -192,7 +207,8 @@ func (s *appendState) checkSequence(r *request, b *pending, now, expiration int6
 	if b.follows && !producerKnown {
 		v.err = backend.ErrOutOfOrderSequence // it would overtake the batch that failed before it
 	}
-	// A hole may hide this batch's original, or the batch that it follows.
+	// If the producer is unknown or its sequence has a gap, its batches may be in a hole of the log. This batch could
+	// then be a retry of one of them, or their successor, so it gets the hole's error.
 	unexplained := !producerKnown || errors.Is(v.err, backend.ErrOutOfOrderSequence)
 	if !v.duplicate && unexplained && s.mayBeInHole(b) {
 		v.err = s.scanner.Stored.HoleError(s.tail.hole)
@@ -200,8 +216,9 @@ func (s *appendState) checkSequence(r *request, b *pending, now, expiration int6
 	return v, producerKnown
 }
 
-// storedPart checks whether the producer's last stored batch has some of b's sequence numbers, but not
-// all. If so, it returns b's messages with those numbers, and the position of the stored batch.
+// storedPart checks whether the producer's last stored batch is only a part of b, as when the server was killed during
+// a write: b has the sequence numbers 10 to 19, and the log only 10 to 14. If so, it returns b's messages with those
+// numbers, and the position of the stored part.
 func (s *appendState) storedPart(b *pending) (messages []message.Message, base message.Position) {
 	if !b.idempotent() {
 		return nil, 0
@@ -222,15 +239,16 @@ func (s *appendState) storedPart(b *pending) (messages []message.Message, base m
 	return b.run.Messages()[first : first+count], message.Position(last.Offset)
 }
 
-// sequenceDistance returns how far one sequence number is behind another. They wrap around after math.MaxInt32.
+// sequenceDistance returns how many steps lead from one sequence number to another. They wrap around after
+// math.MaxInt32.
 func sequenceDistance(from, to int32) int64 { return (int64(to) - int64(from)) & math.MaxInt32 }
 
 // request is one send, and the batches whose results depend on it.
 type request struct {
 	recovery.Request
-	first, next message.Mark // where it is planned
+	first, next message.Mark // the planned start and end of its batches in the log
 	batches     []*pending   // to be stored
-	dependent   []*pending   // duplicates or rejections, provided that batches are stored
+	dependent   []*pending   // left out, with a verdict that holds only once batches are stored
 	draft       *producerstate.Draft
 }
 
@@ -258,7 +276,8 @@ type verdict struct {
 	dependent bool // the verdict holds only if the request's earlier batches get stored
 }
 
-// shifted returns the verdict for a request that was stored at base instead of expected.
+// shifted corrects a duplicate's offset after its request was stored at the offset base instead of expected. That
+// matters only if the duplicate's original is in the same request.
 func (v verdict) shifted(expected, base int64) verdict {
 	if v.offset >= expected {
 		v.offset += base - expected
@@ -266,6 +285,7 @@ func (v verdict) shifted(expected, base int64) verdict {
 	return v
 }
 
+// result returns the response for a batch that was left out: its error, or else the offset of its original.
 func (v verdict) result(logStart int64) backend.Appended {
 	if v.err != nil {
 		return NotAppended(v.err)
@@ -273,9 +293,9 @@ func (v verdict) result(logStart int64) backend.Appended {
 	return backend.Appended{BaseOffset: v.offset, LogStart: logStart, AppendTime: -1, Duplicate: true}
 }
 
-// independent returns how many of the first batches can share a request. The transaction index judges
-// each batch as if the others were not there. That is right only if no batch of a producer changes the
-// rules for its next one, as a marker, a new epoch or the start of a transaction does.
+// independent returns how many of the leading batches can go into one request. The transaction index judges each batch
+// without regard to the others in the request. That is wrong if a batch changes the rules for its producer's next one,
+// as a marker, a new epoch or the start of a transaction does. So the request ends before such a next batch.
 func independent(batches []*pending) int {
 	if len(batches) == 1 || !slices.ContainsFunc(batches, (*pending).transactional) {
 		return len(batches)

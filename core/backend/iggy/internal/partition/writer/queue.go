@@ -11,6 +11,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file is the queue between the callers of Append and a partition's writer. A caller reserves memory for its batch
+// and calls push, which starts the writer's goroutine (Writer.run) unless that is running. The goroutine calls take for
+// each send, release for each finished batch, and gather before the next send. recovery.Sender calls Reject and Accept
+// around the time in which it finds out what became of a send.
+
 const (
 	// MaxQueuedBytes limits the queues of all partitions together. One queue holds at most
 	// queuedSends full requests.
@@ -19,9 +24,10 @@ const (
 	// maxSendMessages and maxSendBatches limit one request, whatever its size.
 	maxSendMessages = 20_000
 	maxSendBatches  = 1_000
-	// After a send that took at least minGatherSend, the writer gathers batches for 1/gatherShare of
-	// that time, but for at most maxGather, and only until gatherBytes are queued. If the send had
-	// several batches, and one had bulkBytes, its producer has a backlog and gets the whole time.
+	// These constants tune gather; see "Gathering a producer's requests" in the package's comment. After a send that
+	// took at least minGatherSend, the writer waits for more batches for 1/gatherShare of that send's duration. It
+	// waits for at most maxGather, and only until gatherBytes are queued. If the send had several batches, and one of
+	// at least bulkBytes, its producer has a backlog, and the writer waits for the whole duration instead of a share.
 	minGatherSend = time.Millisecond
 	gatherShare   = 4
 	maxGather     = 10 * time.Millisecond
@@ -49,7 +55,8 @@ type queue struct {
 	closed    bool // rejecting stays set
 }
 
-// query is a question that the writer's goroutine answers between two requests.
+// query is a function that needs the writer's state, such as that of DescribeProducers. Only the writer's goroutine may
+// use that state, so Writer.ask queues the function, and the goroutine calls it between two sends.
 type query struct {
 	answer func(context.Context) ([]backend.ProducerState, error)
 	result chan queryResult // has capacity 1
@@ -61,15 +68,15 @@ type queryResult struct {
 }
 
 func newQueue(sendBytes int64, all *semaphore.Weighted, start func() bool) *queue {
-	capacity := max(2*queuedSends*sendBytes, 1) // a batch is held in both formats
+	capacity := max(2*queuedSends*sendBytes, 1) // a queued batch is held twice: as Kafka's bytes and as Iggy's
 	return &queue{
 		start: start, sendBytes: sendBytes, capacity: capacity,
 		own: semaphore.NewWeighted(capacity), all: all, pushed: make(chan struct{}, 1),
 	}
 }
 
-// tryReserve reserves n bytes for a batch, if they are free now. A batch that exceeds the
-// capacity takes all of it.
+// tryReserve reserves n bytes for a batch, both in this queue and in the limit of all queues. It returns false if they
+// are not free now. A batch that is larger than a limit reserves the whole limit, so that it can still be sent.
 func (q *queue) tryReserve(b *pending, n int64) bool {
 	if !q.own.TryAcquire(min(n, q.capacity)) {
 		return false
@@ -95,7 +102,8 @@ func (q *queue) reserve(ctx context.Context, b *pending, n int64) error {
 	return nil
 }
 
-// release returns the capacity of a finished batch. Its bytes may now belong to the cache.
+// release gives back the capacity that a finished batch has reserved, and frees its messages. It only drops the
+// reference to the batch's Kafka bytes, because the readers' cache may have them now.
 func (q *queue) release(b *pending) {
 	if b.reserved > 0 {
 		q.own.Release(min(b.reserved, q.capacity))
@@ -168,9 +176,12 @@ func (q *queue) withdrawQuery(asked *query) {
 	q.queries = slices.DeleteFunc(q.queries, func(other *query) bool { return other == asked })
 }
 
-// gather waits briefly for the successors of the batches that a send has just answered. A producer
-// with several requests in flight sends them at once. If the next send left without them, they
-// would wait for all of it, and each send would carry only half of that producer's requests.
+// gather waits briefly for more batches before the next send. answered is the number of batches in the last send, and
+// sendTime is how long that took. backlog is explained at bulkBytes.
+//
+// A producer with several requests in flight sends a new one for each response, so as many batches as were answered are
+// probably about to arrive. If the next send left without them, they would wait for all of it, and each send would
+// carry only half of that producer's requests.
 func (q *queue) gather(answered int, backlog bool, sendTime time.Duration) {
 	queued, bytes := q.size()
 	expected := answered + queued

@@ -18,29 +18,32 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// A log's messages hold the producer id, the epoch and the sequence. A writer that
-// starts reads them from the end of the log backwards, but only until it can judge the batches
-// at hand. A producer that was writing a moment ago is therefore served after one poll, however
-// long the log is. A later batch that needs more continues the read.
+// This file rebuilds the producer state from the log, after a restart or a takeover. Writer.prepare calls
+// recoverProducers before it plans batches of idempotent producers.
 //
-// The writer reads around holes. If it finds a producer only before a hole, that producer is stale,
-// because the hole may have its later batches. Until the hole is readable or its loss is accepted, the
-// writer rejects a batch whose original may be in it. A batch that was created after the hole's
-// messages were appended is no such retry, and passes.
+// Each message holds its producer ID, epoch and sequence number. A tailReader reads the messages from the end of the
+// log backwards, but only until the writer can judge the batches at hand. A producer that was writing a moment ago is
+// therefore served after one poll, however long the log is. A later batch that needs more continues the read. When the
+// tail is used up, addSaved (saved.go) adds the producers that the log no longer has.
+//
+// The reader skips holes. If it finds a producer only before a hole, that producer is stale, because the hole may have
+// its later batches. Until the hole is readable or its loss is accepted, the writer rejects a batch that may be the
+// retry of one in the hole. A batch that was created after the hole's messages were appended cannot be such a retry,
+// and is accepted.
 
 const (
 	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
 	// its producers. The batch at the limit is read to its start, but only up to twice these limits.
 	RebuildBytes    = 32 << 20
 	rebuildMessages = 200_000
-	// MaxRebuilds is the number of logs that are read for that at a time.
+	// MaxRebuilds is how many partitions may read their tails at the same time.
 	MaxRebuilds = 4
 	// firstChunkDivisor makes the first chunk of a tail smaller than that of a scan.
 	firstChunkDivisor = 16
 )
 
-// recoverProducers makes the producer state cover the log's end, and then reads the tail for as
-// long as needed returns true. It keeps its progress after an error.
+// recoverProducers brings the producer state up to the log's end. It then reads the tail backwards, chunk by chunk, for
+// as long as needed reports that older batches could matter. After an error, the next call continues from there.
 func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) error {
 	if err := s.coverEnd(ctx); err != nil {
 		return err
@@ -51,7 +54,8 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 			return part.NotSent(err)
 		}
 		for _, b := range batches {
-			// Below the cut, addSaved takes the producers from the base, which also has those that the log has lost.
+			// Stop at the cut of a compacted partition. addSaved takes the earlier producers from the base, which also
+			// has those whose batches are no longer in the log.
 			cut := s.scanner.Hidden.Compacted.Load().Base().Cut
 			if b.batch.BaseOffset < cut {
 				s.tail.done = true
@@ -88,11 +92,13 @@ func (s *appendState) mayBeInHole(b *pending) bool {
 	return b.created <= latestTimestamp && !s.isNew(b.batch.ProducerID)
 }
 
-// isNew reports whether the tail certainly has no batch of a producer.
+// isNew reports whether a producer got its ID from this gateway, while the tail has only what earlier gateways wrote.
+// The tail then has no batch of that producer.
 func (s *appendState) isNew(id int64) bool { return s.tail.inherited && s.producerIDs.Issued(id) }
 
-// coverEnd adds the batches that the log has gained without the writer's knowledge. If there is
-// no producer state yet, they become the tail instead.
+// coverEnd makes the table reach the end of the log. If the table is empty, it reads nothing, and only sets up s.tail
+// for later reads. Otherwise it reads and adds the batches between s.recovered and the end, which the log has gained
+// without the writer's knowledge, as through a send whose outcome was unknown.
 func (s *appendState) coverEnd(ctx context.Context) error {
 	end := s.next.Position
 	if s.recovered == end {
@@ -149,7 +155,8 @@ func (s *appendState) needsTail(batches []*pending) bool {
 	})
 }
 
-// foundBatch is all or part of an idempotent producer's batch in a log.
+// foundBatch is a batch of an idempotent producer that was found in the log. In the record format each record is a
+// message, so a batch is pieced together with extend, and may be incomplete.
 type foundBatch struct {
 	batch    record.Batch // only the fields that the producer state needs
 	hasFirst bool         // it includes the batch's first record
@@ -172,7 +179,7 @@ func (b *foundBatch) extend(next *foundBatch) bool {
 
 // tailReader reads batches backwards from the end of a log, a chunk at a time.
 type tailReader struct {
-	from, to message.Position // what it has not read
+	from, to message.Position // the positions that are still unread; to moves down towards from
 	format   format.Decoder
 	oldest   time.Time // the producers of earlier messages have expired
 	clock    *clock.Clock
@@ -186,16 +193,17 @@ type tailReader struct {
 	done    bool
 	// savedAdded is true once the table has the producers of the journal too.
 	savedAdded bool
-	// hole is the latest hole whose loss is not accepted. All its messages were appended before
-	// holeBefore, which is in ms by the server's clock.
+	// hole is the last hole in the log whose loss is not accepted. All its messages were appended before holeBefore,
+	// which is in ms by the server's clock. holeBefore is 0 until the reader has met a hole.
 	hole       bounds.Hole
 	holeBefore int64
 }
 
 func (t *tailReader) metHole() bool { return t.holeBefore > 0 }
 
-// next reads a chunk and returns its batches, newest first. Chunks double up to the size of a
-// scan's. After an error, the reader is unchanged.
+// next reads the chunk of messages before those that it has read so far, and returns their batches, newest first. If
+// the oldest batch begins before the chunk, it is kept in t.partial for the next call. The chunks start small, and
+// double up to the size of a scan's. limit bounds the reads of all partitions. After an error, the reader is unchanged.
 func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semaphore.Weighted) ([]foundBatch, error) {
 	if err := limit.Acquire(ctx, 1); err != nil {
 		return nil, err
@@ -230,7 +238,8 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 	return batches, nil
 }
 
-// joinPartial adds the partial batch of the previous chunk to the batches that precede it in the log.
+// joinPartial takes the batches of a new chunk, oldest first, and adds t.partial, which follows them in the log. If
+// that continues the chunk's last batch, the two become one.
 func (t *tailReader) joinPartial(batches []foundBatch) []foundBatch {
 	if len(t.partial) == 0 {
 		return batches
@@ -243,7 +252,7 @@ func (t *tailReader) joinPartial(batches []foundBatch) []foundBatch {
 	return append(batches, partial)
 }
 
-// over reports whether a multiple of the limits has been read.
+// over reports whether the reader has read factor times RebuildBytes, or factor times rebuildMessages.
 func (t *tailReader) over(factor int64) bool {
 	return t.bytes >= factor*RebuildBytes || t.count >= factor*rebuildMessages
 }
@@ -273,7 +282,8 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 // addMessage counts a message against the limits. If it is from an idempotent producer that has not
 // expired, addMessage extends the last of the batches with it, or appends a new one.
 func (t *tailReader) addMessage(batches []foundBatch, m *message.Message) []foundBatch {
-	// Filler has no offsets. It does not use up the limit, which would hide the producers before it.
+	// A filler (see Writer.Fill) has no offsets. Its bytes do not count, because large fillers would use up the limit,
+	// and so hide the producers before them.
 	first, next, ok := t.format.Offsets(m)
 	filler := ok && first >= next
 	if !filler {

@@ -18,14 +18,17 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Retention can delete a producer's last batches before the producer expires. The next gateway could
-// then not recognize a retry from the log, so the writer saves such producers in the journal.
+// This file saves producers in the journal, and loads them again. Retention can delete a producer's last batches before
+// the producer expires. The next gateway could then not recognize a retry from the log. So the table reports every
+// change to noteUnsaved, and the periodic checkpoint of package partition calls ProducerChanges to save those that are
+// due. recoverProducers (rebuild.go) calls addSaved to load them.
 //
-// Saving every producer would cost a journal write for each batch of a slow one. So a producer is saved
-// only when its last batch is about to be deleted, or when the gateway gives up a partition with a short
-// retention. The producer may write again after that, so the next gateway loads it as stale.
+// Saving every producer would cost a journal write for each batch of a slow one. So a producer is saved only when its
+// last batch is deleted or about to be, or when the gateway gives up a partition with a short retention. The producer
+// may write again after that, so the next gateway loads it as stale.
 
-// unsavedProducers has copies of the producers that the journal lacks. It is safe for concurrent use.
+// unsavedProducers has copies of the producers whose latest state the journal lacks. They are copies behind a lock,
+// because the checkpoint runs in another goroutine than the writer, which owns the table.
 type unsavedProducers struct {
 	mu          sync.Mutex
 	byID        map[int64]producerstate.Producer
@@ -53,9 +56,9 @@ func (u *unsavedProducers) forget(id int64) {
 	delete(u.byID, id)
 }
 
-// ProducerChanges returns the journal changes that save up to limit producers, and that delete the
-// expired ones. leaving is true if the gateway is giving the partition up. The caller commits the
-// changes and then calls confirm. It must allow no truncation from this call until then.
+// ProducerChanges returns the journal changes that save up to limit producers, and that delete the expired ones.
+// leaving is true if the gateway is giving the partition up. The caller commits the changes, and then calls confirm,
+// which marks those producers as saved. The caller must keep the log from being truncated from this call until then.
 func (w *Writer) ProducerChanges(leaving bool, limit int) (changes []journal.Change, confirm func()) {
 	topic := w.Partition.Topic()
 	now := w.Now()
@@ -114,7 +117,10 @@ func lastOffset(p *producerstate.Producer) int64 {
 	return sent[len(sent)-1].Offset
 }
 
-// dueBefore returns a time in ms. A producer that has not written since is due to be saved.
+// dueBefore returns a time in Unix milliseconds: a producer whose last write is older has to be saved now. If the
+// gateway is leaving, and retention may soon delete batches, that is every producer. Otherwise, if the retention time
+// is shorter than the producer expiration, it is those that have been idle for a quarter of it. The result 0 means
+// none.
 func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
 	retentionMs := catalog.RetentionMs(t.Retention)
 	shortRetention := 0 <= retentionMs && retentionMs < w.ProducerExpiration.Milliseconds()
@@ -128,15 +134,15 @@ func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
 	return 0
 }
 
-// addSaved adds the batches that the log no longer has to the table. It is called after the tail has
-// been read, because they precede the tail's batches.
+// addSaved adds to the table the saved batches that the log no longer has. It is called after the tail has been read,
+// because the table is filled from new to old, and these batches precede the tail's.
 func (s *appendState) addSaved(ctx context.Context) error {
 	saved, cut, err := s.loadSaved(ctx)
 	if err != nil || len(saved) == 0 {
 		return err
 	}
-	// From this offset on, only the log is trusted. If it has lost records unnoticed, other records may
-	// have got the offsets of saved batches.
+	// Saved batches are used only below logStart. From there on, only the log is trusted: if it has lost records
+	// unnoticed, other records may have got the offsets of saved batches.
 	logStart, err := s.format.OffsetAt(ctx, s.bounds.Stored().Start)
 	if err != nil {
 		return err
@@ -162,7 +168,8 @@ func (s *appendState) addSaved(ctx context.Context) error {
 	return nil
 }
 
-// loadSaved returns the producers of the base and those of the journal, and the base's cut.
+// loadSaved returns the saved producers, and the cut of the partition's base. They come from the journal and, if the
+// partition is compacted, from its base, which stores the producers as of its rewrite.
 func (s *appendState) loadSaved(ctx context.Context) (saved []*producerstate.Producer, cut int64, err error) {
 	partition := s.scanner.Partition
 	fromJournal := metastore.LoadProducers(partition.Meta, partition.ID)

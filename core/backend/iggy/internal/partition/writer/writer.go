@@ -30,9 +30,13 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file is the writer's goroutine. run takes batches from the queue (queue.go), and storeAll calls attempt until
+// each has its result. An attempt is steps 3 to 7 of the outline in the package's comment: prepare, appendState.plan
+// (producers.go), beforeSend, send and complete.
+
 const (
-	// endRefreshAge is the age at which a send refreshes the log end offset first. If native
-	// clients write too, the batch is searched for from that offset.
+	// endRefreshAge is how old the known end of the log may be before a send polls for it again. If native clients
+	// write too, the sent batch has to be searched for from that end on, so a recent one keeps the search short.
 	endRefreshAge = time.Second
 	// MaxDisplacements is how often the sends of a batch may get recovery.ErrDisplaced before its
 	// producer gets an error. Each of them leaves a copy in Iggy that readers skip.
@@ -96,9 +100,12 @@ type Deps struct {
 	ProducerIDs ProducerIDs
 }
 
-// ProducerIDs is what a Writer needs of a *metastore.ProducerIDs.
+// ProducerIDs is what a Writer needs of a *metastore.ProducerIDs. A producer whose ID this gateway has issued has no
+// batches from earlier gateways, so the writer need not search the log for them.
 type ProducerIDs interface {
+	// Unused reports whether this gateway has issued no producer ID yet.
 	Unused() bool
+	// Issued reports whether this gateway has issued the ID.
 	Issued(id int64) bool
 }
 
@@ -117,10 +124,10 @@ type Writer struct {
 	Deps
 	// Appends has the positions and times of the writer's sends.
 	Appends clock.Appends
-	// SendFailed is true if the latest send has failed. A rejected poll does not count, because the
-	// next attempt repeats that poll before it sends.
+	// SendFailed is true if the latest send has failed. It is false if only a poll was rejected, because the next
+	// attempt repeats that poll before it sends anything.
 	SendFailed atomic.Bool
-	// Resends counts the sends since the last success that the log has shown not to be stored.
+	// Resends counts the sends since the last success that ended with recovery.ErrResend, and so were not stored.
 	Resends atomic.Int64
 
 	queue  *queue
@@ -186,8 +193,8 @@ func (w *Writer) storeAll(ctx context.Context, batches []*pending) {
 	}
 }
 
-// attempt tries to store batches with one send. It returns the batches that need another attempt,
-// in one group for each. All other batches have their result.
+// attempt tries to store batches with one send. It returns those that need another attempt, divided into groups: each
+// group gets its own send, in that order. All other batches have their result when it returns.
 func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pending) {
 	batches = slices.DeleteFunc(slices.Clone(batches), func(b *pending) bool { return !b.awaited() })
 	if len(batches) == 0 {
@@ -258,13 +265,12 @@ func (w *Writer) recordOutcome(err error) {
 	}
 }
 
-// prepare makes sure that the partition exists, that its end is known, and that the
-// producer state suffices to judge the batches.
+// prepare makes sure that the partition is served, that the end of its log is known, and that the producer state and
+// the transaction index suffice to judge the batches.
 //
-// A native client may have recreated the topic since the catalog's last refresh, which is
-// at most a second ago while there is work. The records then go to the new topic and stay
-// there. The end of its log reveals that, and the result is backend.ErrOutcomeUnknown or
-// backend.ErrStorage.
+// It does not ask whether a native client has recreated the topic since the catalog's last refresh, which is at most a
+// second ago while there is work. The records then go to the new topic, and stay there. The unexpected end of that log
+// reveals this, and the producer gets backend.ErrOutcomeUnknown or backend.ErrStorage.
 func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 	if err := w.Partition.NotServed(); err != nil {
 		return err
@@ -317,7 +323,9 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 	return discarded, nil
 }
 
-// currentEnd returns an end of the log that is recent enough for a send.
+// currentEnd returns the end of the log from which the next send is planned. It usually sends no request. It calls
+// Probe, which also checks for lost records, if the end is unknown or in doubt. It calls RefreshEnd if native clients
+// may have written since the end was last seen.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 	known := w.Bounds.Snapshot()
 	// A writer that is out of sync looks for lost records, unless the log has always been empty.
@@ -336,7 +344,8 @@ func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 	return w.Bounds.Snapshot().Tail, err
 }
 
-// beforeSend stores what readers must know about the records, and confirms the lease.
+// beforeSend stores in the journal what readers need in order to interpret the records: that the partition has
+// transactions, its leader epochs, and how far timestamps are ahead of the server's clock. Last, it confirms the lease.
 func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	transactional := slices.ContainsFunc(r.batches, (*pending).transactional)
 	if err := w.Txns.BeginRequest(ctx, r.first.Offset, transactional); err != nil {
@@ -353,18 +362,20 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	if err := w.Skew.Raise(ctx, skew); err != nil {
 		return err
 	}
-	// Iggy accepts records from anyone. After a pause of this process, the producers may
-	// have sent these batches to the gateway that took over.
+	// Iggy accepts records from anyone, so the gateway must check its own lease. If this process was suspended for a
+	// while, another gateway may have taken over, and the producers may have sent it these batches again.
 	return w.Partition.Meta.Current(ctx)
 }
 
-// complete publishes and acknowledges a request whose messages are stored.
+// complete finishes a request whose messages are stored at the place at. It updates the producer state and the log's
+// bounds, hands the batches to readers, and only then gives the producers their results.
 func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement) error {
 	if err := w.sender.FenceFirstRecords(ctx, at.End); err != nil {
 		w.state.Reset()
 		return err
 	}
-	// Only an unconditional request can be elsewhere than planned, and its offsets move with it.
+	// If a native client wrote first, the request is later in the log than planned, and its offsets move with it. That
+	// happens only in the record format, because a conditional request fails instead.
 	shift := at.Base - r.Base
 	first := moved(r.first, shift)
 	next := moved(r.next, shift)
@@ -427,8 +438,8 @@ func moved(m message.Mark, n message.Position) message.Mark {
 	return m
 }
 
-// Publish makes stored batches available to readers. Their base offsets are set, and the log end
-// offset covers them. The cache takes its own references to the buffers.
+// Publish adds stored batches to the readers' cache, and wakes the waiting readers. The caller has set the batches'
+// base offsets, and has moved the log end offset past them. The cache takes its own references to the buffers.
 func (w *Writer) Publish(batches []record.Batch, buffers ...*batchcache.Buffer) {
 	w.Cache.AddBatches(batches, buffers)
 	wasSending := w.Bounds.EndSend() // if so, that has woken the readers
@@ -465,7 +476,8 @@ func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, e
 	return all, nil
 }
 
-// ask has the writer's goroutine call answer when the outcome of every earlier send is known.
+// ask runs the function answer in the writer's goroutine, where it may use w.state, and returns its result. The
+// function runs when the outcome of every earlier send is known.
 func (w *Writer) ask(ctx context.Context, answer func(context.Context) ([]backend.ProducerState, error)) ([]backend.ProducerState, error) {
 	asked := &query{answer: answer, result: make(chan queryResult, 1)}
 	if err := w.queue.pushQuery(asked); err != nil {
