@@ -46,12 +46,12 @@ type pending struct {
 	reserved  int64              // bytes of the queue's capacity
 	stamped   bool               // it has its log append time
 	created   int64              // its largest timestamp, as its producer set it
-	verdict   verdict
-	guard     backend.Guard
-	follows   bool            // an earlier batch of its producer was still in progress; see backend.Append
-	marker    *backend.Marker // set if the batch is a transaction marker
-	imported  *importing      // set if it is copied from another cluster with its offsets; see import.go
-	displaced int             // how many of its sends got recovery.ErrDisplaced
+	verdict   verdict            // of the latest attempt
+	guard     backend.Guard      // the permission that a transactional batch needs
+	follows   bool               // an earlier batch of its producer was still in progress
+	marker    *backend.Marker    // set if the batch is a transaction marker
+	imported  *importing         // set if it is copied from another cluster with its offsets; see import.go
+	displaced int                // how many of its sends lost their position to a native client
 	// expectedEnd is set if the batch may be stored only at that offset.
 	expectedEnd *int64
 }
@@ -77,6 +77,7 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 		if err != nil {
 			return err
 		}
+		// The marker stays as requested, unless lost records have left its transaction's outcome in doubt.
 		m := w.Txns.Resolve(markers[b.index])
 		b.marker = &m
 		marker := record.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit}
@@ -110,7 +111,7 @@ func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backe
 			b.fail(err)
 		}
 	}
-	backend.Queued(ctx)
+	backend.Queued(ctx) // the order is fixed now, so the client's connection may begin its next append
 	select {
 	case <-c.done:
 	case <-ctx.Done():
@@ -122,7 +123,7 @@ func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backe
 // enqueue converts a batch to messages and queues it, once there is capacity.
 func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) error {
 	topic := w.Partition.Topic()
-	if topic == nil {
+	if topic == nil { // it was deleted
 		return backend.ErrUnknownTopic
 	}
 	if err := w.queue.rejection(); err != nil {
@@ -139,7 +140,7 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 			return err
 		}
 	}
-	original := b.batch.Bytes
+	original := b.batch.Bytes // the copy may have only the header, but convert needs the records too
 	w.copyForReaders(b)
 	if cfg.LogAppendTime && !verbatim {
 		b.batch.SetLogAppendTime(w.Now().UnixMilli())
@@ -163,7 +164,8 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 // no consumer is waiting, and the cache does not want the batch.
 func (w *Writer) copyForReaders(b *pending) {
 	kept := b.batch.Bytes
-	if w.Watchers.Len() == 0 && !w.Cache.Wants(len(kept)) {
+	consumerWaits := w.Watchers.Len() > 0
+	if !consumerWaits && !w.Cache.Wants(len(kept)) {
 		kept = kept[:record.HeaderSize]
 	}
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
@@ -173,7 +175,7 @@ func (w *Writer) copyForReaders(b *pending) {
 // it frees the messages first, and converts the batch again afterwards. Otherwise any number of waiting callers could
 // hold memory that no limit covers.
 func (w *Writer) reserve(ctx context.Context, b *pending, whole record.Batch, maxRecordBytes int32) error {
-	size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost()
+	size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost() // the memory of the copy and of the messages
 	if w.queue.tryReserve(b, size) {
 		return nil
 	}
@@ -184,7 +186,8 @@ func (w *Writer) reserve(ctx context.Context, b *pending, whole record.Batch, ma
 	return w.convert(ctx, b, whole, maxRecordBytes)
 }
 
-// recompress applies the topic's compression.type.
+// recompress applies the topic's compression.type. The semaphore w.converting limits how many batches, of all
+// partitions, are recompressed or encoded at a time.
 func (w *Writer) recompress(ctx context.Context, b *pending, cfg *topicconfig.Config) (err error) {
 	if err := w.converting.Acquire(ctx, 1); err != nil {
 		return err
@@ -218,7 +221,7 @@ func (b *pending) idempotent() bool { return b.batch.ProducerID >= 0 }
 
 func (b *pending) transactional() bool { return b.batch.Transactional() }
 
-// bulk reports whether the batch is large enough to suggest that its producer has a backlog; see queue.gather.
+// bulk reports whether the batch is large enough to suggest that its producer has more batches waiting.
 func (b *pending) bulk() bool { return len(b.run.Bytes) >= bulkBytes }
 
 // resolve sets the result of a batch, unless it has one.
@@ -273,8 +276,8 @@ func abandon(batches []pending, cause error) {
 	}
 }
 
-// stamp sets a batch's log append time when it is first sent, so that times follow the
-// order of the log.
+// stamp sets a batch's log append time when it is first sent, so that times follow the order of the log. It replaces
+// the provisional time from enqueue, and leaves a batch with its producer's timestamps alone.
 func (b *pending) stamp(ms int64) {
 	if !b.batch.LogAppendTime() || b.stamped {
 		return
@@ -287,7 +290,7 @@ func (b *pending) stamp(ms int64) {
 // a plain Iggy message, so native clients do not get the record's value as the payload.
 type Envelopes struct {
 	Count atomic.Int64
-	// marked is true once the topic has metastore.KeyEnvelopes, or while that is being stored.
+	// marked is true once the journal notes that the topic has envelopes, or while that is being stored.
 	marked atomic.Bool
 }
 
@@ -304,10 +307,11 @@ func (e *Envelopes) add(p *part.Identity, running *tasks.Group, n int) {
 		return
 	}
 	key := metastore.TopicKey(metastore.KeyEnvelopes, p.ID.Topic)
-	if _, ok := p.Meta.Get(key); ok {
+	if _, ok := p.Meta.Get(key); ok { // Meta is the journal
 		return
 	}
 	running.Go(func(ctx context.Context) {
+		// Amend calls the function just before its commit, so a deleted topic gets no entry.
 		err := p.Meta.Amend(ctx, func() []journal.Change {
 			if p.Deleted() {
 				return nil

@@ -22,7 +22,7 @@ type importing struct {
 	stored int
 }
 
-// Import appends batches that already have their offsets, as backend.Mirrors describes. It ignores in.LogStart. The
+// Import appends batches that already have their offsets. It does not move the log start offset to in.LogStart. The
 // partition must have the batch format. Each attempt to send checks again that the topic is a mirror of in.Source, and
 // that its log ends where the batches begin.
 //
@@ -32,22 +32,26 @@ type importing struct {
 func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported {
 	var err error
 	switch {
-	case !w.Format.Conditional():
+	case !w.Format.Conditional(): // the record format
 		err = backend.ErrNotMirror
 	case len(in.Batches) > 0:
 		err = w.importBatches(ctx, &in)
 	default:
+		// ask runs the function in the writer's goroutine, between two sends. Only its error is needed here.
 		_, err = w.ask(ctx, func(context.Context) ([]backend.ProducerState, error) {
-			return nil, w.checkImport(in.Source, in.ExpectedEnd, w.state.next.Offset)
+			logEnd := w.state.next.Offset
+			return nil, w.checkImport(in.Source, in.ExpectedEnd, logEnd)
 		})
 	}
+	// A caller that expected the wrong end gets the bounds too, and so learns where the log ends.
 	if err != nil && !errors.Is(err, backend.ErrOffsetOutOfRange) {
 		return backend.Imported{Err: err}
 	}
 	return backend.Imported{Err: err, Bounds: w.Bounds.Visible()}
 }
 
-// importBatches queues the batches, and returns the first error.
+// importBatches queues the batches, waits for their results, and returns the first error. appendAll calls the function
+// once for each batch, with b.index as its number in the import.
 func (w *Writer) importBatches(ctx context.Context, in *backend.Import) error {
 	shared := &importing{source: in.Source}
 	results := appendAll(ctx, len(in.Batches), func(b *pending) error {
@@ -91,5 +95,6 @@ func (w *Writer) admitImported(r *request, b *pending) error {
 	if b.index != expected {
 		return errImportBroken
 	}
-	return w.checkImport(b.imported.source, b.batch.BaseOffset, r.next.Offset)
+	plannedEnd := r.next.Offset // after the batches that r has so far
+	return w.checkImport(b.imported.source, b.batch.BaseOffset, plannedEnd)
 }

@@ -31,6 +31,7 @@ import (
 // expiryInterval is the time between two removals of idle producers.
 const expiryInterval = 10 * time.Minute
 
+// errNoOffsets is for a batch whose offsets would overflow. Only a forged message can bring a log that far.
 var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a native Iggy client has imitated a batch", backend.ErrStorage)
 
 // appendState is the writer's view of the log: where the next batch goes, and what each producer has stored. Only the
@@ -41,14 +42,14 @@ var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a 
 type appendState struct {
 	*Shared
 	bounds      Bounds
-	history     *bounds.History
+	history     *bounds.History // the leader epoch of each offset
 	skew        *bounds.Skew
 	txns        *txn.Index
 	scanner     *stored.Scanner
 	format      format.Format
 	bases       *base.Store
 	producerIDs ProducerIDs
-	checkLast   func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
+	checkLast   func(ctx context.Context, last message.Position) error // fails if Iggy cannot find the last message
 	// admitImported is Writer.admitImported (import.go), which judge calls for an imported batch.
 	admitImported func(*request, *pending) error
 
@@ -63,11 +64,12 @@ type appendState struct {
 
 	// table has each producer's epoch and last batches. tail reads older batches into it on demand (rebuild.go), and
 	// unsaved has the producers that may have to be saved in the journal (saved.go).
-	table     producerstate.Table
+	table producerstate.Table
+	// recovered is the position up to which table follows the log.
 	recovered message.Position // -1 if table covers nothing
 	tail      tailReader
 	unsaved   unsavedProducers
-	expiredAt time.Time
+	expiredAt time.Time // when idle producers were last removed
 	// truncations is the number of accepted truncations that table reflects.
 	truncations int
 	// inherited is true while the log has only what earlier gateways wrote. It then has no batch with a producer ID
@@ -83,6 +85,7 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 		s.forgetProducers()
 		s.truncations = truncations
 	}
+	// The table may have been rebuilt around a hole, without the batches in it.
 	if s.tail.metHole() {
 		hole, exists := s.scanner.Hidden.Holes.At(s.tail.hole.First)
 		if !exists || hole.Accepted { // its records are back or given up, so the tail has to be read again
@@ -90,15 +93,15 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 		}
 	}
 	if end.Position > s.next.Position {
-		s.foreign = true
+		s.foreign = true // the log is longer than the writer has left it
 	}
 	// In the batch format, native messages take no offsets. So a new offset means a batch that table lacks.
 	unknownBatches := s.format.Conditional() && end.Offset != s.next.Offset
 	if !s.synced || unknownBatches {
 		s.synced, s.everSynced = true, true
-		s.next = end // recovered stays behind, and coverEnd reads what lies between them
+		s.next = end // recovered stays behind, and recoverProducers reads what lies between them
 	}
-	s.advance(end) // only native clients, which have no producer state, can have written
+	s.advance(end) // anything between next and end is from native clients, which have no producer state
 }
 
 // advance moves next to end, over messages that table need not read: either it has them already, or they are a native
@@ -120,7 +123,7 @@ func (s *appendState) Reset() {
 }
 
 // forgetProducers empties the producer state, so that it is rebuilt from the log when a batch needs it. The new table
-// asks txns which producers it must keep, and reports its changes to saved.go.
+// keeps the producers that have an open transaction, and reports its changes to s.unsaved.
 func (s *appendState) forgetProducers() {
 	s.table = producerstate.Table{Pinned: s.txns.InTransaction, Changed: s.noteUnsaved, Forgot: s.unsaved.forget}
 	s.recovered = -1
@@ -150,6 +153,7 @@ func (s *appendState) plan(batches []*pending) *request {
 	for i, b := range batches {
 		b.verdict = s.judge(r, b, nowMs, expiration)
 		b.verdict.index = i
+		// Such a batch is left out of the send.
 		if b.verdict.duplicate || b.verdict.err != nil {
 			if b.verdict.dependent {
 				r.dependent = append(r.dependent, b)
@@ -158,18 +162,19 @@ func (s *appendState) plan(batches []*pending) *request {
 			}
 			continue
 		}
-		b.stamp(nowMs)
+		b.stamp(nowMs) // sets the log append time, if the topic uses that
 		b.batch.SetBaseOffset(r.next.Offset)
 		b.batch.SetLeaderEpoch(history.At(b.batch.LastOffset()))
 		if b.idempotent() {
 			r.draft.Add(&b.batch, nowMs, expiration)
 		}
+		// Place prepares the messages for this place in the log, and returns the mark after them.
 		b.run, r.next = s.format.Place(b.run, &b.batch, r.next)
 		r.batches = append(r.batches, b)
 		r.Runs = append(r.Runs, b.run)
 	}
 	r.End = r.next.Position
-	r.Awaited = func() bool { return r.batches[0].awaited() }
+	r.Awaited = func() bool { return r.batches[0].awaited() } // its caller has not given up
 	return r
 }
 
@@ -182,16 +187,17 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdi
 		return verdict{dependent: dependent, err: errNoOffsets}
 	case b.imported != nil:
 		return verdict{dependent: dependent, err: s.admitImported(r, b)}
-	case b.expectedEnd != nil:
+	case b.expectedEnd != nil: // it may be stored only at that offset
 		return verdict{dependent: dependent, err: storage.CheckEnd(*b.expectedEnd, r.next.Offset)}
 	case !b.idempotent() && !b.transactional() && !b.batch.Control():
-		return verdict{}
+		return verdict{} // there is nothing to check
 	}
 	var v verdict
 	var producerKnown bool
 	if b.idempotent() && b.marker == nil {
 		v, producerKnown = s.checkSequence(r, b, now, expiration)
 	}
+	// Admit adds the rules for transactions and their markers. Its error, or nil, replaces that of the sequence check.
 	fenced, err := s.txns.Admit(&b.batch, b.marker, b.guard, producerKnown, v.duplicate, v.err, now)
 	if fenced { // the epoch is outdated whether or not the earlier batches get stored
 		return verdict{err: err}
@@ -202,10 +208,13 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdi
 
 // checkSequence judges a batch of an idempotent producer by its sequence number.
 func (s *appendState) checkSequence(r *request, b *pending, now, expiration int64) (v verdict, producerKnown bool) {
+	// The draft is the table with the request's earlier batches, and dependent means that one of those is from this
+	// producer. The batch may leave out Skipped sequence numbers, which were rejected in earlier transactions.
 	v.offset, v.duplicate, v.dependent, v.err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
 	producerKnown = v.dependent || s.table.Knows(b.batch.ProducerID, now, expiration)
+	// If b follows a batch that was still in progress, and its producer is unknown even so, that batch has failed.
 	if b.follows && !producerKnown {
-		v.err = backend.ErrOutOfOrderSequence // it would overtake the batch that failed before it
+		v.err = backend.ErrOutOfOrderSequence // b would overtake it
 	}
 	// If the producer is unknown or its sequence has a gap, its batches may be in a hole of the log. This batch could
 	// then be a retry of one of them, or their successor, so it gets the hole's error.
@@ -227,12 +236,12 @@ func (s *appendState) storedPart(b *pending) (messages []message.Message, base m
 	if producer == nil || producer.Epoch != b.batch.ProducerEpoch {
 		return nil, 0
 	}
-	sent := producer.Sent()
+	sent := producer.Sent() // its last batches, each with its First and Last sequence number
 	last := sent[len(sent)-1]
 	first := sequenceDistance(b.batch.BaseSequence, last.First)
 	count := sequenceDistance(last.First, last.Last) + 1
 	total := int64(len(b.run.Entries))
-	if first+count > total || count == total {
+	if first+count > total || count == total { // the stored batch is not within b, or is all of b
 		return nil, 0
 	}
 	// Only the record format stores parts of batches, and there an offset is a position.
@@ -246,10 +255,10 @@ func sequenceDistance(from, to int32) int64 { return (int64(to) - int64(from)) &
 // request is one send, and the batches whose results depend on it.
 type request struct {
 	recovery.Request
-	first, next message.Mark // the planned start and end of its batches in the log
-	batches     []*pending   // to be stored
-	dependent   []*pending   // left out, with a verdict that holds only once batches are stored
-	draft       *producerstate.Draft
+	first, next message.Mark         // the planned start and end of its batches in the log
+	batches     []*pending           // to be stored
+	dependent   []*pending           // left out, with a verdict that holds only once batches are stored
+	draft       *producerstate.Draft // the table as it will be once batches are stored
 }
 
 // size returns the bytes of the request's messages.
@@ -269,7 +278,7 @@ func (r *request) unresolved() []*pending {
 
 // verdict says why a batch is left out of a send. If it has no error and is no duplicate, the batch is sent.
 type verdict struct {
-	index     int // among the batches of the attempt
+	index     int // of its batch, among those of the attempt
 	err       error
 	offset    int64 // of the duplicate's original
 	duplicate bool

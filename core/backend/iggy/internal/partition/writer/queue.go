@@ -17,8 +17,8 @@ import (
 // around the time in which it finds out what became of a send.
 
 const (
-	// MaxQueuedBytes limits the queues of all partitions together. One queue holds at most
-	// queuedSends full requests.
+	// MaxQueuedBytes limits the queues of all partitions together. One queue holds at most the batches of
+	// queuedSends sends of the largest size.
 	MaxQueuedBytes = 256 << 20
 	queuedSends    = 4
 	// maxSendMessages and maxSendBatches limit one request, whatever its size.
@@ -38,9 +38,9 @@ const (
 // queue is the work for a partition's writer. It starts the writer's goroutine when there
 // is work, and limits the memory of waiting batches.
 type queue struct {
-	start     func() bool // starts the goroutine, unless the store is closed
-	sendBytes int64
-	capacity  int64
+	start     func() bool         // starts the goroutine, unless the store is closed
+	sendBytes int64               // the largest size of a send
+	capacity  int64               // the size of own, in bytes
 	own, all  *semaphore.Weighted // bytes of this queue, and of all queues
 
 	mu      sync.Mutex
@@ -102,8 +102,8 @@ func (q *queue) reserve(ctx context.Context, b *pending, n int64) error {
 	return nil
 }
 
-// release gives back the capacity that a finished batch has reserved, and frees its messages. It only drops the
-// reference to the batch's Kafka bytes, because the readers' cache may have them now.
+// release gives back the capacity that a finished batch has reserved, and frees its messages (dropRun). It does not
+// free the batch's Kafka bytes, because the readers' cache may have them now, and only drops its reference to them.
 func (q *queue) release(b *pending) {
 	if b.reserved > 0 {
 		q.own.Release(min(b.reserved, q.capacity))
@@ -114,7 +114,7 @@ func (q *queue) release(b *pending) {
 	b.batch.Bytes = nil
 }
 
-// push adds a batch. Its error matches backend.ErrUnavailable.
+// push adds a batch, and wakes gather. Its error matches backend.ErrUnavailable.
 func (q *queue) push(b *pending) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -177,14 +177,15 @@ func (q *queue) withdrawQuery(asked *query) {
 }
 
 // gather waits briefly for more batches before the next send. answered is the number of batches in the last send, and
-// sendTime is how long that took. backlog is explained at bulkBytes.
+// sendTime is how long that took. backlog is true if it had several batches, and one of at least bulkBytes.
 //
 // A producer with several requests in flight sends a new one for each response, so as many batches as were answered are
 // probably about to arrive. If the next send left without them, they would wait for all of it, and each send would
 // carry only half of that producer's requests.
 func (q *queue) gather(answered int, backlog bool, sendTime time.Duration) {
 	queued, bytes := q.size()
-	expected := answered + queued
+	expected := answered + queued // the length of the queue once the answered batches have successors
+	// A single batch suggests a producer with one request in flight, which a wait would only delay.
 	if expected < 2 || sendTime < minGatherSend {
 		return
 	}

@@ -24,7 +24,7 @@ import (
 // Each message holds its producer ID, epoch and sequence number. A tailReader reads the messages from the end of the
 // log backwards, but only until the writer can judge the batches at hand. A producer that was writing a moment ago is
 // therefore served after one poll, however long the log is. A later batch that needs more continues the read. When the
-// tail is used up, addSaved (saved.go) adds the producers that the log no longer has.
+// tail is used up, addSaved (saved.go) adds the producers that the log no longer has, from the journal and the base.
 //
 // The reader skips holes. If it finds a producer only before a hole, that producer is stale, because the hole may have
 // its later batches. Until the hole is readable or its loss is accepted, the writer rejects a batch that may be the
@@ -38,7 +38,7 @@ const (
 	rebuildMessages = 200_000
 	// MaxRebuilds is how many partitions may read their tails at the same time.
 	MaxRebuilds = 4
-	// firstChunkDivisor makes the first chunk of a tail smaller than that of a scan.
+	// A chunk is the messages of one read. A tail's first chunk is that of a normal scan, divided by this.
 	firstChunkDivisor = 16
 )
 
@@ -51,7 +51,7 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 	for !s.tail.done && needed() {
 		batches, err := s.tail.next(ctx, s.scanner, s.rebuilding)
 		if err != nil {
-			return part.NotSent(err)
+			return part.NotSent(err) // translates the error for producers whose batches were not sent
 		}
 		for _, b := range batches {
 			// Stop at the cut of a compacted partition. addSaved takes the earlier producers from the base, which also
@@ -62,7 +62,8 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 				break
 			}
 			s.addEarlier(b)
-			s.noteUnsaved(b.batch.ProducerID) // the previous gateway may have crashed before it saved this producer
+			// List the producer for saving in the journal. The previous gateway may have crashed before it did that.
+			s.noteUnsaved(b.batch.ProducerID)
 		}
 	}
 	if s.tail.done && !s.tail.savedAdded && needed() {
@@ -78,7 +79,7 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 func (s *appendState) addEarlier(b foundBatch) {
 	known := s.table.Get(b.batch.ProducerID) != nil
 	s.table.AddEarlier(&b.batch, b.storedAt)
-	if p := s.table.Get(b.batch.ProducerID); p != nil && !known {
+	if p := s.table.Get(b.batch.ProducerID); p != nil && !known { // b is the latest batch found of p
 		p.Stale = b.stale
 	}
 }
@@ -88,6 +89,8 @@ func (s *appendState) mayBeInHole(b *pending) bool {
 	if !s.tail.metHole() {
 		return false
 	}
+	// The skew is the most that the partition's timestamps were ever ahead of the server's clock. b.created is the
+	// largest timestamp that the producer has set in b.
 	latestTimestamp := s.tail.holeBefore + s.skew.Get() // that a record in the hole can have
 	return b.created <= latestTimestamp && !s.isNew(b.batch.ProducerID)
 }
@@ -96,9 +99,10 @@ func (s *appendState) mayBeInHole(b *pending) bool {
 // The tail then has no batch of that producer.
 func (s *appendState) isNew(id int64) bool { return s.tail.inherited && s.producerIDs.Issued(id) }
 
-// coverEnd makes the table reach the end of the log. If the table is empty, it reads nothing, and only sets up s.tail
-// for later reads. Otherwise it reads and adds the batches between s.recovered and the end, which the log has gained
-// without the writer's knowledge, as through a send whose outcome was unknown.
+// coverEnd makes the table reach the end of the log. s.recovered is the position that it reaches so far, or -1 if it is
+// empty. In that case coverEnd only sets up s.tail for later reads. Otherwise it reads and adds the batches between
+// s.recovered and the end, which the log has gained without the writer's knowledge, as through a send whose outcome was
+// unknown.
 func (s *appendState) coverEnd(ctx context.Context) error {
 	end := s.next.Position
 	if s.recovered == end {
@@ -106,6 +110,7 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 	}
 	from := max(s.bounds.Stored().Start, s.recovered)
 	if end > from {
+		// If Iggy cannot find the last message, a retry must not be acknowledged as a duplicate of it.
 		if err := s.checkLast(ctx, end-1); err != nil {
 			return err
 		}
@@ -148,7 +153,8 @@ func (s *appendState) needsTail(batches []*pending) bool {
 	now, expiration := s.Now().UnixMilli(), s.ProducerExpiration.Milliseconds()
 	return slices.ContainsFunc(batches, func(b *pending) bool {
 		id := b.batch.ProducerID
-		if id < 0 || b.marker != nil || s.isNew(id) {
+		hasSequence := id >= 0 && b.marker == nil // it is idempotent, and no transaction marker
+		if !hasSequence || s.isNew(id) {
 			return false
 		}
 		return s.table.NeedsEarlier(&b.batch, now, expiration)
@@ -169,7 +175,7 @@ type foundBatch struct {
 func (b *foundBatch) extend(next *foundBatch) bool {
 	delta := next.batch.BaseOffset - b.batch.BaseOffset
 	sameProducer := b.batch.ProducerID == next.batch.ProducerID && b.batch.ProducerEpoch == next.batch.ProducerEpoch
-	expectedSequence := (int64(b.batch.BaseSequence) + delta) & math.MaxInt32
+	expectedSequence := (int64(b.batch.BaseSequence) + delta) & math.MaxInt32 // sequence numbers wrap around
 	if next.hasFirst || delta > math.MaxInt32 || !sameProducer || int64(next.batch.BaseSequence) != expectedSequence {
 		return false
 	}
@@ -209,7 +215,7 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 		return nil, err
 	}
 	defer limit.Release(1)
-	chunkEnd := s.Hidden.Gaps.Before(t.to)
+	chunkEnd := s.Hidden.Gaps.Before(t.to) // t.to, or the start of a range just before it that has nothing to read
 	scanSize := s.Sizes.ChunkSize()
 	chunkSize := min(max(t.count, scanSize/firstChunkDivisor, 1), scanSize)
 
@@ -220,16 +226,16 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 	if err != nil {
 		return nil, err
 	}
-	wasAtLimit := t.over(1) // this chunk was read only to complete the batch at the limit
+	wasAtLimit := t.atLimit() // this chunk was read only to complete the batch at the limit
 	*t = advanced
 
 	batches = t.joinPartial(batches)
-	t.done = t.to == t.from || t.expired || t.over(2)
+	t.done = t.to == t.from || t.expired || t.hasReadLimitTimes(2)
 	if !t.done && len(batches) > 0 && !batches[0].hasFirst { // it begins in the next chunk
 		t.partial = []foundBatch{batches[0]}
 		batches = batches[1:]
 	}
-	endsBetweenBatches := t.over(1) && t.partial == nil
+	endsBetweenBatches := t.atLimit() && t.partial == nil
 	completedLastBatch := wasAtLimit && len(batches) > 0
 	if endsBetweenBatches || completedLastBatch {
 		t.done = true
@@ -252,8 +258,11 @@ func (t *tailReader) joinPartial(batches []foundBatch) []foundBatch {
 	return append(batches, partial)
 }
 
-// over reports whether the reader has read factor times RebuildBytes, or factor times rebuildMessages.
-func (t *tailReader) over(factor int64) bool {
+// atLimit reports whether the reader has read RebuildBytes or rebuildMessages.
+func (t *tailReader) atLimit() bool { return t.hasReadLimitTimes(1) }
+
+// hasReadLimitTimes is atLimit for limits that are factor times as high.
+func (t *tailReader) hasReadLimitTimes(factor int64) bool {
 	return t.bytes >= factor*RebuildBytes || t.count >= factor*rebuildMessages
 }
 
@@ -266,14 +275,16 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 	var lastHole bounds.Hole
 	onHole := func(h bounds.Hole) {
 		lastHole = h
-		t.count += int64(min(h.Next, to) - max(h.First, from))
+		t.count += int64(min(h.Next, to) - max(h.First, from)) // its messages in this range count against the limit
 	}
 	err = s.ScanAround(ctx, from, to, onMessage, onHole)
 	for i := range batches {
 		_, holeFollows := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.First > batches[i].position })
 		batches[i].stale = holeFollows
 	}
-	if err != nil || lastHole.Next == 0 || t.metHole() {
+	// Only the log's last hole is noted, and the reader meets that one first.
+	chunkHasHole := lastHole.Next != 0
+	if err != nil || !chunkHasHole || t.metHole() {
 		return batches, err
 	}
 	return batches, t.noteHole(ctx, s, lastHole)
@@ -282,15 +293,15 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 // addMessage counts a message against the limits. If it is from an idempotent producer that has not
 // expired, addMessage extends the last of the batches with it, or appends a new one.
 func (t *tailReader) addMessage(batches []foundBatch, m *message.Message) []foundBatch {
-	// A filler (see Writer.Fill) has no offsets. Its bytes do not count, because large fillers would use up the limit,
-	// and so hide the producers before them.
+	// A filler is a message without records, which a rewrite appends. Its bytes do not count, because large fillers
+	// would use up the limit, and so hide the producers before them.
 	first, next, ok := t.format.Offsets(m)
 	filler := ok && first >= next
 	if !filler {
 		t.bytes += message.Size(m)
 	}
 	t.count++
-	storedAt := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew())
+	storedAt := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew()) // by the gateway's clock
 	if storedAt.Before(t.oldest) {
 		t.expired = true
 		return batches
@@ -310,10 +321,10 @@ func (t *tailReader) addMessage(batches []foundBatch, m *message.Message) []foun
 // messages may have been appended until now.
 func (t *tailReader) noteHole(ctx context.Context, s *stored.Scanner, hole bounds.Hole) error {
 	t.hole = hole
-	t.holeBefore = time.Now().Add(t.clock.Skew()).UnixMilli()
+	t.holeBefore = time.Now().Add(t.clock.Skew()).UnixMilli() // now, by the server's clock
 	following, err := s.FirstMessage(ctx, hole.Next, s.Stored.Bounds.Stored().End)
 	if following != nil {
-		t.holeBefore = max(int64(following.Header.Timestamp/1000), 1)
+		t.holeBefore = max(int64(following.Header.Timestamp/1000), 1) // from µs; 0 would mean no hole
 	}
 	return err
 }

@@ -20,8 +20,8 @@ import (
 
 // This file saves producers in the journal, and loads them again. Retention can delete a producer's last batches before
 // the producer expires. The next gateway could then not recognize a retry from the log. So the table reports every
-// change to noteUnsaved, and the periodic checkpoint of package partition calls ProducerChanges to save those that are
-// due. recoverProducers (rebuild.go) calls addSaved to load them.
+// change to noteUnsaved, and the checkpoint, a periodic task of package partition, calls ProducerChanges to save those
+// that are due. recoverProducers (rebuild.go) calls addSaved to load them.
 //
 // Saving every producer would cost a journal write for each batch of a slow one. So a producer is saved only when its
 // last batch is deleted or about to be, or when the gateway gives up a partition with a short retention. The producer
@@ -32,8 +32,8 @@ import (
 type unsavedProducers struct {
 	mu          sync.Mutex
 	byID        map[int64]producerstate.Producer
-	truncations int // appendState.truncations when the copies were made
-	expiredAt   time.Time
+	truncations int       // how often the log had been truncated when the copies were made
+	expiredAt   time.Time // when expired producers were last dropped, which is done every expiryInterval
 }
 
 // noteUnsaved copies a producer that has changed in the table. It drops the copies from before a truncation.
@@ -70,12 +70,14 @@ func (w *Writer) ProducerChanges(leaving bool, limit int) (changes []journal.Cha
 		changes = w.expireProducers(now)
 	}
 	var due []producerstate.Producer
+	// Nothing is saved if the topic is deleted, or if the log was truncated after the copies were made.
 	if topic != nil && len(u.byID) > 0 && u.truncations == w.Bounds.TruncationCount() {
 		logStart := w.Bounds.Visible().Start
 		idleBefore := w.dueBefore(topic, leaving)
 		for _, p := range u.byID {
 			deleted := lastOffset(&p) < logStart
-			if len(due) < limit && (deleted || p.Seen < idleBefore) {
+			idle := p.Seen < idleBefore // Seen is the time of its last write
+			if len(due) < limit && (deleted || idle) {
 				due = append(due, p)
 				changes = append(changes, metastore.SetProducer(w.Partition.ID, &p))
 			}
@@ -122,9 +124,9 @@ func lastOffset(p *producerstate.Producer) int64 {
 // is shorter than the producer expiration, it is those that have been idle for a quarter of it. The result 0 means
 // none.
 func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
-	retentionMs := catalog.RetentionMs(t.Retention)
+	retentionMs := catalog.RetentionMs(t.Retention) // negative without a limit
 	shortRetention := 0 <= retentionMs && retentionMs < w.ProducerExpiration.Milliseconds()
-	limitedSize := catalog.RetentionBytes(t.Retention, 1) >= 0
+	limitedSize := catalog.RetentionBytes(t.Retention, 1) >= 0 // for 1 partition, as only the sign matters
 	switch {
 	case leaving && (shortRetention || limitedSize):
 		return math.MaxInt64
@@ -147,17 +149,18 @@ func (s *appendState) addSaved(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	logStart = max(logStart, cut)
+	logStart = max(logStart, cut) // the tail is not read below the cut
 	newestFirst := func(a, b *producerstate.Producer) int { return cmp.Compare(lastOffset(b), lastOffset(a)) }
 	slices.SortStableFunc(saved, newestFirst)
 	for _, p := range saved {
-		for _, sent := range slices.Backward(p.Sent()) {
+		for _, sent := range slices.Backward(p.Sent()) { // its last batches, newest first
 			if sent.Offset >= logStart {
 				continue
 			}
 			if known := s.table.Get(p.ID); known != nil && sent.Offset >= known.Sent()[0].Offset {
 				continue // the table already reaches back to this batch
 			}
+			// First and Last are sequence numbers, which wrap around.
 			batch := record.Batch{
 				ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseOffset: sent.Offset,
 				BaseSequence: sent.First, LastOffsetDelta: (sent.Last - sent.First) & math.MaxInt32,
@@ -168,25 +171,26 @@ func (s *appendState) addSaved(ctx context.Context) error {
 	return nil
 }
 
-// loadSaved returns the saved producers, and the cut of the partition's base. They come from the journal and, if the
-// partition is compacted, from its base, which stores the producers as of its rewrite.
+// loadSaved returns the saved producers. They come from the journal and, if the partition is compacted, from its base,
+// which stores the producers as of its rewrite. cut is the offset at which that base ends, or 0 without one.
 func (s *appendState) loadSaved(ctx context.Context) (saved []*producerstate.Producer, cut int64, err error) {
 	partition := s.scanner.Partition
 	fromJournal := metastore.LoadProducers(partition.Meta, partition.ID)
 	for _, p := range fromJournal {
 		p.Stale = true
 	}
-	state := s.scanner.Hidden.Compacted.Load()
+	state := s.scanner.Hidden.Compacted.Load() // the compaction state, which names the base
 	cut = state.Base().Cut
 	if !state.Base().Exists() {
 		return fromJournal, cut, nil
 	}
-	view, err := s.bases.View(ctx, state)
+	view, err := s.bases.View(ctx, state) // opens the base
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %v", backend.ErrUnavailable, err) // a rewrite may just have replaced the base
 	}
-	// If the writer has not read all of the log, the rest may have later batches of these producers.
-	logUnread := s.tail.over(1) || len(s.scanner.Hidden.Holes.All()) > 0
+	// The read of the tail may have stopped at its size limit, or skipped holes. What it has not read may have later
+	// batches of these producers.
+	logUnread := s.tail.atLimit() || len(s.scanner.Hidden.Holes.All()) > 0
 	fromBase := view.Producers()
 	for _, p := range fromBase {
 		p.Stale = p.Stale || logUnread

@@ -38,8 +38,8 @@ const (
 	// endRefreshAge is how old the known end of the log may be before a send polls for it again. If native clients
 	// write too, the sent batch has to be searched for from that end on, so a recent one keeps the search short.
 	endRefreshAge = time.Second
-	// MaxDisplacements is how often the sends of a batch may get recovery.ErrDisplaced before its
-	// producer gets an error. Each of them leaves a copy in Iggy that readers skip.
+	// MaxDisplacements is how often a batch in the batch format may lose its planned position to a native client's
+	// write before its producer gets an error. Each time leaves a copy in Iggy that readers skip.
 	MaxDisplacements = 4
 	// After promptResends resends, a writer pauses before each further one. A resend may store a fence,
 	// so a server that fails every send would otherwise get a flood of writes to the journal.
@@ -87,15 +87,15 @@ type Deps struct {
 	recovery.Deps
 	*Shared
 	Bounds      Bounds
-	History     *bounds.History
-	Skew        *bounds.Skew
-	Sizes       *bounds.Sizes
-	Watchers    *watch.List
+	History     *bounds.History // the offsets at which the leader epochs began
+	Skew        *bounds.Skew    // how far timestamps have been ahead of the server's clock
+	Sizes       *bounds.Sizes   // statistics on the sizes of messages
+	Watchers    *watch.List     // the consumers that wait for records
 	Format      format.Format
 	Bases       *base.Store
-	Caps        driver.Capabilities
+	Caps        driver.Capabilities // what this kind of Iggy server can do
 	Txns        *txn.Index
-	Envelopes   *Envelopes
+	Envelopes   *Envelopes // counts the records that do not fit a plain Iggy message
 	Tasks       *tasks.Group
 	ProducerIDs ProducerIDs
 }
@@ -124,8 +124,8 @@ type Writer struct {
 	Deps
 	// Appends has the positions and times of the writer's sends.
 	Appends clock.Appends
-	// SendFailed is true if the latest send has failed. It is false if only a poll was rejected, because the next
-	// attempt repeats that poll before it sends anything.
+	// SendFailed is true if the latest send has failed. It is false if the error was only that Iggy rejected a poll for
+	// the send's outcome, because the next attempt repeats that poll before it sends anything.
 	SendFailed atomic.Bool
 	// Resends counts the sends since the last success that ended with recovery.ErrResend, and so were not stored.
 	Resends atomic.Int64
@@ -154,7 +154,7 @@ func (w *Writer) Close(cause error) { w.queue.close(cause) }
 
 // run is the writer's goroutine. It returns when the queue is empty.
 func (w *Writer) run(ctx context.Context) {
-	ctx = driver.WithCause(ctx, driver.CauseWrite)
+	ctx = driver.WithCause(ctx, driver.CauseWrite) // labels the requests to Iggy in the metrics
 	for {
 		batches, queries := w.queue.take()
 		if batches == nil && queries == nil {
@@ -162,12 +162,12 @@ func (w *Writer) run(ctx context.Context) {
 		}
 		w.answer(ctx, queries)
 		began := time.Now()
-		backlog := len(batches) > 1 && slices.ContainsFunc(batches, (*pending).bulk)
+		backlog := len(batches) > 1 && slices.ContainsFunc(batches, (*pending).bulk) // bulk: of 8 KiB or more
 		w.storeAll(ctx, batches)
 		for _, b := range batches {
 			w.queue.release(b)
 		}
-		w.sender.FinishFence(ctx)
+		w.sender.FinishFence(ctx) // stores a fence whose commit has failed, if there is one
 		w.queue.gather(len(batches), backlog, time.Since(began))
 	}
 }
@@ -177,7 +177,8 @@ func (w *Writer) storeAll(ctx context.Context, batches []*pending) {
 	groups := [][]*pending{batches} // each group gets an attempt of its own, in this order
 	resends := 0
 	for len(groups) > 0 {
-		// Lock fails only at a shutdown. The attempt is still made, because it fails the batches.
+		// The lock makes a deletion of the topic wait for the attempt. Lock fails only at a shutdown. The attempt is
+		// still made, because it fails the batches.
 		lockErr := w.Gate.Attempt.Lock(ctx)
 		retry := w.attempt(ctx, groups[0])
 		if lockErr == nil {
@@ -196,10 +197,12 @@ func (w *Writer) storeAll(ctx context.Context, batches []*pending) {
 // attempt tries to store batches with one send. It returns those that need another attempt, divided into groups: each
 // group gets its own send, in that order. All other batches have their result when it returns.
 func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pending) {
+	// Leave out the batches whose callers have given up.
 	batches = slices.DeleteFunc(slices.Clone(batches), func(b *pending) bool { return !b.awaited() })
 	if len(batches) == 0 {
 		return nil
 	}
+	// A batch that changes its producer's transaction or epoch must be stored before that producer's next is judged.
 	if n := independent(batches); n < len(batches) {
 		return [][]*pending{batches[:n], batches[n:]}
 	}
@@ -215,14 +218,15 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	if discarded { // the producer state has to be rebuilt without the discarded messages
 		return [][]*pending{batches}
 	}
+	// Some servers need the first send on a connection to be read back, and such a send has only one batch.
 	if w.sender.MustVerify() && len(batches) > 1 {
 		return [][]*pending{batches[:1], batches[1:]}
 	}
 	r := w.state.plan(batches)
-	if len(r.batches) == 0 {
+	if len(r.batches) == 0 { // all were duplicates or invalid, and have their results
 		return nil
 	}
-	defer w.Txns.EndRequest()
+	defer w.Txns.EndRequest() // beforeSend calls BeginRequest
 	if err := w.beforeSend(ctx, r); err != nil {
 		failAll(batches, part.NotSent(err))
 		return nil
@@ -232,17 +236,17 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 
 // send sends a planned request, and acts on its outcome. Its result is that of attempt.
 func (w *Writer) send(ctx context.Context, r *request) (retry [][]*pending) {
-	w.Bounds.BeginSend(r.first.Offset)
+	w.Bounds.BeginSend(r.first.Offset) // readers of these offsets wait for Publish, instead of polling
 	defer w.Bounds.EndSend()
 	at, err := w.sender.Store(ctx, &r.Request)
 	w.recordOutcome(err)
 	switch {
-	case errors.Is(err, recovery.ErrResend):
+	case errors.Is(err, recovery.ErrResend): // the send is not stored, and never will be
 		return [][]*pending{r.unresolved()}
 	case errors.Is(err, recovery.ErrDisplaced) && r.batches[0].displaced < MaxDisplacements-1:
 		r.batches[0].displaced++
 		return [][]*pending{r.unresolved()}
-	case errors.Is(err, recovery.ErrResendEach):
+	case errors.Is(err, recovery.ErrResendEach): // the server may have rejected the send for one batch
 		return slices.Collect(slices.Chunk(r.unresolved(), 1))
 	case err != nil:
 		failAll(r.unresolved(), err)
@@ -268,7 +272,7 @@ func (w *Writer) recordOutcome(err error) {
 // prepare makes sure that the partition is served, that the end of its log is known, and that the producer state and
 // the transaction index suffice to judge the batches.
 //
-// It does not ask whether a native client has recreated the topic since the catalog's last refresh, which is at most a
+// It does not ask whether a native client has recreated the topic since topics were last listed, which is at most a
 // second ago while there is work. The records then go to the new topic, and stay there. The unexpected end of that log
 // reveals this, and the producer gets backend.ErrOutcomeUnknown or backend.ErrStorage.
 func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
@@ -278,10 +282,11 @@ func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 	if ctx.Err() != nil {
 		return backend.ErrUnavailable
 	}
+	// A server that cannot find the messages it stores gets no more batches. Queries are still answered.
 	if err := w.sender.Misindexed(); err != nil && len(batches) > 0 {
 		return err
 	}
-	if err := w.sender.Prepare(ctx); err != nil {
+	if err := w.sender.Prepare(ctx); err != nil { // no earlier send can take effect after this
 		return err
 	}
 	truncations := w.Bounds.TruncationCount()
@@ -290,7 +295,7 @@ func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 		return part.NotSent(err)
 	}
 	w.state.sync(end, truncations)
-	if err := w.Txns.CatchUp(ctx, w.Scanner, w.Format); err != nil {
+	if err := w.Txns.CatchUp(ctx, w.Scanner, w.Format); err != nil { // reads what the transaction index lacks
 		return part.NotSent(err)
 	}
 	if slices.ContainsFunc(batches, (*pending).idempotent) {
@@ -328,9 +333,11 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 // may have written since the end was last seen.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 	known := w.Bounds.Snapshot()
-	// A writer that is out of sync looks for lost records, unless the log has always been empty.
+	// A writer is out of sync at first, and after a fault. It then looks for lost records, unless it has never been in
+	// sync and the log is empty.
 	mayHaveLost := !w.state.synced && (w.state.everSynced || known.End > 0)
-	// RefreshEnd would not show that a native client has removed the log's only message.
+	// Iggy reports the same end for a log of one message as for an empty one. So RefreshEnd would not show that a
+	// native client has removed the only message. SoleWriter is the operator's promise that no such client writes.
 	mayBeEmptied := !w.SoleWriter && known.End == 1
 	switch {
 	case !known.Known(), mayHaveLost, mayBeEmptied:
@@ -339,9 +346,9 @@ func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 		_, err = w.Stored.RefreshEnd(ctx)
 	}
 	if err == nil {
-		err = w.Format.Refresh(ctx)
+		err = w.Format.Refresh(ctx) // finds the offsets at the polled positions
 	}
-	return w.Bounds.Snapshot().Tail, err
+	return w.Bounds.Snapshot().Tail, err // this Tail is the mark at the log's end
 }
 
 // beforeSend stores in the journal what readers need in order to interpret the records: that the partition has
@@ -370,6 +377,7 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 // complete finishes a request whose messages are stored at the place at. It updates the producer state and the log's
 // bounds, hands the batches to readers, and only then gives the producers their results.
 func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement) error {
+	// After a log's first send, a fence is stored, which proves to later gateways that the log is not empty.
 	if err := w.sender.FenceFirstRecords(ctx, at.End); err != nil {
 		w.state.Reset()
 		return err
@@ -381,16 +389,16 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	next := moved(r.next, shift)
 
 	r.draft.Commit(first.Offset)
-	w.state.foreign = at.End > next.Position
+	w.state.foreign = at.End > next.Position // at.End is the log's end, so a native client has written after this send
 	w.state.advance(moved(next, at.End-next.Position))
-	w.Bounds.ObserveDurable(at.End)
+	w.Bounds.ObserveDurable(at.End) // from now on, a shorter log has lost records
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
-	logStart := int64(-1)
-	if w.Stored.StoredStart(ctx) >= 0 {
+	logStart := int64(-1)               // unknown
+	if w.Stored.StoredStart(ctx) >= 0 { // polls for the start if necessary, and is -1 if that fails
 		logStart = w.Bounds.Visible().Start
 	}
 	sent := bounds.Span{First: first.Position, Next: next.Position, Bytes: r.size()}
-	w.Sizes.Profile.Add(sent, w.Bounds.Stored().Start)
+	w.Sizes.Profile.Add(sent, w.Bounds.Stored().Start) // for estimates of the bytes in a range of the log
 
 	batches := make([]record.Batch, len(r.batches))
 	buffers := make([]*batchcache.Buffer, len(r.batches))
@@ -402,15 +410,17 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	}
 	w.Txns.ApplyRequest(batches)
 	w.Bounds.ConfirmEnd(at.End) // before Publish, so that no reader gets a record past the end
+	// The count of truncations lets the callees ignore this send if the log has been truncated since it was planned.
 	w.Format.Appended(w.state.truncations, first, next, sent.Bytes)
 	w.Publish(batches, buffers...)
+	// The IDs of the first and last message let later polls tell whether this is still the same log.
 	earliest, latest := r.Landmarks(at.Base)
 	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false)
 
 	for i, b := range r.batches {
 		w.acknowledge(b, &batches[i], logStart)
 	}
-	for _, b := range r.dependent {
+	for _, b := range r.dependent { // left out of the send, with a verdict that had to wait for it
 		verdict := b.verdict.shifted(r.first.Offset, first.Offset)
 		b.resolve(verdict.result(logStart))
 	}
@@ -424,7 +434,7 @@ func (w *Writer) acknowledge(b *pending, published *record.Batch, logStart int64
 		result.AppendTime = published.MaxTimestamp
 	}
 	if b.imported != nil {
-		b.imported.stored++
+		b.imported.stored++ // the import (import.go) may go on with its next batch
 	}
 	w.Envelopes.add(w.Partition, w.Tasks, b.envelopes)
 	b.buffer.Release() // only readers use it from now on
