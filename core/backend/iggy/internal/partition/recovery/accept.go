@@ -38,7 +38,7 @@ func Outdated(err error) bool {
 // finding's, because padding saves the records that the base still has. If Preview cannot find that out, it returns the
 // finding's whole loss.
 func (r *Loss) Preview(ctx context.Context, found loss.Finding) backend.Loss {
-	if to, _ := r.planPadding(ctx, found); to > 0 {
+	if to, _ := r.planPadding(ctx, found); to > 0 { // the padding would end there, so the loss would begin there
 		return found.ContinuedAt(message.Mark{Position: to, Offset: int64(to)}, found.To).Loss
 	}
 	return found.Loss
@@ -50,6 +50,7 @@ func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string)
 	if found.Cause == loss.Truncated {
 		return r.acceptTruncation(ctx, found, principal)
 	}
+	// Take the lock under which this kind of loss is examined: that of the base, or that of the holes.
 	busy := r.base.busy
 	if found.Cause == loss.Hole {
 		busy = r.Measuring
@@ -61,9 +62,9 @@ func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string)
 	switch found.Cause {
 	case loss.Hole:
 		return found, r.acceptHole(ctx, found, principal)
-	case loss.DamagedPage:
+	case loss.DamagedPage: // a base is stored in pages, and only some are unreadable
 		return found, r.acceptPage(ctx, found, principal)
-	default:
+	default: // the base is unusable, or offsets are missing between it and the log
 		return found, r.acceptRefusedBase(ctx, found, principal)
 	}
 }
@@ -71,20 +72,21 @@ func (r *Loss) Accept(ctx context.Context, found loss.Finding, principal string)
 // acceptTruncation lets a truncated log continue at its present end. If it had reached offset 100 and now ends at 90,
 // the next record gets offset 90.
 func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, principal string) (loss.Finding, error) {
-	if err := r.Confirm(ctx); err != nil {
+	if err := r.Confirm(ctx); err != nil { // fails if the topic was deleted
 		return found, err
 	}
+	// pauseAll keeps checkpoints and other truncations out.
 	err := r.pauseAll(ctx, func() (err error) {
 		// If the finding has offsets, an operator has seen them, and has consented to lose only those.
 		if !found.Empty() && r.Bounds.Snapshot().Lineage.From != found.Shortfall.From {
 			return errOutdated
 		}
-		found.Shortfall, err = r.record(found.Shortfall)
+		found.Shortfall, err = r.record(found.Shortfall) // notes the loss in the lineage, joined with any earlier one
 		if err != nil {
 			return err
 		}
 		found, err = r.truncate(ctx, found, principal)
-		return r.resume(ctx, found, err)
+		return r.resume(ctx, found, err) // serves the partition again, or refuses it if err is set
 	})
 	return found, err
 }
@@ -111,7 +113,7 @@ func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfal
 	if padTo > 0 {
 		left, err = r.pad(ctx, left, padTo)
 	}
-	if left.From > found.Shortfall.From {
+	if left.From > found.Shortfall.From { // padding was added, so the base now reaches to its end
 		base.Cut = int64(left.From) // the log may have no earlier message
 		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
 		// Record that the log has reached beyond the padding. Otherwise measure could find that nothing is lost, and
@@ -129,16 +131,18 @@ func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, princip
 	} else {
 		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss", zap.String("principal", principal))
 	}
-	end := found.Surviving.Position
+	end := found.Surviving.Position // after the last surviving message
+	// Lower the end that memory has as reached and as stored, so that no later checkpoint brings the old one back.
 	r.Bounds.Rewind(end)
 	r.Checkpoint.SetSaved(end)
 	meta, id := r.Partition.Meta, r.Partition.ID
 	// New records will get the lost offsets, so nothing that is stored about those offsets may stay.
-	hidden := r.Hidden.Truncate(found.Surviving, found.Shortfall.End)
+	hidden := r.Hidden.Truncate(found.Surviving, found.Shortfall.End) // skipped ranges, holes, fences and compaction
 	transactions := r.Txns.LossChanges(found.Loss)
 	tail := r.Checkpoint.TailChanges(logend.Tail{Mark: found.Surviving})
 	producers := metastore.Deletions(meta, metastore.ProducerPrefix(id))
-	// A past request to delete segments still applies, and the records that are left are shown again.
+	// The journal has a position below which Iggy may delete segments. Lower it, so that the surviving records and the
+	// new ones are kept.
 	cleanup := metastore.CleanupChanges(meta, id, func(c *metastore.Cleanup) { c.Lower(min(end, r.Bounds.Snapshot().Start)) })
 	lineage := r.Bounds.Snapshot().Lineage.Truncated(end)
 	changes := slices.Concat(hidden, transactions, tail, producers, cleanup)
@@ -151,7 +155,7 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 	h, hidden := found.Hole, r.Hidden
 	skipped := gaps.Range{First: h.First, Next: h.Next}
 	return r.pauseAll(ctx, func() error {
-		if current, _ := hidden.Holes.At(h.First); current != h {
+		if current, _ := hidden.Holes.At(h.First); current != h { // the hole has changed, or is gone
 			return errOutdated
 		}
 		h.Accepted = true
@@ -165,7 +169,7 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 		if err := r.Partition.Meta.Commit(ctx, changes); err != nil {
 			return err
 		}
-		r.Txns.PassLoss()
+		r.Txns.PassLoss() // the transaction index may continue behind the hole
 		r.Bounds.ConfirmEnd(h.Next)
 		hidden.Gaps.Discard(r.Bounds.Snapshot().Start, skipped)
 		hidden.Holes.Put(h)
@@ -179,16 +183,17 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 // acceptRefusedBase calls acceptBase, unless the finding is no longer the one for which CheckBase refuses the
 // partition.
 func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, principal string) error {
+	// last is CheckBase's latest refusal, and found.State the compaction state in which the loss was found.
 	last := r.base.refusal.Load()
 	if last == nil || last.Finding.Loss != found.Loss || r.Hidden.Compacted.Load() != found.State {
 		return errOutdated
 	}
-	defer r.base.expire()
+	defer r.base.expire() // the next CheckBase examines the partition again
 	return part.NotSent(r.acceptBase(ctx, found, principal))
 }
 
-// acceptBase replaces the partition's base with found.Next. If the base is unusable, it first tries to build the
-// replacement from the records that can still be read.
+// acceptBase replaces the partition's base with found.Next, which the diagnosis has proposed. If the base is unusable,
+// it first tries to build the replacement from the records that can still be read.
 func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal string) error {
 	damaged := found.State.Base()
 	if found.Cause == loss.UnusableBase && damaged.Exists() {
@@ -208,7 +213,7 @@ func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal str
 
 // acceptPage makes readers skip the offsets of consecutive damaged pages of the base.
 func (r *Loss) acceptPage(ctx context.Context, found loss.Finding, principal string) error {
-	next, err := found.State.Hiding(found.From, found.To)
+	next, err := found.State.Hiding(found.From, found.To) // the compaction state with these offsets removed
 	if err != nil {
 		return part.NotSent(err)
 	}

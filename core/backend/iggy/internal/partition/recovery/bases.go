@@ -33,13 +33,15 @@ type baseCheck struct {
 	// opened is when this gateway got the partition. If the journal has lost the commit of a base, that
 	// base was written before then, so any later list of Iggy's bases has it.
 	opened time.Time
-	// listed and settled remember the results of earlier checks; see Listed and Settled in loss.Bases.
+	// listed is true once the bases that Iggy has were compared with the log. settled is a first offset of the log
+	// before which, as a check has found, no base is needed.
 	listed  atomic.Bool
 	settled atomic.Int64
 	refusal atomic.Pointer[baseRefusal]
 }
 
-// baseRefusal is why the last check has refused the partition, and when. CheckBase reuses it for bounds.LossTTL.
+// baseRefusal is why the last check has refused the partition, and when. CheckBase returns it again, without a new
+// diagnosis, until it is bounds.LossTTL old.
 type baseRefusal struct {
 	loss.Refusal
 	at time.Time
@@ -75,12 +77,12 @@ func (r *Loss) CheckBase(ctx context.Context) error {
 		r.base.refusal.Store(nil)
 		return nil
 	}
-	if found.Cause == loss.Overrun {
+	if found.Cause == loss.Overrun { // Iggy has deleted segments before a rewrite had copied them
 		r.ReportOverrun(ctx)
 	}
 	refusal := found.Refusal(r.Partition)
 	r.base.refusal.Store(&baseRefusal{refusal, time.Now()})
-	if last == nil {
+	if last == nil { // the refusal is new
 		r.Partition.Log.Error("a partition is not served", zap.Error(refusal))
 	}
 	return refusal
@@ -104,6 +106,7 @@ func (r *Loss) baseKnownSound() bool {
 		return false
 	}
 	facts, _ := r.knownFacts(s)
+	// Reaches is true if all offsets before the log's first are accounted for, as by the base or a deletion.
 	if !facts.Listed || !facts.Reaches() {
 		return false
 	}
@@ -119,10 +122,10 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 			return none, err
 		}
 		v, err := r.diagnose(ctx, facts)
-		if err != nil || v.Step == loss.Serve {
+		if err != nil || v.Step == loss.Serve { // Serve: nothing is lost
 			return none, err
 		}
-		if r.Hidden.Compacted.Load() != state { // the cleaner has committed meanwhile, so the facts are outdated
+		if r.Hidden.Compacted.Load() != state { // compaction has committed meanwhile, so the facts are outdated
 			continue
 		}
 		if r.Partition.Deleted() {
@@ -130,10 +133,11 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 		}
 		v.State = state
 		switch v.Step {
-		case loss.Settle:
+		case loss.Settle: // the log needs no base before its first offset
 			r.base.settled.Store(facts.Head)
 			return none, nil
-		case loss.Report:
+		case loss.Report: // records are lost
+			// iggy.accept_truncation covers only a Gap, which is left when Iggy loses the end of the log.
 			if v.Cause != loss.Gap || !r.AcceptTruncation {
 				return v.Finding, nil
 			}
@@ -141,7 +145,7 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 		default:
 			err = r.repair(ctx, v)
 		}
-		if err != nil && !Outdated(err) {
+		if err != nil && !Outdated(err) { // Outdated: the partition has changed meanwhile, so it is examined again
 			return none, err
 		}
 	}
@@ -153,45 +157,47 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 // read after the snapshot s. In the other order, an old base and a new log start would look like a loss.
 func (r *Loss) knownFacts(s bounds.Snapshot) (loss.Bases, *cleaner.State) {
 	state := r.Hidden.Compacted.Load()
-	trimmed := r.Hidden.Trimmed.Load()
+	trimmed := r.Hidden.Trimmed.Load() // the log start offset that DeleteRecords or retention has set
 	topic := r.Partition.Topic()
 	return loss.Bases{
 		Base:      state.Base(),
 		Log:       bounds.Extent{Start: s.Start, End: s.End},
 		Head:      s.Head.Offset,
 		Tail:      s.Tail.Offset,
-		Start:     state.LogStart(trimmed, s.Head.Offset),
-		Deleted:   max(trimmed, state.Start()),
-		Compacted: state.Covers(),
+		Start:     state.LogStart(trimmed, s.Head.Offset), // as clients see it
+		Deleted:   max(trimmed, state.Start()),            // the offsets below it were deleted on purpose
+		Compacted: state.Covers(),                         // an end offset that compaction has seen
 		Listed:    r.base.listed.Load(),
 		Settled:   r.base.settled.Load(),
-		Pads:      r.pads(),
-		Expires:   topic != nil && !catalog.Unlimited(topic.Retention),
+		Pads:      r.pads(),                                            // the format allows padding
+		Expires:   topic != nil && !catalog.Unlimited(topic.Retention), // Iggy itself may delete segments
 	}, state
 }
 
 // gatherFacts is like knownFacts, but polls the bounds if necessary, and tries to open the base.
 func (r *Loss) gatherFacts(ctx context.Context) (f loss.Bases, state *cleaner.State, err error) {
 	s := r.Bounds.Snapshot()
+	// Poll unless the offsets of both bounds are known (Numbered). A refused partition is always polled.
 	if !s.KnowsHead() || !s.Numbered() || r.base.refusal.Load() != nil {
 		if err := r.pollHead(ctx); err != nil {
 			return f, nil, err
 		}
 	}
 	f, state = r.knownFacts(r.Bounds.Snapshot())
+	// Guessed means that the log continues after an accepted hole at its start, and so only seems to be sound.
 	acceptedBeforeStart := func(h bounds.Hole) bool { return h.Accepted && h.First < f.Log.Start }
 	_, f.Guessed = r.Hidden.Holes.First(acceptedBeforeStart)
 	if !f.Base.Exists() {
 		return f, state, nil
 	}
-	if f.Guessed { // the snapshot's head lies before the accepted gap, but the diagnosis needs the offset after it
+	if f.Guessed { // the snapshot's head lies before that hole, but the diagnosis needs the offset after it
 		afterGap, err := r.Format.OffsetAt(ctx, f.Log.Start)
 		if err != nil {
 			return f, state, err
 		}
 		f.Head = max(f.Head, afterGap)
 	}
-	_, err = r.Bases.View(ctx, state)
+	_, err = r.Bases.View(ctx, state) // opens the base
 	if errors.Is(err, base.ErrUnusable) {
 		f.Unusable = err
 		return f, state, nil
@@ -218,17 +224,18 @@ func (r *Loss) pollHead(ctx context.Context) error {
 	return err
 }
 
-// repair carries out a verdict that loses no record. loss.Step explains Pad, Drop, Bridge and Adopt.
+// repair carries out a verdict that loses no record. v.Next is the base that the partition gets, and v.State the
+// compaction state that was diagnosed.
 func (r *Loss) repair(ctx context.Context, v loss.Verdict) error {
 	switch v.Step {
-	case loss.Pad:
+	case loss.Pad: // append padding up to PadTo, and at least one message
 		if _, err := r.pad(ctx, loss.Shortfall{From: v.PadTo, End: v.PadTo}, v.PadTo); err != nil {
 			return err
 		}
 		return r.pollHead(ctx)
-	case loss.Drop:
+	case loss.Drop: // retention has passed the base
 		return r.SaveState(ctx, v.State, v.State.On(v.Next))
-	case loss.Bridge:
+	case loss.Bridge: // move the cut over offsets that never had a record
 		return r.replaceBase(ctx, v.State, v.Next)
 	}
 	return r.adoptBase(ctx, v)
@@ -248,13 +255,13 @@ func (r *Loss) adoptBase(ctx context.Context, v loss.Verdict) error {
 	return nil
 }
 
-// replaceBase commits a base that does not come from the cleaner, and drops the rest of the compaction state.
+// replaceBase commits a base that does not come from a rewrite, and drops the rest of the compaction state.
 // The transaction index is rebuilt from the log, because it has forgotten the records that this state hid.
 func (r *Loss) replaceBase(ctx context.Context, state *cleaner.State, next rewrite.Base) error {
 	if err := r.Txns.Restart(ctx); err != nil {
 		return err
 	}
-	defer r.ForgetRecords()
+	defer r.ForgetRecords() // empties the caches
 	return r.SaveState(ctx, state, new(cleaner.State).On(next))
 }
 
@@ -262,12 +269,13 @@ func (r *Loss) replaceBase(ctx context.Context, state *cleaner.State, next rewri
 // missing base is thus noticed even if no consumer reads it.
 func (r *Loss) DoubtBase(ctx context.Context) {
 	if b := r.Hidden.Compacted.Load().Base(); b.Exists() {
-		_, _ = r.Bases.Describe(ctx, b.Name) // it closes a base that is missing
+		_, _ = r.Bases.Describe(ctx, b.Name) // closes a missing base, which baseKnownSound then notices
 	}
 	r.base.expire()
 }
 
-// DamagedPage returns the page of the base that a reader has failed to read. It sends no request.
+// DamagedPage returns the page of the base that a reader has failed to read. A base is stored and read in pages of
+// consecutive records. DamagedPage sends no request.
 func (r *Loss) DamagedPage() (_ base.Damage, found bool) {
 	return r.Bases.Damage(r.Hidden.Compacted.Load(), r.Bounds.Visible().Start)
 }

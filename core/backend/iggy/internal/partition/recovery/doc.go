@@ -9,10 +9,15 @@
 //
 // # Terms
 //
-// Package logend defines position, offset, floor and lineage. Package loss explains facts, verdicts and findings.
-//
-//	journal      the gateway's metadata log in Iggy
+//	position     Iggy's number for a message; an offset is Kafka's number for a record, and a mark is both
+//	head, tail   the marks at the start and at the end of the log
+//	floor        a position that the log has certainly reached
+//	lineage      the messages by which the journal recognizes a log, and whether it is Lost, and From where
+//	verdict      what package loss, which does no I/O, concludes from facts about a log; its Step says what to do
+//	finding      one loss that nobody has accepted: its Cause, and the offsets From and To, if they are known yet
+//	journal      the gateway's metadata log in Iggy (Partition.Meta)
 //	checkpoint   the periodic commit to the journal of each log's end, and of its transaction index
+//	run          the messages of one batch in Iggy's wire format, with an entry for each
 //	native       said of a client that uses Iggy directly, and may append to a partition at any time
 //	format       the record format has one message for each record, the batch format one for each batch
 //	conditional  said of a send in the batch format, whose messages hold the offsets that were planned for them
@@ -28,10 +33,13 @@
 //	torn         a message that the server has acknowledged, but cannot return
 //	misindexed   a partition whose messages the server looks for at the wrong places in a segment
 //	hole         a range in the middle of a log that the server cannot read
-//	truncation   the loss of a log's end; a loss.Shortfall holds its positions
+//	truncation   the loss of a log's end; its Shortfall has the first lost position (From) and the present End
 //	to refuse    to fail all requests for a partition, until its records are back or their loss is accepted
 //	to accept    to give lost records up, with an operator's consent, and serve the partition again
 //	base, cut    the copy of a compacted partition's older records, and the offset at which the log takes over
+//	state        of compaction (Hidden.Compacted): the base and the removed offsets; On copies it with another base
 //	incarnation  the server's number for one life of a partition, which changes if that is recreated
 //	padding      messages that fill the positions which a truncated log has lost below the cut (padding.go)
+//
+// Throughout, part.NotSent translates an error for clients when no record has been written, and keeps nil as it is.
 package recovery

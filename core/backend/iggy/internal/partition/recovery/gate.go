@@ -13,7 +13,7 @@ import (
 //
 // A deletion (partition.Logs.Quiesce) normally just locks Attempt, and so waits for the writer. But the writer can hold
 // that lock for long, while it finds out what became of a send. The deletion then calls AddDeleters instead, which
-// blocks further sends. It may proceed only if no send is in flight.
+// blocks further sends. The deletion may proceed only if no send is in flight.
 type Gate struct {
 	// Attempt is held by the writer while it plans and makes one send, and by a deletion until that has finished.
 	Attempt part.Mutex

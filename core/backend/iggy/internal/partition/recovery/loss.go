@@ -59,23 +59,23 @@ type Loss struct {
 	Partition        *part.Identity
 	Bounds           LossBounds
 	Checkpoint       *bounds.Checkpoint
-	Hidden           *bounds.Hidden
-	Watchers         *watch.List
+	Hidden           *bounds.Hidden // what readers skip: holes, discarded and compacted records
+	Watchers         *watch.List    // the consumers that wait for records
 	Txns             *txn.Index
-	Stored           *stored.Log
+	Stored           *stored.Log // polls the log in Iggy
 	Format           format.Format
 	Bases            *base.Store
 	Incarnations     driver.Incarnations
-	AcceptTruncation bool
+	AcceptTruncation bool // iggy.accept_truncation: a lost end needs no operator's consent
 	Checkpoints      *Checkpoints
 	// RaiseEpoch gives the partition a new leader epoch, by which clients detect a truncation.
 	RaiseEpoch func(context.Context) error
 	// Confirm returns an error if the topic was deleted, because a response may then be about a new one of its name.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
-	// SaveState replaces the compaction state; see cleaner.Log.
+	// SaveState replaces the compaction state old with next, in the journal and in memory.
 	SaveState     func(ctx context.Context, old, next *cleaner.State) error
-	ReportOverrun func(context.Context) // warns operators of a loss.Overrun
+	ReportOverrun func(context.Context) // warns that Iggy has deleted segments which no base has copied
 
 	Measuring  part.Mutex   // held while holes are measured or accepted
 	recreating iolock.Mutex // held while a new incarnation is handled
@@ -89,7 +89,7 @@ func (r *Loss) Open() {
 	r.Measuring = part.NewMutex()
 	r.base.busy = part.NewMutex()
 	r.base.opened = time.Now()
-	if r.storedIncarnation() != 0 {
+	if r.storedIncarnation() != 0 { // the journal has one
 		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
 	}
 }
@@ -105,20 +105,21 @@ func (r *Loss) answer(ctx context.Context, q loss.Question) (a loss.Answer, err 
 	switch q.About {
 	case loss.FirstMessage:
 		return r.peek(ctx, iggcon.FirstPollingStrategy(), q.Optional)
-	case loss.NextMessage:
+	case loss.NextMessage: // the first from the position At on
 		return r.peek(ctx, iggcon.OffsetPollingStrategy(uint64(q.At)), q.Optional) // #nosec G115 -- a wrong position only finds nothing
-	case loss.ServerTime:
+	case loss.ServerTime: // a time that the server's clock had passed at q.Time
 		a.Time = r.Stored.Clock.Before(ctx, q.Time)
-	case loss.BaseNames, loss.NewBaseNames:
+	case loss.BaseNames, loss.NewBaseNames: // the partition's bases in Iggy
+		// ListAfter may reuse a list that was made after the given time.
 		after := r.base.opened
 		if q.About == loss.NewBaseNames {
 			after = time.Now()
 		}
 		a.Names, err = r.Bases.ListAfter(ctx, after)
 		if q.Optional && errors.Is(err, backend.ErrStorage) {
-			return a, nil
+			return a, nil // a list that Iggy denies counts as empty
 		}
-	case loss.Trailer:
+	case loss.Trailer: // what the base with that name says about itself
 		a.Base, err = r.Bases.Describe(ctx, q.Name)
 		if errors.Is(err, base.ErrUnusable) {
 			a.Unusable = err
@@ -135,7 +136,7 @@ func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional b
 	defer polled.Release()
 	if len(polled.Messages) > 0 {
 		m := &polled.Messages[0]
-		return loss.Answer{Message: logend.LandmarkOf(m), Padding: isPadding(m)}, nil
+		return loss.Answer{Message: logend.LandmarkOf(m), Padding: isPadding(m)}, nil // a landmark identifies a message
 	}
 	if optional && driver.Unreadable(err) {
 		return loss.Answer{}, nil
@@ -147,20 +148,22 @@ func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional b
 func (r *Loss) Known() (found loss.Finding) {
 	s := r.Bounds.Snapshot()
 	if s.Lineage.Lost {
-		last, _ := errors.AsType[loss.Refusal](s.Loss) // after a restart, the offsets are unknown until the first poll
+		// s.Loss is the error with which the partition is refused. After a restart, the lost offsets are unknown
+		// until the first poll.
+		last, _ := errors.AsType[loss.Refusal](s.Loss)
 		return loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: last.Finding.From, To: last.Finding.To}, Refused: true}
 	}
-	if refused := r.base.refusal.Load(); refused != nil {
+	if refused := r.base.refusal.Load(); refused != nil { // CheckBase has refused the partition
 		return refused.Finding
 	}
-	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 {
+	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 { // those that are not accepted
 		found = loss.OfHole(holes[0])
 		// A hole stops the whole partition if it hides the log end offset, or may hide a transaction marker.
-		hidesEnd := !s.Known() || s.Tail.Position < s.End
-		found.Refused = hidesEnd || r.Txns.Lags()
+		hidesEnd := !s.Known() || s.Tail.Position < s.End // the end, or the offset there, is unknown
+		found.Refused = hidesEnd || r.Txns.Lags()         // Lags: the transaction index has not reached the end
 		return found
 	}
-	if page, damaged := r.DamagedPage(); damaged {
+	if page, damaged := r.DamagedPage(); damaged { // an unreadable part of the base
 		return loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}
 	}
 	return found

@@ -41,17 +41,18 @@ func (r *Loss) planPadding(ctx context.Context, found loss.Finding) (message.Pos
 	if found.Cause != loss.Truncated || !r.pads() {
 		return 0, nil
 	}
-	v, err := r.diagnose(ctx, found.Shortfall)
+	v, err := r.diagnose(ctx, found.Shortfall) // asks package loss
 	return v.PadTo, err
 }
 
-// pad appends padding until the log reaches the position to, and has at least one message from s.From on. It returns
-// the part of the loss that remains, which begins at to. After a crash, the server may skip positions, and put a send
-// above to. The remaining loss then begins at that send.
+// pad appends padding to a log that ends at s.End, until it reaches the position to. If the log has no message from the
+// first lost position (s.From) on, it gets at least one. pad returns the part of the loss that remains, which begins at
+// to. After a crash, the server may skip positions, and put a send above to. The remaining loss then begins at that
+// send.
 func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
 	server := r.Stored.Server
-	layout := server.Capabilities().Layout
-	marker := record.Marker{ProducerID: paddingProducer}.Batch(0)
+	layout := server.Capabilities().Layout                        // this server's wire format
+	marker := record.Marker{ProducerID: paddingProducer}.Batch(0) // with the timestamp 0
 	unlimited := message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
 	encoded, _, err := driver.EncodeBatch(ctx, layout, marker, unlimited)
 	if err != nil {
@@ -72,6 +73,7 @@ func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (
 		if err != nil {
 			return s, part.NotSent(err)
 		}
+		// The send begins at end, unless the receipt shows that the server has skipped positions.
 		first := max(end, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
 		to = max(to, first)
 		end = first + message.Position(len(run.Entries))

@@ -21,15 +21,14 @@ import (
 type readBack struct {
 	base  message.Position // the position of the first message
 	count int              // of the consecutive messages from base; 0 if the first is not readable
-	end   message.Position // of the log
+	end   message.Position // the end of the log
 	// torn are the unreadable offsets, if the first message was not found.
 	torn []tornRange
-	// omitted is true if the first message was not found, and the server omits some offsets
-	// without an error.
+	// omitted is true if the first message was not found, and a poll has left out messages of the log without an error.
 	omitted bool
 }
 
-// tornRange is an unreadable offset, followed by the rest of the send if that is stored there.
+// tornRange is the position of an unreadable message. If the rest of the send follows it, the range includes that.
 type tornRange struct {
 	gaps.Range
 	// ours is true if the unreadable message is certainly from the send, and foreign if it certainly is not.
@@ -53,8 +52,8 @@ func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 	return parts
 }
 
-// readBack searches the log for the sent messages, from the position from on. Unlike Scanner.Scan, it treats a message
-// as absent if a poll of exactly its position does not return it.
+// readBack searches the log for the sent messages, from the position from on. It treats a message as absent if a
+// poll of exactly its position does not return it, even if a longer poll would.
 func (s *Sender) readBack(ctx context.Context, from message.Position, messages []message.Message) (r readBack, err error) {
 	first := messages[0].Header.Id
 	found, err := s.hasMessage(ctx, from, first)
@@ -81,7 +80,7 @@ func (s *Sender) readBack(ctx context.Context, from message.Position, messages [
 // hasMessage reports whether a poll of one offset returns exactly the message with an id.
 func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id message.ID) (bool, error) {
 	polled, err := s.Stored.PollAt(ctx, offset, 1)
-	if driver.Withheld(err) {
+	if driver.Withheld(err) { // the message exists, but is unreadable or too large to return
 		return false, nil
 	}
 	if err != nil || len(polled.Messages) != 1 {
@@ -94,7 +93,7 @@ func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id mes
 // isLiveCopy reports whether m has the given ID, and counts. A late write of an earlier send has the same ID, but a
 // fence makes readers skip it.
 func (s *Sender) isLiveCopy(m *message.Message, id message.ID) bool {
-	return m.Header.Id == id && !s.Hidden.FenceList().Voids(m)
+	return m.Header.Id == id && !s.Hidden.FenceList().Voids(m) // Voids: a fence makes readers skip it
 }
 
 // searchFirst searches the log from r.base to its end for the message with the given ID. It sets every field of r but
@@ -106,7 +105,7 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 		return false, err
 	}
 	from := r.base
-	chunk := s.Scanner.Sizes.ChunkSize()
+	chunk := s.Scanner.Sizes.ChunkSize() // the usual number of messages in a poll
 	for from < r.end {
 		n := min(chunk, int64(r.end-from))
 		polled, err := s.Stored.PollAt(ctx, from, n)
@@ -133,7 +132,7 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 // there, it sets r.base. Otherwise it returns the position at which the search continues.
 func (s *Sender) searchResponse(ctx context.Context, r *readBack, from message.Position, polled driver.Polled, id message.ID) (next message.Position, found bool, err error) {
 	messages := stored.Between(polled.Messages, from, r.end)
-	if len(messages) == 0 || message.PositionOf(&messages[0]) > from {
+	if len(messages) == 0 || message.PositionOf(&messages[0]) > from { // the message at from is missing
 		r.omitted = true
 	}
 	if len(messages) == 0 {
@@ -172,7 +171,7 @@ func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []mess
 
 // attribute finds out whether the torn message at t.First is the first message of the send. It is if the send's second
 // message follows it, and t is then extended over the rest of the send. Otherwise the torn message's own ID decides, if
-// the scanner can salvage that.
+// Salvage can still get that message from the server.
 func (s *Sender) attribute(ctx context.Context, t *tornRange, end message.Position, messages []message.Message) error {
 	if len(messages) > 1 && t.Next < end {
 		secondFollows, err := s.hasMessage(ctx, t.Next, messages[1].Header.Id)

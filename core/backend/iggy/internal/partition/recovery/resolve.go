@@ -40,19 +40,21 @@ var ErrUnresolved = fmt.Errorf("%w: the outcome of an earlier request is not kno
 // errMovedDuringSend must not match backend.ErrNotLeader, which says that nothing was stored.
 var errMovedDuringSend = fmt.Errorf("%w: the gateway gave the partition up during the send", backend.ErrOutcomeUnknown)
 
-// afterError decides what follows from the error of a send. Its results are those of Method.Store. If the connection is
-// in doubt, it clears s.verified, so that the next send is read back where the server needs that; see verify.go.
+// afterError decides what follows from the error of a send. It returns where the messages are if they were stored after
+// all, and otherwise an error for the writer, such as ErrResend. s.verified names a connection whose sends need not be
+// read back. It is cleared whenever the server may have restarted, here and in the rest of this file.
 func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (Placement, error) {
 	if unanswered := driver.AsUnanswered(sendErr); unanswered != nil {
 		s.verified = 0
 		return s.findUnanswered(ctx, r, unanswered)
 	}
-	if errors.Is(sendErr, driver.ErrConnectionChanged) {
+	if errors.Is(sendErr, driver.ErrConnectionChanged) { // nothing was sent, because that connection is gone
 		s.verified = 0
-		s.state.Resync()
+		s.state.Resync() // the writer reads the log's end again
 		return Placement{}, ErrResend
 	}
-	// Unless the error concerns the whole partition, one batch may have caused it.
+	// The code is 0 unless the server has rejected the send. A denial, or a topic or partition that is gone, concerns
+	// the whole partition. Any other rejection may be caused by one batch.
 	code := driver.Code(sendErr)
 	mayBeOneBatch := code != 0 && code != ierror.UnauthorizedCode && part.GoneError(sendErr) == nil
 	if mayBeOneBatch && len(r.Runs) > 1 {
@@ -76,14 +78,14 @@ func (s *Sender) sendError(err error) error {
 	kind := part.GoneError(err)
 	switch {
 	case kind != nil:
-		s.Partition.Invalidate()
+		s.Partition.Invalidate() // the next lookup asks the server about the topic
 		s.state.Resync()
 	case code == ierror.TooBigUserHeadersCode, code == ierror.TooBigMessagePayloadCode:
 		kind = backend.ErrTooLarge
 	default:
 		kind = backend.ErrUnavailable
 	}
-	if code == ierror.UnauthorizedCode && !s.denied {
+	if code == ierror.UnauthorizedCode && !s.denied { // log it once, until a send succeeds again
 		s.denied = true
 		s.Partition.Log.Error("Iggy denies writes to a topic; give the gateway's user the permissions to send and poll messages there", zap.Error(err))
 	}
@@ -117,7 +119,7 @@ func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *dri
 	}
 	kept := gaps.Range{First: at.Base, Next: at.Base + message.Position(count)}
 	switch {
-	case kept.Next == r.endFrom(at.Base): // all of it is stored
+	case kept.Next == r.endFrom(at.Base): // kept is as long as the request, so all of it is stored
 		return at, nil
 	case count == 0:
 		return at, ErrResend
@@ -134,11 +136,12 @@ func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *dri
 	return at, ErrResend
 }
 
-// searchLog returns where a request is in the log, and how many of its messages are there.
+// searchLog returns where a request is in the log, and how many of its messages are there. at.Base is the position
+// of the first, or -1 if it is absent, and at.End is the end of the log.
 func (s *Sender) searchLog(ctx context.Context, r *Request) (at Placement, count int, err error) {
 	at.Base = -1
 	at.End, err = s.Stored.RefreshEnd(ctx)
-	if err != nil || at.End <= r.Base {
+	if err != nil || at.End <= r.Base { // the log has not grown beyond the planned position
 		return at, 0, err
 	}
 	at.Base, err = r.find(ctx, s.Scanner.Scan, at.End)
@@ -157,7 +160,7 @@ func (s *Sender) searchLog(ctx context.Context, r *Request) (at Placement, count
 // the send.
 //
 // It returns an error if the partition is gone, diskguard.ErrUnsaved if the log ends with unsaved messages, or
-// backend.ErrOutcomeUnknown if the partition is broken, the lease is lost or the store closes.
+// backend.ErrOutcomeUnknown after a storage error, a takeover by another gateway, or a shutdown.
 func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, step func() error) error {
 	if unanswered == nil {
 		// The first try is part of a normal send, and seldom fails.
@@ -169,7 +172,7 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 			return err
 		}
 	}
-	s.Bounds.EndSend() // readers do not wait for a recovery
+	s.Bounds.EndSend() // wakes the readers that wait for this send, because what follows may take long
 	s.queue.Reject(ErrUnresolved)
 	defer s.queue.Accept()
 	s.state.Resync() // the server may have restarted
@@ -202,11 +205,11 @@ func (s *Sender) settle(ctx context.Context, unanswered *driver.Unanswered) erro
 		return err
 	}
 	s.Gate.endSend()
-	return s.checkSaved(ctx, s.failed)
+	return s.checkSaved(ctx, s.failed) // s.failed is that send, if the server has reported a failed write
 }
 
-// retry calls try with a backoff until its result is final. If ctx ends or the lease is lost before
-// that, it returns an error that matches backend.ErrOutcomeUnknown.
+// retry calls try with a backoff until its result is final. If ctx ends or another gateway takes over
+// before that, it returns an error that matches backend.ErrOutcomeUnknown.
 func (s *Sender) retry(ctx context.Context, try func() (final bool, err error)) error {
 	var lastErr error
 	for range part.Backoff.Attempts(ctx) {
@@ -219,7 +222,7 @@ func (s *Sender) retry(ctx context.Context, try func() (final bool, err error)) 
 			break
 		}
 	}
-	if s.Partition.Refused() != nil {
+	if s.Partition.Refused() != nil { // this gateway has given the partition up
 		return errMovedDuringSend
 	}
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, lastErr)
@@ -247,7 +250,7 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 		s.Bounds.FreezeEnd(false)
 		return nil
 	}
-	s.state.Reset()
+	s.state.Reset() // the producer state must not include the unsaved batches
 	s.verified = 0
 	s.Suspension.recordFailedSend(ctx, known)
 	s.Suspension.suspend(from, known)
@@ -258,6 +261,7 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 // it after its sends. The log end offset cannot advance without the fence, and there may be no further batch whose send
 // would store it.
 func (s *Sender) FinishFence(ctx context.Context) {
+	// Fencing is true while the log end offset is held back for a fence whose commit has begun.
 	if !s.fenceDue || !s.Bounds.Snapshot().Fencing {
 		return
 	}
@@ -277,6 +281,7 @@ func (s *Sender) FinishFence(ctx context.Context) {
 // partition would then put its fence at position 0, and so hide every record. A stored fence proves that the log is not
 // empty. A checkpoint proves that too, but only some seconds later.
 func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) error {
+	// Without Stamps, messages do not name their writer, so fences are not used. One fence at provenEnd is enough.
 	if !s.Stamps || s.Hidden.FenceList().Latest().Position >= min(end, provenEnd) {
 		return nil
 	}
@@ -289,7 +294,7 @@ func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) er
 // however long that takes. Its errors are those of resolve.
 func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 	s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start, ranges...)
-	s.Cache.DropRebuilt()
+	s.Cache.DropRebuilt() // batches that were put together from polled messages may include these
 	return s.resolve(ctx, nil, func() error {
 		// Store the ranges as they are at the commit, because a truncation may come first.
 		return s.Partition.Meta.Amend(ctx, s.Hidden.DiscardedChange)
@@ -305,7 +310,7 @@ func (s *Sender) DiscardPartial(ctx context.Context, base message.Position, mess
 	}
 	r := gaps.Range{First: base, Next: base + message.Position(len(messages))}
 	fields := []zap.Field{zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1))}
-	s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start) // only forgets the ranges before the log start
+	s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start) // with no range, it only forgets those before the log start
 	if len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
 		s.Partition.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
 		return false, nil

@@ -51,7 +51,7 @@ type Request struct {
 // Placement is where the messages of a request are in the log.
 type Placement struct {
 	Base message.Position // the position of the first message, or -1 if they are not stored
-	End  message.Position // of the log
+	End  message.Position // the end of the log
 }
 
 // endFrom returns the position after the messages, if the first is at base.
@@ -65,7 +65,7 @@ func (r *Request) messages() (all []message.Message) {
 	return all
 }
 
-// Landmarks returns the first and the last message of a request that is stored at base.
+// Landmarks returns the position and ID of the first and the last message of a request that is stored at base.
 func (r *Request) Landmarks(base message.Position) (first, last logend.Landmark) {
 	first = logend.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))}
 	last = logend.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(r.lastID())}
@@ -122,16 +122,17 @@ type Deps struct {
 	Partition  *part.Identity
 	Server     driver.Storage
 	Bounds     SendBounds
-	Hidden     *bounds.Hidden
+	Hidden     *bounds.Hidden // what readers skip, such as fenced and discarded messages
 	Stored     *stored.Log
 	Scanner    *stored.Scanner
 	Suspension *Suspension
-	Gate       *Gate
+	Gate       *Gate // keeps sends apart from a deletion of the topic
 	Cache      *batchcache.Partition
 	// Fence makes sure that this gateway has stored a fence for the partition, so that no late send of an earlier
 	// gateway counts. If another is true, it stores a new one in any case, against an unanswered send of this gateway.
 	Fence func(ctx context.Context, another bool) error
-	// Stamps is true if messages carry their writer's epoch, without which a fence has no effect.
+	// Stamps is true if messages carry the epoch of the latest fence, by which readers tell a late write from a
+	// current one. Without that, a fence has no effect.
 	Stamps bool
 	// Exclusive is true if nothing else can append, not even a late write.
 	Exclusive bool
@@ -163,7 +164,7 @@ type Sender struct {
 	Method
 	queue  Queue
 	state  State
-	sparse bool // the server may skip positions; see driver.Capabilities.SparseOffsets
+	sparse bool // the server may skip positions, as after a crash
 	// servesUnsaved is true if the server can return messages that it has failed to write; see unsaved.go.
 	servesUnsaved bool
 
@@ -222,6 +223,7 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 		return at, err
 	}
 	if at.Base != r.Base {
+		// The messages do not count, but the log has grown by them, and the next plan must begin after them.
 		s.Bounds.ConfirmEnd(at.End)
 		s.Bounds.ObserveDurable(at.End)
 		return at, ErrDisplaced
@@ -233,11 +235,11 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 // Prepare is called before the writer plans a send. It makes sure that no earlier send has left unsaved messages, or
 // can still add messages that count.
 func (s *Sender) Prepare(ctx context.Context) error {
-	if s.Suspension.Guard.Rejects(s.Partition.ID) {
+	if s.Suspension.Guard.Rejects(s.Partition.ID) { // writes are stopped after one that the server failed to save
 		return diskguard.ErrUnsaved
 	}
 	if !s.started {
-		if err := s.checkSaved(ctx, driver.FailedSend{}); err != nil {
+		if err := s.checkSaved(ctx, driver.FailedSend{}); err != nil { // no particular send is suspected
 			return part.NotSent(err)
 		}
 		s.started = true
@@ -289,7 +291,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	}
 	receipt, err = transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
-		s.fenceDue = s.Stamps
+		s.fenceDue = s.Stamps // the send may still arrive
 		s.failed = unanswered.FailedSend(r.lastID(), uint64(r.endFrom(base)))
 	} else {
 		s.Bounds.FreezeEnd(false)
@@ -317,7 +319,7 @@ func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt,
 	if err != nil {
 		return at, err
 	}
-	if at.Base < 0 || at.End < r.End {
+	if at.Base < 0 || at.End < r.End { // the messages are not there, or the log is too short to hold them
 		return at, s.reportVanished()
 	}
 	return at, nil
@@ -328,7 +330,7 @@ func (s *Sender) findAcknowledged(ctx context.Context, r *Request, receipt drive
 	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base < before.Floor {
 		// The server has reused a position, so the log has lost records. A poll would not show that if
-		// this send has filled the log again.
+		// this send has filled the log again. ErrTruncatedMeanwhile means that the loss is dealt with already.
 		err := s.Stored.Loss.Examine(ctx, loss.Reuse{Before: before, First: base, End: r.endFrom(base)})
 		if err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile) {
 			return Placement{}, err

@@ -31,14 +31,15 @@ import (
 func (r *Loss) Examine(ctx context.Context, seen loss.Facts) error {
 	v, err := r.diagnose(ctx, seen)
 	switch {
-	case err != nil || v.Step == loss.Serve:
+	case err != nil || v.Step == loss.Serve: // Serve: nothing is lost
 		return err
-	case v.Step == loss.Restore:
+	case v.Step == loss.Restore: // the records of an earlier loss are back
 		return r.restore(ctx, v.Shortfall.Before)
 	case !r.AcceptTruncation:
 		return r.refuse(ctx, v.Finding)
 	}
-	accepted, err := r.Accept(ctx, v.Finding, configured)
+	accepted, err := r.Accept(ctx, v.Finding, configured) // in the name of that setting, instead of an operator
+	// If the log ends beyond the first lost position, it has got new messages since the loss.
 	if err == nil && accepted.Shortfall.From < accepted.Shortfall.End {
 		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
 	}
@@ -47,7 +48,7 @@ func (r *Loss) Examine(ctx context.Context, seen loss.Facts) error {
 
 // refuse stops serving a truncated log, and stores its loss in the journal.
 func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
-	return r.pausePartition(func() (err error) {
+	return r.pausePartition(func() (err error) { // holds r.truncating
 		found.Shortfall, err = r.record(found.Shortfall)
 		if err != nil {
 			return err
@@ -66,6 +67,7 @@ func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
 // the shortfall, extended by any earlier loss. It fails with stored.ErrTruncatedMeanwhile if the log has been truncated
 // or restored since the request that showed the shortfall. The caller holds r.truncating.
 func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
+	// s.Before is what was known about the log when that request began.
 	then, now := s.Before.Lineage, r.Bounds.Snapshot()
 	restored := then.Lost && !now.Lineage.Lost
 	if now.Truncations != s.Before.Truncations || restored {
@@ -74,9 +76,9 @@ func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
 		return s, err
 	}
-	r.Bounds.ObserveDurable(s.Before.Floor)
+	r.Bounds.ObserveDurable(s.Before.Floor) // so that KnownEnd, the highest end ever known, includes it
 	if s.From < r.Bounds.KnownEnd() {
-		if s.PartlyRestored {
+		if s.PartlyRestored { // an earlier loss began before s.From, and those records are back
 			r.Bounds.RestoreUpTo(then, s.From)
 		}
 		s.From = r.Bounds.RecordLoss(s.From, s.Noticed)
@@ -89,23 +91,24 @@ func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 // measure translates the positions that a truncated log has lost into Kafka offsets, and adds them to the finding. That
 // range is empty if the log has all the records that the gateway knows of.
 func (r *Loss) measure(ctx context.Context, found loss.Finding) (loss.Finding, error) {
-	at, err := r.Format.Surviving(ctx, found.Shortfall.From)
-	end, offset := r.Bounds.Reached()
+	at, err := r.Format.Surviving(ctx, found.Shortfall.From) // the mark after the last surviving message
+	end, offset := r.Bounds.Reached()                        // the highest position and offset that the log has had
 	if err != nil || at.Position >= end {
 		return loss.Finding{Shortfall: found.Shortfall, Surviving: at}, err
 	}
-	return found.ContinuedAt(at, offset), nil
+	return found.ContinuedAt(at, offset), nil // the offsets between those two are lost
 }
 
 // resume ends the handling of a truncated log. If err is nil, the log continues after its surviving
 // records. Otherwise the partition is refused with err.
 func (r *Loss) resume(ctx context.Context, found loss.Finding, err error) error {
-	// Clients may have seen offsets that other records will get. A new leader epoch lets them detect that.
+	// If the end known so far is beyond the first lost position, clients may have seen offsets that other records
+	// will get. A new leader epoch lets them detect that.
 	if err == nil && r.Bounds.Snapshot().End > found.Shortfall.From {
 		err = r.RaiseEpoch(ctx)
 	}
 	if err == nil {
-		r.Txns.Truncate(found.Surviving)
+		r.Txns.Truncate(found.Surviving) // moves the log's end there, and resets the transaction index
 	} else {
 		newlyRefused := r.Bounds.Refuse(err)
 		if !newlyRefused {
@@ -113,14 +116,15 @@ func (r *Loss) resume(ctx context.Context, found loss.Finding, err error) error 
 		}
 		r.Partition.Log.Error("a partition is not served", zap.Error(err))
 	}
-	r.ForgetRecords()
-	r.Partition.Invalidate()
+	r.ForgetRecords()        // empties the caches
+	r.Partition.Invalidate() // the next lookup asks the server about the topic
 	return err
 }
 
 // saveLoss stores the loss in the journal, unless that has it already, so that the next gateway refuses the partition
 // too. After an error, the next poll or checkpoint tries again. The caller holds r.truncating.
 func (r *Loss) saveLoss(ctx context.Context) {
+	// Here, Unsaved methods return the changes that the journal still lacks.
 	if r.Checkpoint.UnsavedLineage() == nil {
 		return
 	}
@@ -137,7 +141,7 @@ func (r *Loss) saveLoss(ctx context.Context) {
 // restore ends the refusal of a log whose lost records are back. It returns
 // stored.ErrTruncatedMeanwhile, so that the caller polls again.
 func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
-	return r.pauseAll(ctx, func() error {
+	return r.pauseAll(ctx, func() error { // keeps checkpoints and other truncations out
 		known := r.Bounds.Snapshot().Lineage
 		if known != before.Lineage { // the response is about an earlier state of the loss
 			return stored.ErrTruncatedMeanwhile
@@ -153,8 +157,8 @@ func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
 
 // The rest of this file handles a recreated partition. A native client can remove a topic's last partitions and add
 // them again. The topic keeps its ID, and the new log may soon be longer than the old one. If the server has
-// incarnations, they tell the two logs apart even without a logend.Lineage. The journal gets the incarnation and the
-// lineage together with a fence or a log end offset.
+// incarnations, they tell the two logs apart even without a lineage. The incarnation and the lineage are first stored
+// in the journal as part of another commit, of a fence or a log end offset; see UnsavedIdentity.
 
 // HandleRecreation treats a recreated partition as one that has lost all its records. If it returns
 // nil, the caller has to poll again.
@@ -201,7 +205,7 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 func (r *Loss) UnsavedIdentity() []journal.Change {
 	changes := r.Checkpoint.UnsavedLineage()
 	current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index)
-	if current != 0 && r.storedIncarnation() == 0 {
+	if current != 0 && r.storedIncarnation() == 0 { // 0 stands for none
 		changes = append(changes, r.incarnationChange(current))
 	}
 	return changes

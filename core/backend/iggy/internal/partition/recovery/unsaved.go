@@ -22,20 +22,21 @@ import (
 // until they are gone. The journal keeps the identity of the failed send, so that a gateway which takes the partition
 // over can continue the suspension with Restore.
 
-// Freezer is what a Suspension needs of a bounds.Tracker.
+// Freezer is what a Suspension needs of a bounds.Tracker. While the log end offset is frozen, readers see no messages
+// beyond it.
 type Freezer interface {
 	FreezeEnd(frozen bool)
 	FreezeEndAt(message.Position)
 }
 
-// Suspension is for a server with driver.FailedWrites. Such a server keeps serving the messages of a failed write from
-// memory, and damages whatever is sent to that partition next. So a suspended partition rejects writes, and hides the
-// unsaved messages from readers. It resumes when the server has dropped them, which takes a restart of the server.
+// Suspension is for the kind of server that keeps serving the messages of a failed write from memory, and damages
+// whatever is sent to that partition next. So a suspended partition rejects writes, and hides the unsaved messages from
+// readers. It resumes when the server has dropped them, which takes a restart of the server.
 type Suspension struct {
 	Partition    *part.Identity
 	Bounds       Freezer
-	FailedWrites driver.FailedWrites
-	Guard        *diskguard.Guard
+	FailedWrites driver.FailedWrites // asks the server about unsaved messages
+	Guard        *diskguard.Guard    // lists the suspended partitions, whose writes are rejected
 	Tasks        *tasks.Group
 }
 
@@ -48,7 +49,8 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
 }
 
-// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin.
+// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin. known identifies the
+// failed send by the ID of its last message (Last), and the lowest end that the log can have with it (End).
 func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from message.Position, unsaved bool, err error) {
 	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.At, s.Partition.Index, known)
 	return message.Position(first), unsaved, err
@@ -71,8 +73,8 @@ func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
 		zap.Int64("offset", int64(from)))
 	s.Bounds.FreezeEndAt(from)
 	s.Guard.Suspend(s.Partition.ID)
-	// Closing a partition ends its suspension. If the partition was closed just before the call of Suspend above,
-	// nobody would end this one, so it is ended here.
+	// A partition is closed when it is deleted, or when this gateway gives it up (Refused). That ends its suspension.
+	// If it was closed just before the call of Suspend above, nobody would end this one, so it is ended here.
 	if s.Partition.Deleted() || s.Partition.Refused() != nil {
 		s.Guard.Resume(s.Partition.ID)
 	}
@@ -98,7 +100,7 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 	}
 	// The journal must forget the send before writes resume. A retry of the batch has the same message
 	// IDs, so the next gateway would take its messages for the unsaved ones.
-	if err := s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil); err != nil {
+	if err := s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil); err != nil { // nil deletes
 		return false
 	}
 	s.Bounds.FreezeEnd(false)

@@ -14,14 +14,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file is the Method for a server with driver.TornWrites. After such a server was killed during a write, it can
+// This file is the Sender's Method, or way of sending, for one kind of server. If that was killed during a write, it can
 // acknowledge the next message and never be able to return it. Nothing shows that beforehand, and behind every new
 // connection there may be a restarted server. So the first batch on a connection is sent alone, and its first message
 // is read back (readback.go) before the batch is acknowledged or visible.
 //
 // If that message is unreadable, the stored part of the batch is discarded, and the whole batch is sent again. Its
 // records then have consecutive offsets, with no message of a native client between them. If it is readable, the
-// connection is verified (Sender.verified), and later batches on it need no such check.
+// connection is verified, and later batches on it need no such check. Connections have numbers, and Sender.verified is
+// that of the verified one, or 0.
 
 const (
 	// A miss is a poll that succeeds, but lacks a message that the server has stored. A slow server can cause a few.
@@ -57,6 +58,7 @@ func (t *tornWrites) Store(ctx context.Context, r *Request) (Placement, error) {
 	if t.MustVerify() {
 		return t.sendVerified(ctx, r)
 	}
+	// SendOn fails, and sends nothing, if the verified connection has been replaced. Such a server's receipt is empty.
 	return t.s.store(ctx, r, func() (none driver.Receipt, err error) {
 		_, err = t.server.SendOn(ctx, t.s.verified, t.s.Partition.At, t.s.Partition.Index, r.Runs...)
 		return none, err
@@ -67,13 +69,14 @@ func (t *tornWrites) Store(ctx context.Context, r *Request) (Placement, error) {
 // returns a retriable error, because the server may only be slow. The next call continues to count the misses, until
 // the partition counts as misindexed.
 func (t *tornWrites) CheckLastMessage(ctx context.Context, last message.Position) error {
-	for polls := range part.Backoff.Attempts(ctx) {
+	for polls := range part.Backoff.Attempts(ctx) { // counts from 1, with a pause between rounds
 		found, err := t.findsLastMessage(ctx, last)
 		if found || err != nil {
 			t.lastMisses = gaps.Misses{}
 			return part.NotSent(err)
 		}
-		if t.lastMisses.Add(time.Now(), missLimit) {
+		limitReached := t.lastMisses.Add(time.Now(), missLimit)
+		if limitReached {
 			return t.markMisindexed(last)
 		}
 		if polls == lastMessagePolls {
@@ -88,14 +91,14 @@ func (t *tornWrites) CheckLastMessage(ctx context.Context, last message.Position
 func (t *tornWrites) findsLastMessage(ctx context.Context, last message.Position) (bool, error) {
 	polled, err := t.s.Stored.PollAt(ctx, last, 1)
 	switch {
-	case driver.Withheld(err):
+	case driver.Withheld(err): // the message exists, but the server cannot return it
 		return true, nil
 	case err != nil:
 		return false, err
 	case len(polled.Messages) > 0:
 		return true, nil
 	}
-	log, err := t.s.Stored.Probe(ctx)
+	log, err := t.s.Stored.Probe(ctx) // polls for the log's start and end
 	return err == nil && log.Start > last, err
 }
 
@@ -114,12 +117,13 @@ func (t *tornWrites) markMisindexed(offset message.Position) error {
 func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, error) {
 	s := t.s
 	v := verifiedSend{tornWrites: t, messages: r.messages(), from: r.Base}
-	s.Bounds.Hold()
+	s.Bounds.Hold() // hides what is appended from readers
 	defer s.Bounds.Unhold()
 	for {
 		var connection uint64
 		_, err := s.send(r, v.from, func() (none driver.Receipt, err error) {
-			connection, err = t.server.SendOn(ctx, 0, s.Partition.At, s.Partition.Index, r.Runs...)
+			const anyConnection = 0
+			connection, err = t.server.SendOn(ctx, anyConnection, s.Partition.At, s.Partition.Index, r.Runs...)
 			return none, err
 		})
 		unanswered := driver.AsUnanswered(err)
@@ -132,16 +136,16 @@ func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, e
 		if err != nil {
 			return Placement{}, err
 		}
-		if found.count == len(v.messages) {
+		if found.count == len(v.messages) { // all are readable
 			s.verified = connection
-			s.denied = false
+			s.denied = false // a later denial of writes is logged again
 			return Placement{found.base, found.end}, nil
 		}
 		acknowledged := unanswered == nil
 		if err := v.undo(ctx, found, connection, acknowledged); err != nil {
 			return Placement{}, err
 		}
-		if !r.Awaited() {
+		if !r.Awaited() { // the producer has given up
 			return Placement{}, backend.ErrUnavailable
 		}
 	}
@@ -159,9 +163,10 @@ type verifiedSend struct {
 // send. Sender.resolve repeats the search for as long as it fails with a temporary error.
 func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered) (found readBack, err error) {
 	var misses gaps.Misses
-	ctx = driver.WithCause(ctx, driver.CauseReadBack)
+	ctx = driver.WithCause(ctx, driver.CauseReadBack) // labels the polls in the metrics
 	err = v.s.resolve(ctx, unanswered, func() (err error) {
 		found, err = v.s.readBack(ctx, v.from, v.messages)
+		// omitted means that the batch was not found, and that a poll has left out messages without an error.
 		if err != nil || !found.omitted || unanswered != nil {
 			return err
 		}
@@ -178,7 +183,7 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 		if !limitReached { // the server may only be slow, so resolve tries again
 			return fmt.Errorf("%w: a message cannot be read back yet", backend.ErrUnavailable)
 		}
-		return nil
+		return nil // undo finds the partition misindexed
 	})
 	return found, err
 }
@@ -188,14 +193,14 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 // unanswered.
 func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint64, acknowledged bool) error {
 	s := v.s
-	parts := found.parts(acknowledged, len(v.messages))
+	parts := found.parts(acknowledged, len(v.messages)) // the ranges of the log that hold pieces of the batch
 	if len(parts) == 0 {
 		switch {
 		case !acknowledged:
 			return nil // the send was never executed
 		case found.omitted:
 			return v.markMisindexed(v.from)
-		default:
+		default: // the batch was acknowledged, but the log has no trace of it
 			return s.reportVanished()
 		}
 	}
