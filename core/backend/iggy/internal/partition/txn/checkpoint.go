@@ -48,8 +48,9 @@ type progress struct {
 	unknown bool
 	// invalid is true if the index has started over, but the journal may still have a checkpoint from before that.
 	invalid bool
-	// truncating is true from LossChanges until Truncate. In between, the journal may already have the truncation,
-	// while the index is still that of the longer log.
+	// truncating is true from when the acceptance of a truncation asks for its journal changes (LossChanges), until it
+	// resets the index (Truncate). In between, the journal may already have the truncation, while the index is still
+	// that of the longer log.
 	truncating bool
 }
 
@@ -63,11 +64,12 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 	if err == nil {
 		t.index, err = txnindex.Restore(c.Producers, aborted)
 	}
-	t.usedAt = t.Now()
+	t.usedAt = t.Now() // QuietTime counts from here
 	t.saved.exists = true
-	t.compactedEnd = t.hidden.Compacted.Load().End()
+	t.compactedEnd = t.hidden.Compacted.Load().End() // compaction hides nothing from this offset on
 	// The index forgets the aborted records that compaction hides. If the compaction state is corrupt,
-	// they are visible again, so the index has to be rebuilt too.
+	// they are visible again, so the index has to be rebuilt too. It is corrupt if the journal has one, but none
+	// could be loaded, which leaves Bytes nil.
 	_, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted))
 	compactionCorrupt := compacted && t.hidden.Compacted.Load().Bytes() == nil
 	if err != nil || compactionCorrupt {
@@ -77,7 +79,7 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 	}
 	t.active, t.covered = c.Active, c.Covered
 	t.saved = progress{exists: true, active: c.Active, covered: c.Covered, unknown: true}
-	t.loadLosses()
+	t.loadLosses()             // the accepted losses that the index has yet to pass
 	b.RequireOffset(c.Covered) // a log that ends before it has lost records
 	return t
 }
@@ -91,7 +93,7 @@ func (t *Index) startOver() {
 	t.index = txnindex.Index{}
 	t.active = true
 	t.covered = 0
-	t.written = false
+	t.written = false // the index may lack what earlier gateways wrote
 	t.compacted, t.compactedEnd = nil, 0
 	t.saved = progress{exists: true, stale: true, unknown: true, invalid: true}
 	t.loadLosses()
@@ -138,13 +140,18 @@ func (t *Index) SaveAborted(ctx context.Context) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
 	t.mu.Lock()
-	aborted := t.index.Stable(backend.Bounds{}).Aborted
+	aborted := t.allAborted()
 	saved := len(aborted) == 0 || aborted[len(aborted)-1].MarkerOffset < t.saved.covered
 	t.mu.Unlock()
 	if saved {
 		return nil
 	}
 	return t.saveLocked(ctx)
+}
+
+// allAborted returns the index's aborted transactions, in the order of their markers. The caller holds mu.
+func (t *Index) allAborted() []backend.AbortedTransaction {
+	return t.index.Stable(backend.Bounds{}).Aborted
 }
 
 // SaveUpTo stores the index, so that no later gateway needs the log before offset to rebuild it. A rewrite calls it
@@ -167,7 +174,7 @@ func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
 
 // Restart makes this gateway and later ones apply the whole log again.
 func (t *Index) Restart(ctx context.Context) error {
-	if err := t.following.Lock(ctx); err != nil {
+	if err := t.following.Lock(ctx); err != nil { // waits for a CatchUp in progress
 		return err
 	}
 	defer t.following.Unlock()
@@ -177,7 +184,7 @@ func (t *Index) Restart(ctx context.Context) error {
 		t.startOver()
 		return nil
 	})
-	return t.SaveUpTo(ctx, 0)
+	return t.SaveUpTo(ctx, 0) // stores the empty index
 }
 
 // saveLocked stores a checkpoint, if the index has changed. The caller holds saving, but not mu.
@@ -205,7 +212,7 @@ func (t *Index) saveLocked(ctx context.Context) error {
 // checkpoint is a copy of the index that is about to be stored.
 type checkpoint struct {
 	metastore.TransactionCheckpoint
-	before  progress
+	before  progress // Index.saved when the copy was made
 	aborted []backend.AbortedTransaction
 	// added and removed are the changes of aborted since the previous checkpoint.
 	added   []backend.AbortedTransaction
@@ -216,14 +223,15 @@ type checkpoint struct {
 func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// The commit of a truncation has returned an error, but may have succeeded. In that case the journal has the
-	// invalidation, and this index, which is from before the truncation, must not replace it.
+	// If the log still has its loss as an error while truncating is set, the commit of the truncation has failed. But
+	// it may have been stored even so. The journal then has the invalidation, and this index, which is from before the
+	// truncation, must not replace it.
 	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating {
 		return c, false, loss
 	}
 	t.shrinkIndex()
 	c.before = t.saved
-	c.aborted = t.index.Stable(backend.Bounds{}).Aborted
+	c.aborted = t.allAborted()
 	c.added, c.removed = t.index.TakeChanges()
 	changed := t.saved.covered != t.covered || len(c.added)+len(c.removed) > 0
 	if !changed && !t.saved.stale && !t.saved.unknown {
@@ -251,6 +259,7 @@ func (t *Index) commit(ctx context.Context, c checkpoint) error {
 	}
 	ctx, cancel := t.who.Meta.WithTimeout(ctx)
 	defer cancel()
+	// RequireTransactions keeps older gateways, which would serve aborted records, from using this journal.
 	return t.who.Meta.CommitAll(ctx, slices.Concat(t.who.Meta.RequireTransactions(), changes))
 }
 
@@ -261,8 +270,8 @@ func (t *Index) shrinkIndex() {
 	if state := t.hidden.Compacted.Load(); state != t.compacted {
 		t.compacted = state
 		t.compactedEnd = max(t.compactedEnd, state.End())
-		hidden := state.Cursor(0)
-		t.index.Hide(hidden.Hides)
+		hidden := state.Cursor(0)  // looks up offsets, from 0 upwards
+		t.index.Hide(hidden.Hides) // forgets the aborted transactions whose markers compaction hides
 	}
 }
 
@@ -274,7 +283,7 @@ func (t *Index) NeedsRefresh() bool {
 	if t.active {
 		return true
 	}
-	hasAborted := len(t.index.Stable(backend.Bounds{}).Aborted) > 0
+	hasAborted := len(t.allAborted()) > 0
 	return hasAborted && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > trimAge
 }
 
@@ -286,6 +295,8 @@ func (t *Index) DeactivateIfQuiet() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()
+	// The end is uncertain while a send is in flight, or while it is frozen because Iggy may have failed to save one.
+	// Tail is the last position whose offset is known, together with that offset, and End is the log's end position.
 	endKnown := !t.sending && !s.Frozen && s.Tail.Position >= s.End
 	allDecided := endKnown && t.covered >= s.Tail.Offset && len(t.index.Open(t.who.ID)) == 0
 	if t.active && allDecided && t.Now().Sub(t.usedAt) > QuietTime {

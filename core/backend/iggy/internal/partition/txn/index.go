@@ -12,7 +12,9 @@
 //
 // # Terms
 //
-//	journal     the gateway's metadata log in Iggy
+//	journal     the gateway's metadata log in Iggy (Index.who.Meta)
+//	position    Iggy's number for a message, which may hold one record or a whole batch
+//	native      said of a client that uses Iggy directly
 //	marker      the control batch that commits or aborts a producer's transaction in this partition
 //	apply       to update the index with a batch of the log
 //	request     one send of the partition's writer to Iggy, with one or more batches
@@ -21,8 +23,9 @@
 //	checkpoint  the copy of the index in the journal (checkpoint.go)
 //	loss        a range of offsets that Iggy has lost, and that an operator has given up (loss.go)
 //
-// Package recovery defines the other terms. In short, a truncation is the loss of a log's end, and a hole an unreadable
-// range within it. A compacted partition keeps its older records in a base, and its log takes over at the cut.
+// A truncation is the loss of a log's end, and a hole is an unreadable range within it. A rewrite copies the older
+// records of a compacted partition into a base, and the log takes over at an offset called the cut. The compaction
+// state (Index.hidden.Compacted) names the base, and the offsets that compaction hides from readers.
 package txn
 
 import (
@@ -63,7 +66,8 @@ type Settings struct {
 	Aborted atomic.Int64
 }
 
-// Bounds is what an Index needs of a bounds.Tracker.
+// Bounds is what an Index needs of a bounds.Tracker, which knows where the log starts and ends. Stored returns the
+// positions in Iggy, and Visible the offsets that clients see.
 type Bounds interface {
 	Snapshot() bounds.Snapshot
 	Visible() backend.Bounds
@@ -79,11 +83,11 @@ type Bounds interface {
 //
 // Invariant: the index has applied exactly the log before covered.
 type Index struct {
-	who *part.Identity
+	who *part.Identity // the partition
 	*Settings
 	bounds    Bounds
 	hidden    *bounds.Hidden
-	watchers  *watch.List
+	watchers  *watch.List  // the consumers that wait for records
 	following part.Mutex   // held while the log is read into the index
 	saving    iolock.Mutex // held while a checkpoint is stored
 
@@ -101,12 +105,12 @@ type Index struct {
 	written bool
 	// losses are the accepted losses that the index has yet to apply, in the order of their offsets.
 	losses []txnindex.Loss
-	// compacted is the compaction state at the last call of shrinkIndex.
+	// compacted is the compaction state when shrinkIndex last forgot the aborted transactions that it hides.
 	compacted *cleaner.State
 	// compactedEnd is the offset below which shrinkIndex may have forgotten aborted transactions because of compaction.
 	// The index still has every one whose marker is at or after it.
 	compactedEnd int64
-	saved        progress
+	saved        progress // what is known about the checkpoint in the journal
 }
 
 // Stable returns the log's bounds, its last stable offset and its aborted transactions. It sends no request. In an
@@ -133,7 +137,7 @@ func (t *Index) StableAt() (backend.Stable, bounds.Snapshot) {
 func (t *Index) Truncate(at message.Mark) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.startOver()
+	t.startOver() // empties the index, so that CatchUp applies the whole log again
 	t.bounds.Truncate(at)
 }
 
@@ -172,14 +176,15 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 	// The scan begins at the cut at the earliest: a base has only committed records, and the log may have
 	// lost the markers below it.
 	from = max(from, t.hidden.Compacted.Load().Base().Cut)
-	span, err := format.Span(ctx, f, from, to)
+	span, err := format.Span(ctx, f, from, to) // the positions of these offsets
 	if err != nil {
 		return err
 	}
 	start := max(span.Start, t.bounds.Stored().Start)
 	err = log.ScanToTornTail(ctx, start, span.End, func(m *message.Message) bool {
+		// next is the offset after the message. counts is false for one that readers skip, and that has no offsets.
 		_, next, counts := f.Offsets(m)
-		if b, ok := f.Transactional(m); ok {
+		if b, ok := f.Transactional(m); ok { // part of a transaction, or a marker
 			return t.advance(truncations, next, &b, t.Clock.LocalMs(m.Header.Timestamp))
 		}
 		if !counts {
@@ -187,7 +192,8 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 		}
 		return t.advance(truncations, next, nil, 0)
 	})
-	// Unreadable messages at the end may become readable and hold a transaction, so the index stays before them.
+	// A torn tail is unreadable messages at the log's end. They may become readable and hold a transaction, so the
+	// index stays before them.
 	if tail, torn := errors.AsType[stored.TornTail](err); torn {
 		to, err = f.OffsetAt(ctx, tail.Range.First)
 	}
@@ -214,6 +220,7 @@ func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt i
 		return true
 	}
 	t.covered = next
+	// settle ends the transactions whose markers are lost, for each loss up to the given offset.
 	if b != nil {
 		t.settle(b.BaseOffset)
 		t.index.Apply(b, storedAt)
@@ -223,7 +230,7 @@ func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt i
 }
 
 // Admit checks a batch against the rules for transactions, and returns the error with which the writer must reject it,
-// or nil. marker is set if the batch is a transaction marker, and guard is what Guard returned for the batch.
+// or nil. marker is set if the batch is a transaction marker, and guard is the batch's permission, from Guard.
 //
 // The writer has already checked the batch's sequence number, and passes in the results: sequenced is true if the
 // partition knows the producer, duplicate if the batch is a retry, and sequenceErr is that check's error. Admit returns
@@ -232,6 +239,8 @@ func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Gua
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if marker != nil {
+		// Resolve changes a marker only if a loss has left its transaction's outcome in doubt. The writer has called it
+		// before it queued the marker, so a difference now means a new loss.
 		if t.index.Resolve(*marker) != *marker {
 			return false, fmt.Errorf("%w: the log has lost records since the marker was queued", backend.ErrUnavailable)
 		}
@@ -307,7 +316,8 @@ func (t *Index) EndRequest() {
 	}
 }
 
-// Guard implements backend.Transactions.GuardAppend.
+// Guard returns the permission to append one transactional batch, which is valid until the marker of its transaction.
+// It implements backend.Transactions.GuardAppend.
 func (t *Index) Guard(w backend.TransactionalWrite) (backend.Guard, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -22,7 +22,7 @@ import (
 // and the journal keeps them for as long as the log has earlier records. When an index reaches the lost offsets, settle
 // applies those outcomes in place of the markers.
 
-// storedLosses returns the accepted losses in the order of their offsets.
+// storedLosses returns the journal's accepted losses in the order of their first offsets (At).
 func (t *Index) storedLosses() (losses []txnindex.Loss) {
 	if b, ok := t.who.Meta.Get(metastore.LostMarkersKey(t.who.ID)); ok {
 		if err := json.Unmarshal(b, &losses); err != nil {
@@ -37,12 +37,12 @@ func (t *Index) loadLosses() {
 	t.losses = slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < t.covered })
 }
 
-// LossChanges returns the journal changes that accept a loss. After their commit, the caller must call
-// PassLoss if the loss is a hole (lost.Unreadable), and Truncate otherwise.
+// LossChanges returns the journal changes that accept the loss of the offsets from lost.From up to lost.To. After their
+// commit, the caller must call PassLoss if the loss is a hole (lost.Unreadable), and Truncate otherwise.
 func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.saved.exists {
+	if !t.saved.exists { // there is no checkpoint, so the partition has never had a transaction
 		return nil
 	}
 	truncated := !lost.Unreadable
@@ -51,21 +51,24 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool {
 		return l.At < logStart || (truncated && l.At > lost.From)
 	})
+	// The index has every aborted transaction whose marker is between lost.From and abortsKnownUpTo. But below
+	// compactedEnd it may have forgotten some, because compaction has removed their records.
 	abortsKnownUpTo := t.covered
 	if lost.From < t.compactedEnd {
-		abortsKnownUpTo = 0 // the index has forgotten some aborted transactions
+		abortsKnownUpTo = 0
 	}
 	// The index knows all lost markers only if it has applied all lost offsets. But a truncation may also have taken
 	// markers that a former gateway wrote beyond the end that the journal knows. The index has certainly seen those
-	// only if this gateway has written since.
+	// only if this gateway has written since (t.written), because its writer first reads the log to its end.
 	sawAllLost := t.covered >= lost.To && (t.written || !truncated)
+	// Loss lists the transactions that are open at lost.From, with what the index knows of their outcomes.
 	losses = append(losses, t.index.Loss(lost.From, abortsKnownUpTo, sawAllLost))
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.who.ID), Value: value}}
 	if truncated {
-		changes = append(changes, t.invalidation())
-		t.saved.truncating = true
+		changes = append(changes, t.invalidation()) // replaces the checkpoint with one that covers nothing
+		t.saved.truncating = true                   // no checkpoint of the longer log may replace that
 	}
 	return changes
 }
@@ -80,9 +83,10 @@ func (t *Index) PassLoss() {
 // settle applies the stored outcomes of each loss that begins at or before offset. The caller holds mu.
 func (t *Index) settle(offset int64) {
 	for len(t.losses) > 0 && t.losses[0].At <= offset {
-		outcomes := t.index.Settle(t.losses[0])
+		outcomes := t.index.Settle(t.losses[0]) // of the transactions that are open there, by producer ID
 		for id, outcome := range outcomes {
 			t.who.Log.Warn("a transaction is open where a partition has lost records; if its outcome is unknown, it is aborted and its producer is fenced, unless the coordinator can prove a commit",
+				// The ID is logged as a string too, because readers of JSON may round large numbers.
 				zap.Int64("producer_id", id), zap.String("producer_id_string", strconv.FormatInt(id, 10)),
 				zap.Int64("offset", t.losses[0].At), zap.String("outcome", string(outcome)))
 		}
