@@ -10,7 +10,10 @@
 //	pass    one comparison of a whole partition, up to the source's last stable offset when the pass began
 //	step    one call of [Advance], which compares the next part of a pass
 //	turn    the steps that one background goroutine makes, for about ten seconds
-//	note    a named value in the state topic, from which the replica's status is computed
+//	note    a named value in the state topic, from which the replica's status is computed; Renote sets one
+//
+// The snapshot s is what the run has just read of both sides, starting at the time s.Began. A job's Stored.End is the
+// offset up to which its mirror has been copied.
 //
 // A pass waits until the mirror has all the records that it covers. The partition whose last pass is the oldest goes
 // first. The progress is stored after each turn, so a new run continues where the last one was. A run waits an hour
@@ -57,6 +60,7 @@ type audit struct {
 	mirror      observe.Mirror // the offsets that may be compared
 	sourceEpoch int32          // the source's leader epoch when the turn began
 
+	// Step is the result so far: the progress of the Pass, whether that is Done, and a description of any Mismatch.
 	observe.Step
 	err error
 }
@@ -131,7 +135,7 @@ func (a *Auditor) collect(now time.Time, stored *state.State) (entries []state.E
 func comparedAsOf(s *observe.Snapshot, all []*progress) int64 {
 	partitions := 0
 	for _, t := range s.Topics {
-		if !t.Promoted() {
+		if !t.Promoted() { // a promoted topic has been opened to producers, and is no longer a mirror
 			partitions += max(1, len(t.Partitions)) // a topic that could not be read lists no partitions, but has some
 		}
 	}
@@ -146,6 +150,7 @@ func byLastPass(a, b *progress) int { return cmp.Compare(a.AsOf, b.AsOf) }
 // auditable reports whether a comparison makes sense. It does not if the job is failing, or knows already that it may
 // have missed a tombstone, because the mirror may then differ for a known reason.
 func auditable(j *copier.Job) bool {
+	// Stale says that the mirror's keys have been found to differ, and KeysUnknown that they have yet to be compared.
 	return j.Active() && !j.Stored.Stale && !j.Stored.KeysUnknown()
 }
 
@@ -161,13 +166,17 @@ func dueAudits(s *observe.Snapshot, all []*progress) (due []audit) {
 		if !auditable(j) || !p.Topic.Configs.Known() || s.Began.Before(made.due) {
 			continue
 		}
-		if pass.Began == 0 {
+		if pass.Began == 0 { // no pass is under way
 			*pass = state.Pass{Began: s.Began.UnixMilli(), End: p.Source.Value.Stable}
 		}
 		pass.End = min(pass.End, p.Source.Value.Stable) // the source may have lost records before they were copied
-		if j.Stored.End < pass.End {
+		if j.Stored.End < pass.End {                    // the mirror lacks records that the pass covers
 			continue
 		}
+		// Next and End are where the copied records end on the source and on the target, which is the same in a mirror.
+		// Start is the first offset that both should have: not below either side's log start offset, nor below
+		// SourceStart, up to which the source had deleted its records before they were copied. Below CompactedBelow,
+		// either side may have compacted, so only the latest value of each key must agree there.
 		mirror := observe.Mirror{
 			KeyRange:       observe.KeyRange{Source: j.Source, Target: j.Target, Next: j.Stored.End, End: j.Stored.End},
 			Start:          max(p.Source.Value.Start, j.Stored.TargetStart, j.Stored.SourceStart),
@@ -206,7 +215,7 @@ func (a *Auditor) compare(ctx context.Context, due []audit, results chan<- audit
 func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entry) {
 	made := c.progress
 	j, name := made.job, c.mirror.Source.Partition
-	if !j.StillHolds(stored, c.mirror.End) {
+	if !j.StillHolds(stored, c.mirror.End) { // the target has lost or replaced the compared records meanwhile
 		return nil
 	}
 	changed := !auditable(j) || j.Epoch() != c.sourceEpoch || j.CompactedBelow() != c.mirror.CompactedBelow
