@@ -20,6 +20,13 @@
 //	positions  records in which an application, such as Kafka Connect, stores how far it has come
 //	AsOf       the time at which the source had the commit that the target has now; it tells how recent that is
 //	job        the copy of one partition's records; see package copier
+//
+// In a snapshot, Same is true if the target's partitions are mirrors. A group is Known if it could be read, and its Share
+// is nil unless it is a share group. It has an [observe.Offset] for each partition, with these members:
+//
+//	Source, Target  the group's commit on each side
+//	Translated      the target offset that corresponds to Source, and so the one to commit; -1 if it is not reached
+//	Copied()        true if a run has committed that offset already, or the topic takes no more commits
 package commits
 
 import (
@@ -44,9 +51,9 @@ import (
 type Copier struct {
 	pair     *pair.Pair
 	observer *observe.Observer
-	guard    *tailguard.Guard
-	findings *assess.Findings
-	removes  bool
+	guard    *tailguard.Guard // holds back changes that may come from a restored backup; see screen
+	findings *assess.Findings // the warnings and errors for the operator
+	removes  bool             // whether to delete the copied commits that the source has deleted
 
 	// gate decides which commits are due for mirrors, and translator does so for translated partitions.
 	gate       gate
@@ -56,7 +63,7 @@ type Copier struct {
 	lanes []*cluster.Cluster
 }
 
-// New returns a Copier for a pair that has its state topic. With removes, it deletes the copied commits that the source has deleted.
+// New returns a Copier. p has the clients of both sides, and the state topic (Log), which must exist already.
 func New(p *pair.Pair, observer *observe.Observer, guard *tailguard.Guard, findings *assess.Findings, removes bool) *Copier {
 	return &Copier{pair: p, observer: observer, guard: guard, findings: findings, removes: removes, translator: translator{log: p.Log}, lanes: []*cluster.Cluster{p.Target}}
 }
@@ -89,7 +96,7 @@ func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.J
 	if err := y.remove(ctx, s, removals); err != nil {
 		return err
 	}
-	y.gate.extendAims(jobs)
+	y.gate.extendAims(jobs) // so that the run does not end before the mirrors have reached the first mark
 	return nil
 }
 
@@ -98,6 +105,7 @@ func (y *Copier) due(ctx context.Context, s *observe.Snapshot, groups []*observe
 	if !s.Same {
 		return y.translator.due(ctx, groups)
 	}
+	// The gate holds commits until the mirrors have reached their mark. admit lets those pass, and takes in new ones.
 	if err := y.gate.admit(ctx, y.observer, s, jobs); err != nil {
 		return nil, err
 	}
@@ -133,15 +141,17 @@ func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*obser
 		case cluster.Fatal(ctx, err):
 			return err
 		case hasMembers(err):
-			g.OnTarget = true
+			g.OnTarget = true // it has members there, and so is active
 		case cluster.Temporary(err):
+			// This marks the group as not Known in the snapshot. The next sync tries again.
 			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: target: %w", err))
 		default:
 			failed = true
 			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: target: %v", err)})
 		}
 	}
-	y.translator.synced(s.Began, !failed && s.AllGroupsKnown())
+	everyGroupDone := !failed && s.AllGroupsKnown()
+	y.translator.synced(s.Began, everyGroupDone)
 	return y.pair.Log.Append(ctx, done...)
 }
 
@@ -158,6 +168,7 @@ func hasMembers(err error) bool {
 // If the guard allows the changes, screen returns the commits to remove. Otherwise it returns none, and deletes the
 // commits that would move back from due.
 func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*observe.Group][]observe.Offset) ([]observe.Setting[observe.Commit], error) {
+	// The removals are the copied commits that the source has deleted. In each, Target is the commit to delete.
 	removals, _ := assess.ReconcileCommits(s, y.removes)
 	rewinds := func(o observe.Offset) bool { return o.Translated < o.Target.At }
 	guarded := len(removals) > 0
@@ -181,6 +192,8 @@ func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*obser
 func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []observe.Setting[observe.Commit]) error {
 	var entries []state.Entry
 	for _, c := range removals {
+		// After these entries, the commit may be missing on the target, but does not count as the group's own if it
+		// stays.
 		entries = append(entries, s.State.Partition(c.Target.Partition).Withdraw(c.Target.Partition, c.Target.Group, c.Target.At)...)
 	}
 	if err := y.pair.Log.Append(ctx, entries...); err != nil || len(removals) == 0 {
@@ -188,7 +201,7 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 	}
 	errs, err := y.inLanes(ctx, s, len(removals), func(ctx context.Context, target *cluster.Cluster, i int) error {
 		c := removals[i].Target
-		if c.Share {
+		if c.Share { // a share group has start offsets in place of commits
 			return target.DeleteStartOffsets(ctx, c.Group, c.Partition.Topic)
 		}
 		// A gateway takes a commit of offset -1 for a deletion. It refuses such a commit once the topic is no longer
@@ -245,10 +258,12 @@ func noteCommitted(g *observe.Group, committed []observe.Offset) {
 		committed = committed[1:]
 		o.Target.At, o.Target.Metadata = made.Translated, made.Source.Metadata
 		o.AsOf = made.AsOf
+		// A run has now given the group a commit here, and the target's is no longer below the last one that it was
+		// given.
 		o.Given, o.Regressed = true, false
 	}
 	if g.Share != nil {
-		g.Share.Missing = nil // its configs have been set too
+		g.Share.Missing = nil // the group configs that the target lacked have been set too
 	}
 }
 

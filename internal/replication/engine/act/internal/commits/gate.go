@@ -74,7 +74,7 @@ func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe
 func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
 	r := reading{offsets: map[observe.GroupPartition]kadm.Offset{}, positions: map[*copier.Job]int64{}, whole: s.AllGroupsKnown(), asOf: c.passed.asOf}
 	for _, j := range jobs {
-		if _, held := j.Limit(); held {
+		if _, hasPositions := j.Limit(); hasPositions { // only such a job has a limit on what it may copy
 			r.positions[j] = s.Partition(j.Name()).Source.Value.Stable
 		}
 	}
@@ -92,6 +92,7 @@ func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
 // pass lets the held commits pass if every mirror has reached the mark. It also tells the jobs of the partitions with
 // positions how far they may now copy.
 func (c *gate) pass(s *observe.Snapshot) {
+	// The holders are the topics and partitions that have yet to reach the mark.
 	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
 		c.passed, c.mark = c.held, nil
 		c.unreached.keepOnly(c.passed.offsets)
@@ -105,7 +106,7 @@ func (c *gate) pass(s *observe.Snapshot) {
 // the source stops at the log end offsets that it saw at its start. The first mark is read later, so without this the
 // run could end before any commit has passed.
 func (c *gate) extendAims(jobs []*copier.Job) {
-	if c.passed.offsets != nil || c.mark == nil {
+	if c.passed.offsets != nil || c.mark == nil { // some commits have passed already, or none wait
 		return
 	}
 	for _, j := range jobs {
@@ -125,6 +126,7 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
+		// The target is up to date if it has what the source had at the time of the reading that has passed.
 		upToDate := o.Target.At == passed.At
 		if !hasPassed {
 			upToDate = c.passed.whole // a whole reading without this commit shows that the source had none then
@@ -132,14 +134,16 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if upToDate {
 			g.Offsets[i].AsOf = c.passed.asOf
 		}
-		if !hasPassed || o.Promoted { // a promoted topic is no longer a mirror, and gets no commits
+		if !hasPassed || o.Promoted { // a promoted topic has been opened to producers, and gets no commits
 			continue
 		}
+		// If the partition's own mirror has not reached this commit, an earlier one that it has reached takes its
+		// place.
 		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})
 		if !ok {
 			continue
 		}
-		o.Source, o.Translated = commit.Offset, commit.At
+		o.Source, o.Translated = commit.Offset, commit.At // a mirror keeps the offsets, so nothing is translated
 		o.AsOf = commit.asOf
 		if !o.Copied() {
 			due = append(due, o)

@@ -24,6 +24,8 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 	for _, o := range due {
 		t := s.Topic(o.Partition.Topic)
+		// A mirror is named by its topic ID and its config mirror.source, which it loses when it is opened to
+		// producers.
 		mirrors[t.Name] = cluster.Mirror{ID: t.Target.Value.ID, Source: t.Mirror}
 		// The source's leader epoch means nothing on the target.
 		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})
@@ -42,9 +44,9 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 // copyShareGroup sets the configs of a share group that the target lacks, and then its start offsets, which take the
 // place of commits. The target refuses the offsets while the group has members.
 func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
-	if len(g.Share.Missing) > 0 {
-		if err := target.AlterConfigs(ctx, g.Share.Missing.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {
-			return cluster.Needing(err, "ALTER_CONFIGS on the group")
+	if missingConfigs := g.Share.Missing; len(missingConfigs) > 0 {
+		if err := target.AlterConfigs(ctx, missingConfigs.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {
+			return cluster.Needing(err, "ALTER_CONFIGS on the group") // if it is a denial, this names the permission
 		}
 	}
 	if len(offsets) == 0 {

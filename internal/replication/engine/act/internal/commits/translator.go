@@ -20,7 +20,7 @@ import (
 // ahead. Say that one sync reads the commit 100 while the copy is at 90, and the next reads 200 while it is at 190.
 // The group would never get a commit. So the translator remembers 100, and the second sync commits that.
 type translator struct {
-	log *state.Log
+	log *state.Log // the state topic
 	// ahead has the source's commits that the copy of the records had not reached at the last sync.
 	ahead map[observe.GroupPartition]aheadOffset
 	// readAt is when the last sync began. It is zero if that sync could not read or commit some group.
@@ -59,18 +59,18 @@ func (t *translator) due(ctx context.Context, groups []*observe.Group) (map[*obs
 // reached also notes in t.ahead which commit the next sync should try, and updates present.AsOf if the target's commit
 // is known to be recent.
 func (t *translator) reached(ctx context.Context, g *observe.Group, present *observe.Offset, remembered map[observe.GroupPartition]aheadOffset) (*observe.Offset, error) {
-	if present.Translated >= 0 {
+	if present.Translated >= 0 { // the copy has reached it
 		return present, nil
 	}
 	key := observe.GroupPartition{Group: g.Name, Partition: present.Partition}
-	t.ahead[key] = aheadOffset{present.Source, g.Since}
+	t.ahead[key] = aheadOffset{present.Source, g.Since} // Since is when the group was read
 	earlier, noted := remembered[key]
 	if !noted { // the commit was not ahead at the last sync, so that sync has left the target up to date
 		present.AsOf = t.readAt
 		return nil, nil
 	}
-	if earlier.At > present.Source.At || !present.Begun {
-		// The group has moved back, or the partition is not being copied.
+	movedBack := earlier.At > present.Source.At
+	if movedBack || !present.Begun { // Begun is false if the partition is not being copied
 		return nil, nil
 	}
 	translated, reached, err := t.log.Translate(ctx, present.Partition, earlier.At)
@@ -81,7 +81,7 @@ func (t *translator) reached(ctx context.Context, g *observe.Group, present *obs
 	o := *present
 	o.Source, o.AsOf = earlier.Offset, earlier.readAt
 	o.Translated = translated
-	if o.Copied() {
+	if o.Copied() { // the target has the earlier commit already, and so is as recent as that
 		present.AsOf = o.AsOf
 	}
 	return &o, nil

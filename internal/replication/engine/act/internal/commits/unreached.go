@@ -38,7 +38,8 @@ func (u *unreachedCommits) reached(key observe.GroupPartition, mirror *observe.P
 		delete(u.oldest, key)
 		return latest, true
 	case !hasReached(mirror, 0):
-		// The mirror is missing or failing. It may be replaced, and the remembered commit would not fit the new one.
+		// Every healthy mirror has reached offset 0, so this one is missing or failing. It may be replaced, and the
+		// remembered commit would not fit the new one.
 		delete(u.oldest, key)
 	case !waits || earlier.At > latest.At: // nothing is remembered, or the group has moved back
 		u.remember(key, latest)
@@ -67,8 +68,10 @@ func (u *unreachedCommits) keepOnly(offsets map[observe.GroupPartition]kadm.Offs
 
 // hasReached reports whether a mirror has all records below an offset, and is known to be healthy.
 func hasReached(p *observe.Partition, offset int64) bool {
-	if p.Copy() == nil || !p.Target.Present() {
+	progress := p.Copy() // nil if the partition's copy has not begun
+	if progress == nil || !p.Target.Present() {
 		return false
 	}
-	return offset <= p.Copy().End && p.Fault.Presence == observe.Absent
+	healthy := p.Fault.Presence == observe.Absent // a fault can also be present, or unknown
+	return offset <= progress.End && healthy
 }
