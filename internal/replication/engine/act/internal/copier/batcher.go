@@ -55,6 +55,7 @@ func (b *batcher) reset() {
 }
 
 // full reports whether the request may have no room for another batch.
+// That is so once less than a whole batch would fit.
 func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
 
 // next takes records from a partition's chunk, and returns them as one batch, compressed with the codec of the first
@@ -62,8 +63,8 @@ func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batc
 // state.
 //
 // If a batch is pending, the new one is its retry, and gets the same number of records. The two are then equal, unless
-// the source has changed. A retry with more or fewer records would be unsafe: if one batch is a part of the other, a
-// gateway on Iggy takes that for a torn write, and replaces the part.
+// the source has changed. A retry with more or fewer records would be unsafe. If one batch is a part of the other, a
+// gateway that stores its logs in Apache Iggy takes the shorter for a write that a crash has cut off, and replaces it.
 func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Partition) (out batch, err error) {
 	if b.buffer == nil {
 		b.buffer = make([]byte, 0, b.roundBytes)
@@ -71,9 +72,9 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	var (
 		base  int64 // the timestamp of the first record
 		count int32
-		free  = b.buffer[len(b.buffer):]
+		free  = b.buffer[len(b.buffer):] // the unused capacity, in which the batch is built
 	)
-	each := chunk.Each
+	each := chunk.Each // calls a function for each record, and removes the record from the chunk
 	maxCount, maxBytes := int64(math.MaxInt32), b.batchBytes
 	if n := len(p.Pending); n > 0 {
 		each = chunk.EachToEnd // it fetches more if the chunk has fewer records than the pending batch
@@ -97,7 +98,7 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 			return false
 		}
 		count++
-		out.Add(r)
+		out.Add(r) // adds the record to the batch's description: its source offset and its hash
 		return true
 	}
 	if err := each(ctx, add); err != nil {
@@ -106,8 +107,8 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	if count == 0 {
 		return batch{}, nil
 	}
-	out.Next, out.size = chunk.Next, b.builder.Size()
-	// The count of copied records gives the sequence number.
+	out.Next, out.size = chunk.Next, b.builder.Size() // Next is the position once this batch is copied
+	// Seal completes the batch. Its sequence number is the count of the records that were copied before it.
 	out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records)
 	if err != nil {
 		return batch{}, err

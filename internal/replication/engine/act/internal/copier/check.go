@@ -21,7 +21,7 @@ import (
 func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) error {
 	var due []*task
 	for _, t := range tasks {
-		actions := t.Handle(partition.Polled{})
+		actions := t.Handle(partition.Polled{}) // asks the machine whether it needs a check
 		if actions.Do == partition.Check {
 			due = append(due, t)
 		}
@@ -37,7 +37,7 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 		outcome := partition.Checked{Source: bounds[t.Name()]}
 		err := failed[t.Name()]
 		if err == nil {
-			outcome.Match, err = compareTails(ctx, l.brief, t.Copy, outcome.Source)
+			outcome.Match, err = compareTails(ctx, l.brief, t.Copy, outcome.Source) // t.Copy is the task's machine
 		}
 		if cluster.Fatal(ctx, err) {
 			return err
@@ -46,11 +46,11 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 			t.Handle(partition.SourceFailed{Err: err})
 			continue
 		}
-		actions := t.Handle(outcome)
+		actions := t.Handle(outcome) // after a loss, its entries store that the copy is abandoned
 		if err := l.log.Append(ctx, actions.Store...); err != nil {
 			return err
 		}
-		if t.IsChecked() && time.Now().After(deadline) {
+		if t.IsChecked() && time.Now().After(deadline) { // IsChecked: the partition was found intact
 			break
 		}
 	}
@@ -64,9 +64,11 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy, source cluster.Bounds) (found observe.Match, err error) {
 	found.Fault = observe.Truncated(source.End, c.Stored)
 	if found.Fault == nil {
+		// Epoch is the leader epoch of the last check, and ReadInEpoch an offset that the source had reached in it.
 		found.Fault, err = sides.Epochs(ctx, c.Source, c.Epoch(), c.ReadInEpoch(), source)
 	}
 	if found.Fault == nil && err == nil {
+		// Ends compares the last records. Below CompactedBelow, a missing record may only have been compacted away.
 		copied := observe.Copy{Source: c.Source, Target: c.Target, State: c.Stored, Mirror: c.IsMirror(), CompactedBelow: c.CompactedBelow()}
 		found, err = sides.Ends(ctx, copied, source)
 	}

@@ -41,7 +41,7 @@ func (b backlog) pressing() bool {
 	return b.crowdedOut || (moved && position < b.end)
 }
 
-// fetch sends one fetch for all tasks that are copying, and gives each its chunk. It returns their backlogs.
+// fetch sends one fetch for all tasks whose machine allows it, and gives each its chunk. It returns their backlogs.
 func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog, err error) {
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return t.State() != partition.Copying })
 	if len(tasks) == 0 {
@@ -51,6 +51,7 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 	tasks = slices.Concat(tasks[f.turn:], tasks[:f.turn])
 	reads := make([]cluster.Read, len(tasks))
 	for i, t := range tasks {
+		// Epoch is the source's leader epoch at the last check for a lost tail. The fetch fails if that has changed.
 		reads[i] = cluster.Read{Ref: t.Source, Offset: t.Stored.Next, Epoch: new(t.Epoch())}
 	}
 	sent := time.Now()
@@ -65,7 +66,7 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 // distribute gives each task its chunk, and reports whether any task got one. It also moves the turn, so that the
 // next fetch begins after the last task that got one.
 func (f *fetcher) distribute(ctx context.Context, tasks []*task, sent time.Time, results []cluster.Fetched) bool {
-	served := 0
+	served := 0 // the number of tasks up to and including the last one that got a chunk
 	for i, got := range results {
 		if got.Err == nil {
 			receive(ctx, tasks[i], sent, got.Chunk)
@@ -97,9 +98,9 @@ func (f *fetcher) report(ctx context.Context, tasks []*task, results []cluster.F
 			backlogs = append(backlogs, backlog{task: t, from: t.Stored.Next, end: got.Chunk.End})
 		}
 		switch actions.Do {
-		case partition.ListSource:
+		case partition.ListSource: // the fetch got OFFSET_OUT_OF_RANGE
 			outOfRange = append(outOfRange, t)
-		case partition.FetchAgain:
+		case partition.FetchAgain: // the task has records to copy, but the response had no room for them
 			backlogs = append(backlogs, backlog{task: t, crowdedOut: true})
 		}
 	}
@@ -119,8 +120,8 @@ func receive(ctx context.Context, t *task, sent time.Time, chunk *cluster.Chunk)
 	t.Handle(partition.Fetched{Sent: sent, Stable: chunk.End})
 	if t.NeedsSample() {
 		_ = chunk.Peek(ctx, func(r *cluster.Record) bool { // if the batch is unreadable, the importer reports that
-			t.Handle(partition.Sampled{IsPosition: observe.IsConnectPosition(r)})
-			return false
+			t.Handle(partition.Sampled{IsPosition: observe.IsConnectPosition(r)}) // is it an offset of Kafka Connect?
+			return false                                                          // the first record is enough
 		})
 	}
 	if limit, held := t.Limit(); held {
@@ -143,7 +144,7 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 	}
 	var entries []state.Entry
 	for _, t := range tasks {
-		b := bounds[t.Name()]
+		b := bounds[t.Name()] // zero if they could not be read, and the machine then skips nothing
 		actions := t.Handle(partition.OutOfRange{Source: b})
 		entries = append(entries, actions.Store...)
 		switch actions.Do {

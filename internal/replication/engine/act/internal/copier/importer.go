@@ -50,13 +50,16 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.I
 		if t.chunk == nil {
 			continue
 		}
+		// Add moves batches from the chunk to the buffer until that has about roundBytes. It returns the bytes that it
+		// has added, which continue the mirror at its end, and the number of records in them.
 		batches, records, err := w.batches.Add(ctx, t.chunk, t.Stored.End, w.roundBytes)
 		switch {
 		case err != nil:
 			t.drop(partition.SourceFailed{Err: err})
-		case len(batches) > w.requestLimit-RequestOverhead:
+		case len(batches) > w.requestLimit-RequestOverhead: // no request can hold them beside its headers
 			t.drop(partition.TooLarge{Bytes: len(batches), Limit: w.requestLimit})
 		case len(batches) > 0:
+			// A gap may have held a tombstone. If so, the machine returns an entry that calls for a comparison of keys.
 			actions := t.Handle(partition.Packed{Gap: t.chunk.Compacted})
 			entries = append(entries, actions.Store...)
 			imports = append(imports, cluster.Import{Ref: t.Target, Source: t.Mirror, End: t.Stored.End, Batches: batches})
@@ -79,7 +82,8 @@ func (w *importer) imported(d delivery, got cluster.Imported) {
 		d.chunk = nil
 		return
 	}
-	w.progress.Remaining.Add(d.Stored.End - got.End)
-	d.Stored.Reach(got.Start, got.End)
-	d.settle()
+	// got has the mirror's log start and log end offsets after the import.
+	w.progress.Remaining.Add(d.Stored.End - got.End) // subtracts the imported offsets
+	d.Stored.Reach(got.Start, got.End)               // moves the position in memory only, because the mirror itself records it
+	d.settle()                                       // keeps the rest of the chunk if that continues at the position
 }

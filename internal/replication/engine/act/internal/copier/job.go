@@ -8,6 +8,7 @@
 //
 // # Terms
 //
+//	review     the phase between two calls of Pool.Copy, in which the run inspects both sides
 //	run        one process that copies; a following run goes on until it is stopped, and any other ends at its goal
 //	goal       the source offset that a partition must reach to have caught up
 //	job        the state machine of one partition
@@ -23,6 +24,12 @@
 //	pending    a translated batch that was announced in the state, and is not yet known to be on the target
 //	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
 //	gap        source offsets whose records compaction has removed
+//	stopped    a job that an error has ended, which Err then returns
+//	fatal      an error that ends the run (cluster.Fatal): its context has ended, or a side has exceeded the timeout
+//
+// A chunk's Next is the offset after the records that have been taken from it, and its End is the source's last stable
+// offset. The clients in link.brief retry only briefly. Their EachBounds returns the bounds of some partitions, an error
+// for each of the others, and a fatal error.
 package copier
 
 import (
@@ -42,7 +49,8 @@ type Job struct {
 	Waiting func(error)
 }
 
-// Handle applies an event at the present time, and passes Actions.Report to Waiting. The caller must do the other actions.
+// Handle applies an event at the present time. If the machine returns an error for the user (Report), Handle passes
+// that to Waiting. The caller must do the other actions.
 func (j *Job) Handle(e partition.Event) partition.Actions {
 	actions := j.Step(time.Now(), e)
 	if actions.Report != nil && j.Waiting != nil {
@@ -59,6 +67,8 @@ func (j *Job) Reconcile(ctx context.Context, target observe.Side, log *state.Log
 	if actions.Do != partition.ReadTail {
 		return nil
 	}
+	// The tail is what the target has after the last record that the state knows of: nothing, a pending batch, or
+	// another producer's records.
 	tail, err := observe.ReadTail(ctx, target, j.Target, j.Stored, bounds.End)
 	if err == nil {
 		actions = j.Handle(partition.TailRead{Tail: tail, End: bounds.End})

@@ -31,7 +31,7 @@ type Config struct {
 	Rate int64
 	// Retries is how long a worker retries one partition before it turns to the others.
 	Retries  time.Duration
-	Progress *monitor.Progress
+	Progress *monitor.Progress // the counters that the user sees
 }
 
 // Pool holds the workers of a run. They work only during a call of Copy or CheckTails, so the caller may use the jobs
@@ -43,10 +43,11 @@ type Pool struct {
 
 // NewPool returns a pool whose workers each have their own clients of both sides. The state topic must exist already.
 func NewPool(p *pair.Pair, c Config) (*Pool, error) {
-	roundBytes := min(maxRoundBytes, c.RequestLimit/2)
+	roundBytes := min(maxRoundBytes, c.RequestLimit/2) // half leaves room for headers, and for a last batch that overshoots
 	var limiter *rate.Limiter
 	if c.Rate > 0 {
-		// Keep the rounds so small that one of each worker takes half a second at that rate, but at least 1 KiB.
+		// Keep the rounds small, so that the rate is even: all workers together write half a second's worth in one
+		// round each. A round has at least 1 KiB.
 		share := max(c.Rate/(2*workers), 1<<10)
 		roundBytes = int(min(int64(roundBytes), share))
 		limiter = rate.NewLimiter(rate.Limit(c.Rate), roundBytes)
@@ -109,7 +110,8 @@ func deal(s *observe.Snapshot, jobs []*Job) (shares [workers][]*Job) {
 }
 
 // CheckTails checks whether the source has lost the tail of any job's partition up to now, and stores each loss in the
-// state. intact is true only if every partition could be checked, and none has a loss. Package tailguard calls it.
+// state. intact is true only if every partition could be checked, and none has a loss. A run calls it before it copies
+// changes that may come from a restored backup of the source.
 func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err error) {
 	l := p.workers[0].link
 	bounds, failed, err := l.brief.Source.EachBounds(ctx, namesOf(jobs))
@@ -122,12 +124,13 @@ func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err er
 			j.Handle(partition.SourceListed{Source: b})
 		}
 	}
-	farDeadline := time.Now().Add(time.Hour) // check must not stop early
+	// check examines the partitions whose machines ask for it. It skips some after its deadline, which must not happen.
+	farDeadline := time.Now().Add(time.Hour)
 	if err := check(ctx, l, tasksOf(jobs), farDeadline); err != nil {
 		return false, err
 	}
 	return len(failed) == 0 && !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.IsChecked() }), nil
 }
 
-// Comparer returns the clients of the first worker. The caller may use them until it next calls Copy or CheckTails.
+// Comparer lends out the first worker's two clients. The caller may use them until it next calls Copy or CheckTails.
 func (p *Pool) Comparer() observe.Comparer { return p.workers[0].brief }

@@ -32,6 +32,7 @@ type send struct {
 func (w *producer) write(ctx context.Context, tasks []*task) error {
 	before := sumOfPositions(tasks)
 	sends, entries := w.build(ctx, tasks)
+	// This waits until the rate limit allows the bytes of all batches (used), and then stores the entries.
 	if err := w.prepareWrite(ctx, w.batcher.used, entries); err != nil {
 		return err
 	}
@@ -43,7 +44,7 @@ func (w *producer) write(ctx context.Context, tasks []*task) error {
 		return err
 	}
 	for _, t := range tasks {
-		t.settle()
+		t.settle() // keeps the rest of the chunk if that continues at the position
 	}
 	w.progress.Remaining.Add(before - sumOfPositions(tasks))
 	return nil
@@ -71,7 +72,7 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 		switch {
 		case err != nil:
 			t.drop(partition.SourceFailed{Err: err})
-		case b.bytes != nil:
+		case b.bytes != nil: // there is a batch to send, and Compacted says whether its records span a gap
 			actions = t.Handle(partition.Batched{Batch: b.Batch, Gap: t.chunk.Compacted})
 			sends = append(sends, send{task: t, batch: b})
 		case t.chunk.Next > t.Stored.Next: // there were only transaction markers, aborted records or a gap
@@ -100,9 +101,10 @@ func (w *producer) produce(ctx context.Context, sends []send) (unresolved []send
 	}
 	var entries []state.Entry
 	for i, s := range sends {
+		// Batch is the batch's description in the state, and Written is the target's response.
 		actions := w.report(s, partition.Produced{Batch: s.batch.Batch, Written: results[i]})
 		entries = append(entries, actions.Store...)
-		if actions.Do == partition.ReadTail {
+		if actions.Do == partition.ReadTail { // only the target's log can tell what was appended
 			s.err = results[i].Err
 			unresolved = append(unresolved, s)
 		}
@@ -124,6 +126,7 @@ func (w *producer) resolve(ctx context.Context, sends []send) error {
 	for _, s := range sends {
 		outcome := partition.Resolved{SendErr: s.err, ReadErr: failed[s.Name()]}
 		if outcome.ReadErr == nil {
+			// The tail is what follows the last copied record: nothing, a pending batch, or another producer's records.
 			outcome.Tail, outcome.ReadErr = observe.ReadTail(ctx, w.brief.Target, s.Target, s.Stored, bounds[s.Name()].End)
 		}
 		if cluster.Fatal(ctx, outcome.ReadErr) {

@@ -43,10 +43,10 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 				return err
 			}
 		}
-		if err := check(ctx, w.link, tasks, deadline); err != nil {
+		if err := check(ctx, w.link, tasks, deadline); err != nil { // looks for lost tails
 			return err
 		}
-		backlogs, err := w.fetcher.fetch(ctx, tasks)
+		backlogs, err := w.fetcher.fetch(ctx, tasks) // gives each task its chunk
 		if err != nil {
 			return err
 		}
@@ -56,6 +56,7 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 		if !time.Now().Before(deadline) {
 			return nil
 		}
+		// A backlog is pressing if its task has records left, and is not failing.
 		idle = !slices.ContainsFunc(backlogs, backlog.pressing)
 	}
 }
