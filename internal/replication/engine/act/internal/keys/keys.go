@@ -20,8 +20,8 @@ import (
 // Comparer compares one partition after another in a background goroutine. That goroutine uses neither the jobs nor the
 // state topic, so it needs no lock. Only Review does, in the caller's goroutine.
 type Comparer struct {
-	sides  observe.Comparer
-	log    *state.Log
+	sides  observe.Comparer // the clients of the source and the target
+	log    *state.Log       // the state topic
 	follow bool
 	// results receives each comparison that has ended, and the goroutine closes it after the last. It is nil if no
 	// goroutine is running.
@@ -72,7 +72,8 @@ func (k *Comparer) start(ctx context.Context, jobs []*copier.Job) {
 	var due []comparison
 	for _, j := range jobs {
 		if j.KeysDue(k.follow) {
-			j.Handle(partition.ComparingKeys{})
+			j.Handle(partition.ComparingKeys{}) // tells the job that a comparison has begun
+			// The copied records end at the offset Next on the source, and at End on the target.
 			due = append(due, comparison{job: j, copied: observe.KeyRange{Source: j.Source, Target: j.Target, Next: j.Stored.Next, End: j.Stored.End}})
 		}
 	}
@@ -114,7 +115,7 @@ func (k *Comparer) next(wait bool) (c comparison, ok bool) {
 func (k *Comparer) store(ctx context.Context, c comparison) error {
 	j := c.job
 	switch {
-	case cluster.Fatal(ctx, c.err):
+	case cluster.Fatal(ctx, c.err): // the error ends the whole run, and not only this comparison
 		return c.err
 	case !j.StillHolds(&k.log.State, c.copied.End): // the target has lost or replaced the compared records meanwhile
 		j.Handle(partition.KeysNotCompared{})
@@ -123,7 +124,9 @@ func (k *Comparer) store(ctx context.Context, c comparison) error {
 		j.Handle(partition.KeysNotCompared{Err: c.err})
 		return nil
 	}
-	// kept counts the keys that the source has deleted, and that retention will not remove from the target either.
+	// kept counts the keys that only the target has. It is 0 if they all lie below the source's log start offset, and
+	// the target will delete those records too (FollowsLogStart). Changed counts the keys that the target lacks, or has
+	// with another value.
 	kept, err := c.found.Kept(ctx, k.log, j.Name(), j.FollowsLogStart())
 	if err != nil {
 		return err
