@@ -57,7 +57,7 @@ const (
 
 // Config is what never changes in a copy.
 type Config struct {
-	Source, Target cluster.Ref
+	Source, Target cluster.Ref // the partition on each side, with its topic ID
 	// Mirror is the target topic's config mirror.source, which every import must name. It is empty if offsets are
 	// translated.
 	Mirror string
@@ -73,9 +73,9 @@ type Copy struct {
 
 	source     sourceView
 	target     targetView
-	goal       goal
-	tombstones tombstoneWatch
-	hold       positionHold
+	goal       goal           // how far to copy: end is the aim, and stable the goal
+	tombstones tombstoneWatch // whether a gap may have held a tombstone
+	hold       positionHold   // how far an application's positions are released
 	// outage times the temporary errors since the last progress.
 	outage cluster.Outage
 	// stopped is the error that has ended the copy, or nil.
@@ -131,7 +131,7 @@ func (c *Copy) Step(now time.Time, e Event) Actions { return e.apply(c, now) }
 // thus still be checked, and when it resumes, it is in the state that the check has led to.
 func (c *Copy) State() State {
 	switch {
-	case c.Stored.Stopped != "":
+	case c.Stored.Stopped != "": // the reason, which is stored only for a lost tail
 		return Abandoned
 	case c.stopped != nil:
 		return Stopped
@@ -177,13 +177,13 @@ func (c *Copy) StillHolds(current *state.State, end int64) bool {
 // with the error, if the copy has stopped. It is unknown during a lasting outage, and while the source is unchecked.
 // Otherwise it is absent, which means that the copy is healthy.
 func (c *Copy) Fault(now, began time.Time) observe.Fact[error] {
-	failure := c.outage.Lasting(now)
+	failure := c.outage.Lasting(now) // nil unless the outage has lasted for some seconds
 	switch {
 	case c.stopped != nil:
 		return observe.FaultOf(c.stopped, began)
-	case failure != nil:
+	case failure != nil: // unknown, with a reason
 		return observe.Fact[error]{Certainty: observe.Certainty{Since: c.outage.Since(), Reason: failure}}
-	case !c.source.checked:
+	case !c.source.checked: // the zero fact is unknown
 		return observe.Fact[error]{}
 	}
 	return observe.FaultOf(nil, began)
@@ -201,7 +201,7 @@ func (c *Copy) endOutage() { c.outage = cluster.Outage{} }
 // tolerate handles a failed request. If the error is temporary and the outage has not lasted for the timeout, the copy
 // goes on, and the host tries again. Otherwise the copy stops.
 func (c *Copy) tolerate(now time.Time, f cluster.Failure) Actions {
-	report, err := c.outage.Add(now, f, c.Timeout)
+	report, err := c.outage.Add(now, f, c.Timeout) // report is set every few seconds
 	if err != nil {
 		return c.stop(err)
 	}

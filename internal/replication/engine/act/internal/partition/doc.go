@@ -11,6 +11,7 @@
 //     and returns the entries that change it.
 //   - The position is the source offset to copy next, Stored.Next. The copy passes an offset when the position moves
 //     beyond it. Stored.End is the target offset after the last copied record.
+//     Stored.Records counts the copied records, and Stored.Pending lists the pending batches.
 //   - The backlog is the source's records from the position on.
 //   - The bounds of a partition are its log start, last stable and log end offsets, and its leader epoch.
 //   - A mirror is a target partition that keeps the source's offsets, and is written with the gateway's import
@@ -25,7 +26,9 @@
 //   - A gap is a range of source offsets whose records compaction has removed (tombstones.go).
 //   - An application's positions are records in which it stores how far it has come, as Kafka Connect does. They are
 //     held back until a review releases them (hold.go).
-//   - An outage is a series of temporary errors without any progress in between.
+//   - An outage is a series of temporary errors without any progress in between. To tolerate an error is to add it to
+//     the outage, so that the host tries again. The copy stops instead if the error is permanent, or after the timeout.
+//   - A partition's keys are unknown if a gap may have held a tombstone. It is stale once its keys are found to differ.
 //
 // # States
 //

@@ -10,7 +10,7 @@ import (
 // This file has the events of the search for missed tombstones. If compaction removes a tombstone before it is copied,
 // the target keeps a key that the source has deleted. So before the copy passes a gap that may have held one, it stores
 // that the partition's keys are unknown. Package keys later compares the keys of both sides, and reports the result
-// here. If any differ, the partition is stale. tombstones.go has the reasoning.
+// here. If any differ, the partition is stale. Copy.tombstones holds what this run knows of all that.
 
 // CompactionNoted says that either side may have compacted the offsets below Below, under its present cleanup.policy or
 // an earlier one. Each review sends it.
@@ -54,14 +54,17 @@ func (c *Copy) keysUnknown() []state.Entry {
 // it has copied the backlog in which it found the gap. That backlog may have more gaps, and one comparison then covers
 // them all.
 func (c *Copy) KeysDue(follow bool) bool {
-	if follow && c.Stored.Next < c.tombstones.suspectBelow {
+	if follow && c.Stored.Next < c.tombstones.suspectBelow { // the offset that suspectKeys was last given
 		return false
 	}
+	// The copy must be running with a checked source (Active), and at its goal (Done). The keys need a comparison if
+	// none is under way, and they are unknown, or stale and not yet compared by this run.
 	return c.Active() && c.Done() && c.tombstones.needsComparison(c.Stored)
 }
 
 // FollowsLogStart reports whether the target will also delete the records below the source's log start offset. If so, a
 // key that occurs only in those records is no sign of a missed tombstone.
+// A mirror always does that, and a translated copy does if the topic's cleanup.policy includes delete.
 func (c *Copy) FollowsLogStart() bool { return c.tombstones.cleanup.Deletes || c.IsMirror() }
 
 // ComparingKeys says that package keys has begun to compare the records that are copied so far. It reports the end with
@@ -78,7 +81,7 @@ func (ComparingKeys) apply(c *Copy, _ time.Time) Actions {
 type KeysCompared struct{ Different int64 }
 
 func (e KeysCompared) apply(c *Copy, now time.Time) Actions {
-	covered := c.tombstones.completeComparison()
+	covered := c.tombstones.completeComparison() // false if another gap was suspected meanwhile
 	switch {
 	case e.Different > 0:
 		return Actions{Store: []state.Entry{&state.Stale{Partition: c.Name()}}}

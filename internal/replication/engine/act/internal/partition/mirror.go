@@ -41,7 +41,7 @@ func (e TooLarge) apply(c *Copy, _ time.Time) Actions {
 type Imported struct{ Err error }
 
 func (e Imported) apply(c *Copy, now time.Time) Actions {
-	c.target.full = errors.Is(e.Err, kerr.KafkaStorageError)
+	c.target.full = errors.Is(e.Err, kerr.KafkaStorageError) // a gateway's error for a full disk
 	switch {
 	case e.Err == nil:
 	case errors.Is(e.Err, kerr.OffsetOutOfRange):
@@ -49,7 +49,7 @@ func (e Imported) apply(c *Copy, now time.Time) Actions {
 	case cluster.Temporary(e.Err):
 		return c.tolerate(now, ofTarget(e.Err))
 	default:
-		cause := cluster.Needing(e.Err, "ALTER on the cluster or WRITE on the topic")
+		cause := cluster.Needing(e.Err, "ALTER on the cluster or WRITE on the topic") // names the permission in a denial
 		return c.stop(fmt.Errorf("the target refuses the records from offset %d on: %w", c.Stored.End, cause))
 	}
 	c.endOutage()
@@ -63,6 +63,8 @@ func (c *Copy) TargetFull() bool { return c.target.full }
 // start, the source's log start offset, is 25. The copy stores that 15 more offsets were deleted, and tells the host to
 // send an import that moves the mirror's end to 25.
 func (c *Copy) skipInMirror(start int64) Actions {
+	// A Trimmed entry stores start as p.SourceStart, so the offsets below that have been counted. It also stores
+	// p.Deleted, the total count of the offsets that were deleted before they were copied.
 	p := c.Stored
 	if start == p.SourceStart { // an earlier call has counted these offsets, but its import has failed
 		return Actions{Do: ImportSkip}

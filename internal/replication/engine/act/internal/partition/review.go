@@ -7,7 +7,7 @@ import (
 )
 
 // This file has the events that package act sends during a review, and the methods with which it asks whether a copy
-// has caught up. goal.go explains the aim and the goal, and hold.go the release of positions.
+// has caught up. Copy.goal holds both the aim (end) and the goal (stable).
 
 // Observed brings what a review has read of the source: the partition's bounds and the topic's cleanup policy. At is
 // when the review began. The copy updates its goal, and needs a new check if the bounds hint at a lost tail.
@@ -18,7 +18,7 @@ type Observed struct {
 }
 
 func (e Observed) apply(c *Copy, now time.Time) Actions {
-	c.tombstones.configure(e.Cleanup)
+	c.tombstones.configure(e.Cleanup) // the policy decides whether a gap can have held a tombstone
 	c.goal.observe(e.At, e.Source)
 	return SourceListed{e.Source}.apply(c, now)
 }

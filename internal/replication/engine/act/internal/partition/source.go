@@ -21,8 +21,8 @@ import (
 // a fetch that carries the old one. The copy is then Unchecked, and the check finds that the old epoch ended at 90.
 // A new run knows no old epoch, so its check compares the last copied records.
 
-// SourceListed brings the source's present bounds. If the leader epoch has changed, or the log ends before the
-// position, the source may have lost its tail, so the copy needs a new check.
+// SourceListed brings the source's present bounds. If the leader epoch has changed, or the last stable offset is below
+// the position, the source may have lost its tail, so the copy needs a new check.
 type SourceListed struct{ Source cluster.Bounds }
 
 func (e SourceListed) apply(c *Copy, _ time.Time) Actions {
@@ -38,10 +38,10 @@ type Polled struct{}
 
 func (Polled) apply(c *Copy, now time.Time) Actions {
 	if c.source.epoch < 0 && now.Sub(c.source.fetched) >= maxPause {
-		// A source without leader epochs can restart unnoticed, so any long time without a fetch calls for a check.
+		// A source without leader epochs can restart unnoticed, so maxPause without a fetch calls for a check.
 		c.source.checked = false
 	}
-	if c.source.checked || !c.reconciled() {
+	if c.source.checked || !c.reconciled() { // a check needs the last copied records, so the host must reconcile first
 		return Actions{}
 	}
 	return Actions{Do: Check}
@@ -56,6 +56,7 @@ func (c *Copy) Epoch() int32 { return c.source.epoch }
 // ReadInEpoch returns an offset that the source's log is known to have reached in the leader epoch of the last check.
 // If the source later says that this epoch ended earlier, it has lost records. The offset is usually the position. It
 // is lower if another run's late import has moved the position beyond what this run has seen of the source.
+// c.source.stable is the highest last stable offset that it has seen since the check.
 func (c *Copy) ReadInEpoch() int64 { return min(c.source.stable, c.Stored.Next) }
 
 // Checked is the outcome of a check. Source has the bounds that the host has checked against. Match.Fault describes the
@@ -73,11 +74,11 @@ func (e Checked) apply(c *Copy, now time.Time) (a Actions) {
 	noEpoch := c.source.epoch < 0
 	mayHaveRestarted := noEpoch || c.source.epoch != e.Source.Epoch
 	if e.Match.Unsure && mayHaveRestarted { // only a comparison of all keys can now show a loss
-		a.Store = c.suspectKeys(e.Source.Stable)
+		a.Store = c.suspectKeys(e.Source.Stable) // stores that the keys are unknown
 	}
 	if noEpoch {
-		c.source.fetched = now
-		c.tombstones.interrupt()
+		c.source.fetched = now   // so that Polled does not ask for another check at once
+		c.tombstones.interrupt() // the source may have restarted, so the age of the backlog is unknown
 	}
 	c.source.checked = true
 	c.source.epoch, c.source.stable = e.Source.Epoch, e.Source.Stable
@@ -102,7 +103,7 @@ type SourceFailed struct{ Err error }
 func (e SourceFailed) apply(c *Copy, now time.Time) Actions { return c.tolerate(now, ofSource(e.Err)) }
 
 // Fetched says that a fetch has succeeded. Sent is when the host sent it, and Stable is the last stable offset in the
-// response. The copy uses both to track how old its backlog is (tombstones.go).
+// response. The copy uses both to track how old its backlog is, and so whether a tombstone in it can have expired.
 type Fetched struct {
 	Sent   time.Time
 	Stable int64
@@ -110,7 +111,7 @@ type Fetched struct {
 
 func (e Fetched) apply(c *Copy, now time.Time) Actions {
 	if now.Sub(c.source.fetched) > maxPause {
-		c.tombstones.interrupt()
+		c.tombstones.interrupt() // after a long pause, the age of the backlog is unknown
 	}
 	c.tombstones.fetched(c.Stored, e.Sent, e.Stable)
 	c.source.fetched = now
@@ -119,7 +120,7 @@ func (e Fetched) apply(c *Copy, now time.Time) Actions {
 }
 
 // NeedsSample reports whether the copy has yet to learn if its partition holds the positions of Kafka Connect, whose
-// offset topic is compacted. The host must then look at the next record, and send Sampled before it calls Limit.
+// offset topic is compacted. The host must then look at the next record, and send Sampled before it copies any.
 func (c *Copy) NeedsSample() bool {
 	return c.hold.content == Undecided && c.tombstones.cleanup.Compacts
 }
@@ -144,8 +145,9 @@ type FoundNothing struct {
 }
 
 func (e FoundNothing) apply(c *Copy, now time.Time) Actions {
+	caughtUp := c.Stored.Next >= max(e.End, c.Goal())
 	switch {
-	case c.Stored.Next >= max(e.End, c.goal.stable), c.State() == HeldBack:
+	case caughtUp, c.State() == HeldBack:
 		c.endOutage()
 		return Actions{}
 	case e.Crowded:
@@ -186,11 +188,14 @@ func (e OutOfRange) apply(c *Copy, now time.Time) Actions {
 	onlyDeleted := start > c.Stored.Next && e.Source.Epoch == c.source.epoch
 	c.source.checked = onlyDeleted
 	if !onlyDeleted {
+		// ErrAgain makes the error temporary.
 		return c.tolerate(now, ofSource(fmt.Errorf("offset %d is out of range: %w", c.Stored.Next, cluster.ErrAgain)))
 	}
 	if c.IsMirror() {
 		return c.skipInMirror(start)
 	}
-	entries := c.beforePassing(now, true) // compaction can move the log start offset too, so treat this as a gap
+	// Compaction can move the log start offset too, so treat this as a gap. If that may have held a tombstone, the
+	// entries store that the keys are unknown. Skip then moves the position, and counts the offsets as deleted.
+	entries := c.beforePassing(now, true)
 	return Actions{Store: append(entries, &state.Skip{Partition: c.Name(), Next: start, Deleted: true}), Do: FetchAgain}
 }

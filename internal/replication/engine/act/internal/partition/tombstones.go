@@ -101,7 +101,7 @@ func (w *tombstoneWatch) interrupt() {
 // Say that a fetch at 10:00 shows the last stable offset 500. Once the position is 500, the whole backlog is from after
 // 10:00.
 func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int64) {
-	if p.Next >= w.milestone.offset {
+	if p.Next >= w.milestone.offset { // the position has reached the milestone, so use it and set the next one
 		w.backlogSince = w.milestone.after
 		w.milestone = milestone{offset: stable, after: sent}
 	}
@@ -112,7 +112,7 @@ func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int6
 
 // mayHideTombstone reports whether a gap after the position can have held a tombstone for a key on the target.
 func (w *tombstoneWatch) mayHideTombstone(now time.Time, p *state.Partition) bool {
-	if p.Records == 0 || p.Next >= w.compactedBelow {
+	if p.Records == 0 || p.Next >= w.compactedBelow { // the target has no keys, or nothing ahead was compacted
 		return false
 	}
 	return w.backlogSince.IsZero() || now.Sub(w.backlogSince) >= w.cleanup.TombstoneRetention

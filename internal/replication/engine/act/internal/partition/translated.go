@@ -29,14 +29,15 @@ type TargetListed struct{ Target cluster.Bounds }
 
 func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
 	if c.State() == Abandoned {
-		return c.stop(errors.New(c.Stored.Stopped))
+		return c.stop(errors.New(c.Stored.Stopped)) // the stored reason, perhaps from an earlier run
 	}
 	if c.stopped != nil || c.IsMirror() { // nothing else can write to a mirror, and what it loses is copied again
 		return Actions{}
 	}
-	if err := observe.LostHead(c.Stored, e.Target); err != nil {
+	if err := observe.LostHead(c.Stored, e.Target); err != nil { // the target has deleted the first copied records
 		return c.stop(err)
 	}
+	// reconciledAt is where the target's log ended when the host last read its tail.
 	endIsKnown := e.Target.End == c.Stored.End || e.Target.End == c.target.reconciledAt
 	if c.reconciled() && endIsKnown {
 		return Actions{}
@@ -53,6 +54,7 @@ type TailRead struct {
 }
 
 func (e TailRead) apply(c *Copy, _ time.Time) Actions {
+	// resending is true if this run's last batch has failed, and will be sent again.
 	if c.target.resending && e.Tail.Copied == nil && errors.Is(e.Tail.Problem, observe.ErrForeign) {
 		return Actions{} // the unknown records may be a part of the failed batch, which the resend will show
 	}
@@ -69,7 +71,7 @@ func (e TailRead) apply(c *Copy, _ time.Time) Actions {
 type TailUnreadable struct{ Err error }
 
 func (e TailUnreadable) apply(c *Copy, now time.Time) Actions {
-	c.source.checked = false
+	c.source.checked = false // together, these two make the copy Unreconciled
 	c.target.reconciledAt = -1
 	return c.tolerate(now, ofTarget(e.Err))
 }
@@ -86,6 +88,7 @@ func (e Batched) apply(c *Copy, now time.Time) Actions {
 	if c.Stored.Announced(e.Batch) {
 		return Actions{}
 	}
+	// If the gap may have held a tombstone, beforePassing returns the entry that marks the keys as unknown.
 	return Actions{Store: append(c.beforePassing(now, e.Gap), &state.Intent{Partition: c.Name(), Batch: e.Batch})}
 }
 
@@ -105,8 +108,8 @@ func (e Passed) apply(c *Copy, now time.Time) Actions {
 // appended at the expected offset. If the response leaves a doubt, the copy asks for the target's tail, and the host
 // reports that as Resolved. A batch that was not stored stays pending, and its records are fetched again.
 type Produced struct {
-	Batch state.Batch
-	cluster.Written
+	Batch           state.Batch
+	cluster.Written // Err, or else Base, the target offset of the batch's first record
 }
 
 func (e Produced) apply(c *Copy, now time.Time) Actions {
@@ -118,7 +121,8 @@ func (e Produced) apply(c *Copy, now time.Time) Actions {
 	case e.Err == nil, cluster.Temporary(e.Err), sequenceTaken(e.Err):
 		return Actions{Do: ReadTail}
 	}
-	return c.stop(fmt.Errorf("the target refuses the records from source offset %d on: %w", e.Batch.Runs[0].Offset, e.Err))
+	firstOffset := e.Batch.Runs[0].Offset // Runs are the ranges of the batch's source offsets
+	return c.stop(fmt.Errorf("the target refuses the records from source offset %d on: %w", firstOffset, e.Err))
 }
 
 func topicMissing(err error) bool {
@@ -140,8 +144,8 @@ type Resolved struct {
 }
 
 func (e Resolved) apply(c *Copy, now time.Time) Actions {
-	// After a crash, a target on Iggy 0.8 can show only a part of the batch until that is sent again. The part looks
-	// like another producer's records, and must not stop the copy.
+	// After a crash, a gateway that stores its logs in Apache Iggy 0.8 can show only a part of the batch until that is
+	// sent again. The part looks like another producer's records, and must not stop the copy.
 	mayBeTorn := errors.Is(e.Tail.Problem, observe.ErrForeign) && cluster.Temporary(e.SendErr)
 	switch {
 	case e.ReadErr != nil:
