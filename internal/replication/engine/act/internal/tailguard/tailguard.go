@@ -26,7 +26,7 @@ import (
 // Guard decides whether changes that were read from the source may be made on the target. It uses the workers' clients
 // and jobs, so it may be asked only while no worker copies.
 type Guard struct {
-	pool    *copier.Pool
+	pool    *copier.Pool // the workers, which copy the records between reviews
 	timeout time.Duration
 	jobs    []*copier.Job
 	// unsureSince is the time since which some partition could not be checked. It is zero if the last check covered all
@@ -50,12 +50,12 @@ func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 	if tailLost(s) {
 		return false, nil
 	}
-	if !s.Same { // only a target with mirrors is guarded
+	if !s.Same { // the target's records get new offsets, so it has no mirrors, and is not guarded
 		return true, nil
 	}
 	// A job is abandoned after a lost tail. tailLost is false here, so an operator has accepted those earlier losses.
 	jobs := slices.DeleteFunc(slices.Clone(g.jobs), func(j *copier.Job) bool { return j.State() == partition.Abandoned })
-	intact, err := g.pool.CheckTails(ctx, jobs)
+	intact, err := g.pool.CheckTails(ctx, jobs) // intact: every job was checked, and none has a loss
 	if err != nil || tailLost(s) {
 		return false, err
 	}
@@ -64,6 +64,7 @@ func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 		return true, nil
 	}
 	now := time.Now()
+	// No loss was found, but some partition could not be checked. The changes wait until the timeout.
 	if g.unsureSince.IsZero() {
 		g.unsureSince = now
 	}
