@@ -19,6 +19,7 @@ import (
 // accessCopier adds the source's ACLs and quotas that the target lacks.
 type accessCopier struct {
 	*setup
+	// guard holds back changes that may come from a restored backup of the source.
 	guard *tailguard.Guard
 	// acls and quotas count the ACLs and quotas that the run has added or changed, for its summary.
 	acls, quotas int
@@ -37,7 +38,8 @@ func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject 
 		return true, nil
 	}
 	allowed, err := a.guard.Allows(ctx, s)
-	if s.State.Notes[state.LostTail] != "" {
+	tailLost := s.State.Notes[state.LostTail] != "" // the note stays until an operator has dealt with the loss
+	if tailLost {
 		a.findings.Add(assess.Error, subject, "the target lacks %d of the source's; %s", missing, assess.AwaitsAccept)
 	} else if !allowed && err == nil {
 		a.findings.Add(assess.Error, subject, "the target lacks %d of the source's, which wait until its logs can be checked for lost records", missing)
@@ -45,16 +47,19 @@ func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject 
 	return allowed, err
 }
 
-// copy copies the quotas and the ACLs, unless that has succeeded already. The ACLs come last, because
-// they can take permissions from the run itself.
+// copy copies the quotas and the ACLs, unless that has succeeded already. The ACLs come last, because they can take
+// permissions from the run itself. caughtUp is true once the run has copied the records that the source held at its
+// start.
 func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp bool) error {
+	// A target is independent once it has been promoted and has no mirror left. The source's access is then outdated.
 	if a.pair.Options.Replica != nil || a.targetIsIndependent(s) {
 		return nil
 	}
 	if !caughtUp && !a.Follow { // with Follow, some consumers may switch long before all topics have caught up
 		return nil
 	}
-	// A replica can be promoted at any time, and a failing topic may keep it from ever catching up.
+	// Quotas could throttle the copy, so they wait until it has caught up. A replica does not wait: it can be promoted
+	// at any time, and a failing topic may keep it from ever catching up. The command finish sets them at its end.
 	quotasDue := caughtUp || a.replicates()
 	if quotasDue && !a.Finishing && !a.quotasCopied {
 		if err := a.addQuotas(ctx, s); err != nil {
@@ -68,7 +73,8 @@ func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp b
 	if err != nil {
 		return err
 	}
-	if !acls.Known() || !a.replicates() { // a replica's settingsSync reports the differences
+	// Report ACLs that cannot be read, or that only the target has. In a replica, settingsSync reports the latter.
+	if !acls.Known() || !a.replicates() {
 		assess.ReportACLs(acls, s.Same, a.findings)
 	}
 	allowed, err := a.mayAdd(ctx, s, assess.ACLSubject, len(acls.Value.Missing))
@@ -88,7 +94,7 @@ func (a *accessCopier) addQuotas(ctx context.Context, s *observe.Snapshot) error
 	if err != nil {
 		return err
 	}
-	if !quotas.Known() || !a.replicates() { // a replica's settingsSync reports the differences
+	if !quotas.Known() || !a.replicates() { // as for the ACLs above
 		assess.ReportQuotas(quotas, a.findings)
 	}
 	missing := quotas.Value.Missing

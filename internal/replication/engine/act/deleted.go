@@ -22,30 +22,30 @@ import (
 // expireDeleted applies retention.ms to the mirrors of deleted and recreated topics, and returns a finding for each
 // mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.
 func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (failures []assess.Finding, _ error) {
-	names := slices.Clone(s.Vanished)
+	names := slices.Clone(s.Vanished) // the copies whose source topic is proven to be deleted
 	for _, t := range s.Topics {
 		if t.Recreated() {
 			names = append(names, t.Name)
 		}
 	}
-	target := p.Target.Within(objectRetries)
+	target := p.Target.Within(objectRetries) // retries only briefly, so one topic cannot hold up the rest
 	described, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
 	for name, d := range described {
 		topic := s.Target.Topics[name]
-		source := d.Configs[mirror.SourceConfig]
-		retention := d.Configs.Retention("retention.ms")
-		copied := p.CopyOf(topic)
+		source := d.Configs[mirror.SourceConfig]         // empty unless the topic is still a mirror
+		retention := d.Configs.Retention("retention.ms") // -1 if records never expire
+		copied := p.CopyOf(topic)                        // the topic's part of the state, or nil
 		topicErr := d.Err
 		if copied != nil && source != "" && retention >= 0 {
 			cutoff := time.Now().UnixMilli() - retention
-			// copied.Complete is the last time at which the mirror was known to have all of its source's records.
+			// Complete is the last time at which the mirror was known to have all of its source's records, or 0.
 			copyIsOlder := 0 < copied.Complete && copied.Complete < cutoff
 			topicErr = expire(ctx, target, topic, source, cutoff, copyIsOlder)
 		}
 		if cluster.Fatal(ctx, topicErr) {
 			return nil, topicErr
 		}
-		if importRefused(topicErr) {
+		if importRefused(topicErr) { // an error that a retry will not repair
 			failures = append(failures, assess.Finding{Severity: assess.Error, Subject: name, Message: "its retention cannot be applied: " + topicErr.Error()})
 		}
 	}
@@ -61,7 +61,7 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, copyIsOlder bool) error {
 	partitions := t.Partitions()
 	bounds, failed, err := target.EachBounds(ctx, partitions)
-	if err != nil || cutoff <= 0 {
+	if err != nil || cutoff <= 0 { // no record has expired if the retention reaches back before 1970
 		return err
 	}
 	// firstFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.
@@ -87,7 +87,7 @@ func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, sourc
 		}
 		datedExpired := 0 <= firstDated[i].Offset && firstDated[i].Offset < start
 		if start > b.Start && (datedExpired || copyIsOlder) {
-			// An import without records only moves the log start offset.
+			// An import without records only moves the log start offset. End is where the mirror is expected to end.
 			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, Source: source, End: b.End, LogStart: start})
 		}
 	}

@@ -25,10 +25,11 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	if ended {
+	if ended { // finish or promote has made this run unnecessary
 		r.reportEnd()
 		return r.summary(), nil
 	}
+	// The scope is computed from the operator's selection, which the claim stores as the default of later commands.
 	if err := r.start(ctx, source, target, p.GivenScope(), p.Options.Selection); err != nil {
 		return nil, err
 	}
@@ -40,11 +41,11 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	if r.Follow && ctx.Err() != nil {
 		err = nil
 	}
-	// It is no error if finish has taken over. A service manager would restart a run that fails, and the new
-	// run would take over from finish.
+	// It is no error if finish or promote has taken over, as the latest claim shows. A service manager would restart a
+	// run that fails, and the new run would take over from that command.
 	if r.Follow && errors.Is(err, state.ErrSuperseded) && p.State().Claim.Finishing {
 		r.reportEnd()
-		if p.Same() {
+		if p.Same() { // a replica succeeds even if its findings include errors, for which Result would fail
 			return r.summary(), nil
 		}
 		err = nil
@@ -96,7 +97,7 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 		source, target, err = r.pair.Open(ctx)
 		return source, target, false, err
 	}
-	began := r.pair.State().Generation()
+	began := r.pair.State().Generation() // the number of claims so far
 	var targetErr error
 	// Retry calls the function again as long as that returns a temporary error. Each attempt also reloads the state.
 	err = r.pair.Source.Retry(ctx, func() (sourceErr error) {
@@ -104,6 +105,7 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 		target, targetErr = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
 		nothingLeft := targetErr == nil && sourceErr != nil && r.pair.AllPromoted(target)
+		// A new claim has been stored, by a finish or promote of mirrors.
 		takenOver := s.Generation() > began && s.Claim.Same && s.Claim.Finishing
 		ended = nothingLeft || takenOver
 		if ended || targetErr != nil {
@@ -113,13 +115,13 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 	})
 	err = cmp.Or(err, targetErr)
 	if err == nil && !ended {
-		err = r.pair.Join(ctx, source, target)
+		err = r.pair.Join(ctx, source, target) // checks that the state belongs to these two clusters
 	}
 	return source, target, ended, err
 }
 
 // probeSource makes one attempt to read the source's metadata. ReadSource alone would retry for ever if the source went
-// down just after the ping, so it gets a timeout, which becomes a temporary error.
+// down just after the ping, so it gets a timeout (MaxLag, a minute), which becomes the temporary error ErrAgain.
 func (r *Run) probeSource(ctx context.Context) (cluster.Metadata, error) {
 	if err := r.pair.Source.Client.Ping(ctx); err != nil {
 		return cluster.Metadata{}, err

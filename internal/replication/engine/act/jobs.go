@@ -27,10 +27,11 @@ type jobSet struct {
 // jobFor returns the job of a partition, and creates it if there is none. It also tells the job the source's offsets
 // and cleanup policy in the snapshot.
 func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job {
-	j := set.byState[p.Copy()]
+	j := set.byState[p.Copy()] // Copy returns the partition's object in the state
 	if j == nil {
 		options := set.pair.Options
 		config := partition.Config{Source: p.SourceRef(), Target: p.TargetRef(), Mirror: p.Topic.Mirror, Stored: p.Copy(), Timeout: options.Timeout}
+		// options.Waiting is the callback that tells the user of a lasting temporary error.
 		j = &copier.Job{Copy: partition.New(s.Began, config, p.Source.Value, set.contentOf(p.Topic)), Waiting: options.Waiting}
 		set.byState[p.Copy()] = j
 	}
@@ -38,19 +39,19 @@ func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job
 	return j
 }
 
-// contentOf decides whether a topic may hold an application's positions in other topics. Such records must be held back
-// until the target has the records that they refer to. If the operator has not named the topic, the result is
-// Undecided, and the job decides by the first record.
+// contentOf decides whether a topic holds ordinary Records, or an application's Positions in other topics. Positions
+// must be held back until the target has the records that they refer to. The operator can name such topics by patterns.
+// For any other, the result is Undecided, and the job decides by the first record.
 //
-// A run that does not follow holds nothing back, because it stops at about the same moment in all topics.
+// Only mirrors are held back, and only by a following run. Any other run stops at about the same moment in all topics.
 func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 	patterns := set.pair.Options.PositionTopics
 	switch {
 	case !set.Follow || t.Mirror == "":
 		return partition.Records
-	case t.Name == assess.SchemasTopic: // schemas must be ahead of the records that need them
+	case t.Name == assess.SchemasTopic: // a schema registry's topic must be ahead of the records that need its schemas
 		return partition.Records
-	case len(patterns) > 0 && pair.Selected(patterns, nil, t.Name):
+	case len(patterns) > 0 && pair.Selected(patterns, nil, t.Name): // nil: there are no patterns to exclude
 		return partition.Positions
 	}
 	return partition.Undecided
@@ -60,6 +61,7 @@ func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 func cleanupOf(t *observe.Topic) partition.Cleanup {
 	c := t.Configs.Value.Configs
 	millis := min(c.Int("delete.retention.ms"), math.MaxInt64/int64(time.Millisecond))
+	// MayCompact is also true if the configs are unknown.
 	return partition.Cleanup{Compacts: t.MayCompact(), Deletes: c.Deletes(), TombstoneRetention: time.Duration(millis) * time.Millisecond}
 }
 
@@ -70,6 +72,8 @@ func noteCompaction(ctx context.Context, sides observe.Comparer, log *state.Log,
 	var entries []state.Entry
 	for _, t := range s.Topics {
 		if t.State != nil && !t.Finished() && assess.Copyable(t) {
+			// The note says that the topic is still compacted, or else at which offsets its logs ended when that
+			// stopped.
 			entries = append(entries, s.State.Renote(t.Name, state.Compacted, sides.Compaction(ctx, t))...)
 		}
 	}
@@ -89,13 +93,15 @@ func reportJobs(o Options, s *observe.Snapshot, jobs []*copier.Job) {
 	now := time.Now()
 	for _, j := range jobs {
 		p := s.Partition(j.Name())
-		end := j.Goal()
+		end := j.Goal() // the offset at which a run that does not follow stops
 		if o.Follow {
 			end = p.Source.Value.Stable
 		}
-		p.Fault = j.Fault(now, s.Began)
+		p.Fault = j.Fault(now, s.Began) // the error that has stopped the job, if any
+		// A transaction that stays open matters only if the run needs the records after it: it follows the source, or
+		// the job has not reached the log end offset that it aims at.
 		p.HeldUp = j.HeldUp(s.Began) && (o.Follow || j.Behind())
-		_, p.Positions = j.Limit()
+		_, p.Positions = j.Limit() // only a partition with positions has a limit
 		if j.Err() == nil {
 			remaining += max(0, end-j.Stored.Next)
 		}

@@ -27,7 +27,7 @@ import (
 type mirrorKeeper struct{ *setup }
 
 // maintain moves the log start offsets of the mirrors, and decides whether records that were never copied are a loss.
-// It then drops what the state no longer needs.
+// It then drops what the state no longer needs. It looks for deleted groups only every few intervals, if settingsDue.
 func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job, settingsDue bool) error {
 	if err := m.followStarts(ctx, s, jobs); err != nil {
 		return err
@@ -40,8 +40,8 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 			return err
 		}
 	}
-	err := m.pair.Log.Shorten(ctx)
-	if err != nil && !Ends(ctx, err) { // the run can go on with a long state topic
+	err := m.pair.Log.Shorten(ctx)     // deletes the old entries of the state topic
+	if err != nil && !Ends(ctx, err) { // the error is not fatal, so the run goes on with a long state topic
 		m.findings.Add(assess.Warning, m.pair.Options.StateTopic, "it grows, because it cannot be trimmed: %v", cluster.Needing(err, "DELETE on the topic"))
 		return nil
 	}
@@ -53,7 +53,7 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 	var imports []cluster.Import
 	for _, t := range s.Topics {
-		if !s.Same || !isLiveCopy(t) {
+		if !s.Same || !isLiveCopy(t) { // it is no mirror, or no longer follows its source
 			continue
 		}
 		for _, p := range t.Partitions { // the target's epochs can differ between partitions
@@ -72,6 +72,7 @@ func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 
 // importRefused reports whether an import without records has failed in a way that the next review will not repair.
 func importRefused(err error) bool {
+	// OFFSET_OUT_OF_RANGE only says that the mirror ends elsewhere than the import has expected.
 	return err != nil && !cluster.Temporary(err) && !errors.Is(err, kerr.OffsetOutOfRange)
 }
 
@@ -102,7 +103,9 @@ func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
 	outdated := outdatedCommits(s)
 	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool {
-		hasRecordsToDelete := j.Active() && deletedOnPurpose(s, j) && nextStart(s, j, outdated) > j.Stored.TargetStart
+		healthy := j.Active() // the job has not stopped, and has checked that the source has lost no tail
+		mirrorStart := j.Stored.TargetStart
+		hasRecordsToDelete := healthy && deletedOnPurpose(s, j) && nextStart(s, j, outdated) > mirrorStart
 		return !hasRecordsToDelete
 	})
 	if len(jobs) == 0 {
@@ -116,7 +119,7 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	for i, j := range jobs {
 		start := nextStart(s, j, outdated)
 		reader, hasReader := readers[j.Name()]
-		firstUnread := max(reader.offset, j.Stored.FirstRecord())
+		firstUnread := max(reader.offset, j.Stored.FirstRecord()) // the mirror has no record below FirstRecord
 		if hasReader && firstUnread < start {
 			start = firstUnread
 			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
@@ -145,6 +148,7 @@ func nextStart(s *observe.Snapshot, j *copier.Job, outdated map[cluster.Partitio
 
 // deletedOnPurpose reports whether the source is known not to have lost the records before its log start offset.
 func deletedOnPurpose(s *observe.Snapshot, j *copier.Job) bool {
+	// LostStart is present if the source, a gateway, reports that its first records are lost, as with a missing file.
 	return s.Partition(j.Name()).LostStart.Presence == observe.Absent
 }
 
@@ -156,28 +160,31 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 	for _, j := range jobs {
 		name := j.Name()
 		t := s.Topic(j.Source.Topic)
-		excused := t.State.Purged(name.Index)
-		if excused == j.Stored.Deleted || !s.AllGroupsKnown() || !t.Configs.Known() {
+		// Both are counts of offsets over the whole life of the copy. If they are equal, nothing is left to decide.
+		neverCopied, excused := j.Stored.Deleted, t.State.Purged(name.Index)
+		if excused == neverCopied || !s.AllGroupsKnown() || !t.Configs.Known() {
 			continue
 		}
-		// If the source's start has moved back, the skipped offsets had been lost, and not deleted.
-		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < j.Stored.SourceStart {
+		// skippedTo is the log start offset that the source had when the copy last skipped deleted offsets. If the start
+		// has moved back since, those offsets had been lost, and not deleted.
+		skippedTo := j.Stored.SourceStart
+		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < skippedTo {
 			continue
 		}
-		// It was a purge only if neither compaction nor retention can have deleted the records. Stored.Deleted counts all
-		// offsets that were ever skipped, and Skipped only those since the last decision.
+		// It was a purge only if neither compaction nor retention can have deleted the records.
 		configs := t.Configs.Value.Configs
 		onlyTimeLimit := !configs.Compacts() && configs.Retention("retention.bytes") < 0
-		if onlyTimeLimit && m.allHaveRead(s, name, j.Stored.SourceStart) {
+		if onlyTimeLimit && m.allHaveRead(s, name, skippedTo) {
 			retentionMs := configs.Retention("retention.ms")
-			lagMs := s.Began.UnixMilli() - t.State.Complete // no skipped record is older than this
-			if retentionMs < 0 {                            // records never expire, so all were purged
-				excused = j.Stored.Deleted
+			lastCompleteMs := t.State.Complete            // when the mirror last had all of the source's records
+			lagMs := s.Began.UnixMilli() - lastCompleteMs // no record that was skipped since is older than this
+			if retentionMs < 0 {                          // records never expire, so all were purged
+				excused = neverCopied
 			} else if lagMs < retentionMs { // the latest skipped records were too young to expire
-				excused += j.Skipped()
+				excused += j.Skipped() // the count of offsets that were skipped since the last decision
 			}
 		}
-		j.Handle(partition.SkipsJudged{})
+		j.Handle(partition.SkipsJudged{}) // resets Skipped
 		if excused > 0 {
 			entries = append(entries, s.State.Renote(t.Name, state.PurgedKey(name.Index), strconv.FormatInt(excused, 10))...)
 		}
@@ -214,6 +221,7 @@ type reader struct {
 // nothing.
 func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (slowest map[cluster.Partition]reader, known bool, err error) {
 	groups, listing, err := m.observer.TargetGroups(ctx, s)
+	// Groups without members may show only in __consumer_offsets. Unscanned is the error of reading that topic.
 	if err := listing.Value.Unscanned; err != nil {
 		m.findings.Add(assess.Warning, assess.GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
@@ -239,6 +247,8 @@ func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (
 // forgetGroups drops the groups that neither side has from the state. A group that is gone only from the source
 // stays: without the state, its copied offsets would look like those of a group that has switched to the target.
 func (m mirrorKeeper) forgetGroups(ctx context.Context, s *observe.Snapshot) error {
+	// gone starts with every group that the state has commits of, each with the entries that drop it. s.Groups are the
+	// source's groups.
 	gone := s.State.Remembered()
 	for _, g := range s.Groups {
 		delete(gone, g.Name)

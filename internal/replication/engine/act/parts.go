@@ -29,7 +29,7 @@ const (
 type parts struct {
 	preparer *preparer        // creates topics on the target, and keeps a job for each partition
 	pool     *copier.Pool     // copies records
-	keys     *keys.Comparer   // looks for missed tombstones
+	keys     *keys.Comparer   // looks for tombstones that compaction has removed before they were copied
 	auditor  *audit.Auditor   // compares the records of mirrors with the source's
 	guard    *tailguard.Guard // holds back changes that may come from a restored backup
 	commits  *commits.Copier  // copies the groups' offsets
@@ -51,12 +51,14 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 		return parts{}, err
 	}
 	// The audit reads both sides in the background. Its rate is limited, so that it does not slow down the copy.
-	copyRate := cmp.Or(u.Rate, math.MaxInt64)
+	copyRate := cmp.Or(u.Rate, math.MaxInt64) // a rate of zero is no limit
 	compareRate := cmp.Or(u.CompareRate, min(defaultCompareRate, copyRate/2))
 	paced := observe.Comparer{Source: auditSource.Paced(compareRate), Target: auditTarget.Paced(compareRate)}
+	// guardTimeout is how long the guard holds back changes while it cannot check some partition for a lost tail.
 	var guardTimeout time.Duration
 	if u.replicates() {
-		// If a partition cannot be checked, a change of access waits only until the next comparison of settings.
+		// A replica compares the settings every settingsEvery intervals. With one interval less, a change that is held
+		// back in one comparison is made in the next. Other runs do not wait.
 		guardTimeout = (settingsEvery - 1) * u.Interval
 	}
 	guard := tailguard.New(pool, guardTimeout)

@@ -33,8 +33,8 @@ type preparer struct {
 	configured map[string]cluster.Configs
 	created    map[string]bool // topics that this run has created, and not yet added to the state
 	failed     map[string]bool // topics with an error since prepare last began
-	jobs       jobSet
-	missing    cluster.Outage // times how long the target has not shown a new partition
+	jobs       jobSet          // keeps each partition's job from one review to the next
+	missing    cluster.Outage  // times how long the target has not shown a new partition
 }
 
 func newPreparer(u *setup, producer int64) *preparer {
@@ -92,6 +92,7 @@ func (p *preparer) waiting(s *observe.Snapshot) (bool, error) {
 		}
 		for _, partition := range t.Partitions {
 			if partition.Copy() == nil && partition.Source.Known() && partition.Target.Known() {
+				// Tolerate returns the error only once p.missing has lasted for the timeout.
 				return true, p.pair.Target.Tolerate(&p.missing, cluster.ErrNoTopic)
 			}
 		}
@@ -108,7 +109,7 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 			continue
 		}
 		err := do(t)
-		if Ends(ctx, err) {
+		if Ends(ctx, err) { // the error ends the whole run
 			return err
 		}
 		if err != nil {
@@ -136,7 +137,8 @@ func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[st
 			return err
 		}
 	}
-	if partitions := len(t.Partitions); partitions > len(t.Target.Value.Leaders) {
+	partitions, onTarget := len(t.Partitions), len(t.Target.Value.Leaders) // Leaders has one element for each partition
+	if partitions > onTarget {
 		if err := p.target.GrowTopic(ctx, t.Name, t.Mirror, partitions); err != nil {
 			return fmt.Errorf("partitions cannot be added: %w", err)
 		}
@@ -158,7 +160,7 @@ func (p *preparer) create(ctx context.Context, t *observe.Topic, grown map[strin
 	p.created[t.Name] = created
 	if !created {
 		// Something else has created the topic meanwhile. The next snapshot finds it.
-		p.configured[t.Name] = nil
+		p.configured[t.Name] = nil // the configs for the copy have yet to be set
 		return nil
 	}
 	p.configured[t.Name] = t.Configs.Value.Configs
@@ -183,7 +185,7 @@ func (p *preparer) needsConfigs(t *observe.Topic) bool {
 // setCopyConfigs gives a topic the configs that it has while it is being copied.
 func (p *preparer) setCopyConfigs(ctx context.Context, t *observe.Topic) error {
 	c, err := p.profile.ConfigsFor(ctx, t, p.findings)
-	err = cmp.Or(t.Configs.Reason, err)
+	err = cmp.Or(t.Configs.Reason, err) // Reason is nil unless the source's configs could not be read
 	if err == nil {
 		err = p.target.SetConfigs(ctx, t.Name, c.Copying)
 	}
@@ -199,7 +201,7 @@ func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 	var (
 		entries []state.Entry
 		adopted []*observe.Topic
-		source  = s.State.Source
+		source  = s.State.Source // the entry that lists the topics that the source has deleted
 	)
 	for _, t := range s.Topics {
 		if !p.canBegin(t) {
@@ -261,6 +263,7 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 	from, to := partition.Source.Value, partition.Target.Value
 	now := time.Now().UnixMilli()
 	if s.Same {
+		// The Trimmed entry stores that the copy has no records below first.
 		first := from.Start
 		if to.Start < to.End { // the mirror has records that the state has forgotten, and the source may have lost some
 			first = min(first, to.Start)
@@ -270,7 +273,8 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 			&state.Trimmed{Partition: partition.Name, Start: first},
 		}
 	}
-	// End is the target's log start offset, so any record that the target has already is reported as another producer's.
+	// End claims that the copied records end at the target's log start offset. So if the target has records already,
+	// they count as another producer's, and are reported.
 	return []state.Entry{&state.Begin{Partition: partition.Name, Next: from.Start, End: to.Start, Producer: p.producer, Time: now}}
 }
 
@@ -279,7 +283,7 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.Topic) (jobs []*copier.Job, err error) {
 	if needsNoCopying(t) {
 		for _, partition := range t.Partitions {
-			// No job will report on the partition, so mark it as healthy here.
+			// No job will report on the partition's health, so note here that it has no fault.
 			partition.Fault = observe.FaultOf(nil, s.Began)
 		}
 		return nil, nil
@@ -289,6 +293,7 @@ func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.T
 			continue
 		}
 		j := p.jobs.jobFor(s, partition)
+		// Within limits the retries, so that a failing partition does not hold up the others.
 		if err := j.Reconcile(ctx, p.pair.Target.Within(objectRetries), p.pair.Log, partition.Target.Value); err != nil {
 			return nil, err
 		}
@@ -300,12 +305,12 @@ func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.T
 	return jobs, nil
 }
 
-// needsNoCopying reports whether a topic is promoted, or is finished and has received nothing since.
+// needsNoCopying reports whether a topic is promoted, or is finished and its source has received nothing since.
 func needsNoCopying(t *observe.Topic) bool {
 	if t.Promoted() {
 		return true
 	}
-	behind := func(p *observe.Partition) bool { return p.Source.Present() && !p.Complete() }
+	behind := func(p *observe.Partition) bool { return p.Source.Present() && !p.Complete() } // short of the source's log end
 	return t.Finished() && !slices.ContainsFunc(t.Partitions, behind)
 }
 

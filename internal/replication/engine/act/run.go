@@ -29,12 +29,12 @@ import (
 // Run alternates between reviews and copying records.
 type Run struct {
 	Options
-	Observer *observe.Observer
-	Target   provision.Target
-	Profile  *provision.Profile
+	Observer *observe.Observer  // takes the snapshots
+	Target   provision.Target   // changes the target's topics and access
+	Profile  *provision.Profile // the target's limits and default configs
 	// Findings are the warnings and errors about the run's own actions. Each review drops the errors that have gone.
 	Findings assess.Findings
-	// Wait, unless nil, says how long topics must have been quiet before they can be finished.
+	// Wait, unless nil, says how long the source's topics must have had no new records before they can be finished.
 	Wait *assess.Wait
 	// Snapshot and Verdict are those of the last review.
 	Snapshot *observe.Snapshot
@@ -66,7 +66,7 @@ func New(p *pair.Pair, o Options) *Run {
 	if o.Interval <= 0 {
 		o.Interval = 2 * time.Second
 	}
-	o.Removes = o.Removes || p.Options.Replica != nil
+	o.Removes = o.Removes || p.Options.Replica != nil // a replica inside a gateway always removes commits
 	return &Run{
 		Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, Findings: assess.Findings{Added: o.Found},
 		pair: p, began: time.Now(), generation: p.State().Generation(),
@@ -94,6 +94,7 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 		r.Findings.Add(assess.Warning, assess.OffsetsSubject, "they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
 			"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
 	}
+	// Translated batches must be so small that the consumers' quotas on the target let them through.
 	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
 	if err != nil {
 		return err
@@ -104,7 +105,7 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err := r.Target.CreateState(ctx); err != nil {
 		return err
 	}
-	producer, err := r.pair.Target.NewProducer(ctx)
+	producer, err := r.pair.Target.NewProducer(ctx) // a producer ID
 	if err != nil {
 		return err
 	}
@@ -119,8 +120,9 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	if r.setup.replicates() {
-		// The observer and package commits make their requests about groups through Await. Those can be slow.
+	if r.setup.replicates() { // the run is a replica
+		// The observer and package commits send their requests about groups through Await. Those can be slow, so the
+		// workers copy meanwhile.
 		r.Observer.Await = r.whileCopying
 	}
 	return r.claim(ctx, source, selection, same)
@@ -143,7 +145,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 	defer r.keys.Wait()
 	defer r.auditor.Wait()
 	defer cancel()
-	for _, j := range r.jobs {
+	for _, j := range r.jobs { // Handle passes an event to the job's state machine, and Aimed sets the goal
 		j.Handle(partition.Aimed{End: r.Snapshot.Partition(j.Name()).Source.Value.End})
 	}
 	r.caughtUp = false
@@ -182,6 +184,7 @@ func (r *Run) copyPhase(review, previousReview time.Duration) time.Duration {
 // also names the clients that have used the source since that snapshot.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	r.overlapped = 0
+	// With mirrors, all settings are compared every settingsEvery intervals, and in each review of the command finish.
 	settingsDue := r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
 	r.Observer.ConfigsEvery = settingsEvery * r.Interval
 	if settingsDue || r.Finishing {
@@ -194,7 +197,7 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 		if err != nil {
 			return err
 		}
-		r.guard.Watch(r.jobs)
+		r.guard.Watch(r.jobs) // the partitions that the guard checks for a lost tail
 		return r.refresh(ctx, s, settingsDue)
 	})
 	if err != nil {
@@ -208,19 +211,22 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	}
 	r.Snapshot, r.Verdict = s, v
 	r.Progress.Verdict.Store(v)
+	// The times are equal only if this review has compared the settings, and has reused no configs of an earlier one.
 	allCompared := r.settingsAt.Equal(s.Began) && r.settings.usersKnown
 	if err := r.recorder.store(ctx, s, v, allCompared); err != nil {
 		return err
 	}
-	return r.pair.Log.KeepAlive(ctx)
+	return r.pair.Log.KeepAlive(ctx) // a replica inside the gateway takes over from a command that stays silent
 }
 
 // assess returns the verdict on the snapshot s, together with what only this run knows.
 func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
+	// timeout is how long a fact may be unknown before that is an error. A Timeout of zero is no limit.
 	timeout := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
 	if r.Follow {
 		timeout = assess.MaxLag
 	}
+	// Gate has the source offsets that the mirrors must reach before the next commits can be copied.
 	run := &assess.Run{
 		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes,
 		Findings: r.Findings.Sorted(), Differences: r.settings.differences, Compared: r.settingsAt,
@@ -241,6 +247,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 		return err
 	}
 	if s.Same {
+		// Among other upkeep, the mirrors now delete the records that the source has deleted.
 		if err := r.mirrors.maintain(ctx, s, r.jobs, settingsDue); err != nil {
 			return err
 		}
@@ -273,6 +280,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 // reviewRecords starts the background comparisons of keys and records that are due, and stores the results of those
 // that have ended. It then adds the health of each job to the snapshot.
 func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
+	// Compacted offsets differ between the sides, so the comparisons must first know which those may be.
 	if err := noteCompaction(ctx, r.pool.Comparer(), r.pair.Log, s, r.jobs); err != nil {
 		return err
 	}
@@ -293,13 +301,13 @@ func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
 // only does what earlier calls have missed, such as the configs of a new topic.
 func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool) error {
 	if due {
-		r.access.expire()
+		r.access.expire() // so that copy reads the ACLs and quotas again
 	}
 	if err := r.access.copy(ctx, s, r.caughtUp); err != nil {
 		return err
 	}
 	if s.Same && (due || r.settings.missed(s)) {
-		r.settingsAt = s.ConfigsAsOf()
+		r.settingsAt = s.ConfigsAsOf() // when the oldest of the snapshot's topic configs were read
 		return r.compareSettings(ctx, s)
 	}
 	return nil
@@ -335,14 +343,17 @@ func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 	if waiting || r.caughtUp {
 		return waiting, err
 	}
-	// Records that an open transaction hides are worth waiting for, unless that transaction stays open (HeldUp).
+	// A job that is Behind has not reached its goal. It is worth waiting for, unless a transaction that stays open
+	// hides the records (HeldUp).
 	unfinished := func(j *copier.Job) bool {
 		if j.Behind() && !j.HeldUp(s.Began) {
 			return true
 		}
+		// A job that may have missed a tombstone needs a comparison of keys. A following run does not wait for that.
 		return !r.Follow && j.KeysDue(false)
 	}
-	return r.assess(s, nil).Waiting() || slices.ContainsFunc(r.jobs, unfinished), nil
+	awaitsFact := r.assess(s, nil).Waiting() // a fact is unknown, and a retry may still bring it
+	return awaitsFact || slices.ContainsFunc(r.jobs, unfinished), nil
 }
 
 // shortPhase is how long whileCopying waits before it starts the workers, and how long they then copy at a time.

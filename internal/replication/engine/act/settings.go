@@ -23,6 +23,7 @@ import (
 // settingsSync reads the settings of both sides, and makes the changes that assess.Reconcile decides on.
 type settingsSync struct {
 	*setup
+	// guard holds back changes that may come from a restored backup of the source.
 	guard *tailguard.Guard
 	// refused has the configs that the target has rejected, each with its error.
 	refused map[observe.Config]error
@@ -41,6 +42,7 @@ type settingsSync struct {
 // permissions are taken away before others are granted. sync stops after a pass that changes nothing, and returns the
 // settings that this pass has read.
 func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings observe.Settings, err error) {
+	// A target is independent once it has been promoted and has no mirror left. The source's access is then outdated.
 	independent := y.targetIsIndependent(s)
 	all := y.replicates() && !independent // if false, only topics and their configs are changed
 	progress := true
@@ -56,13 +58,15 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	}
 	y.configured = map[string]bool{}
 	for _, t := range settings.Topics.Value.Settings {
+		// t pairs the two sides' topics of one name. Source is nil if the source lacks the topic, and Configured is
+		// true if its configs could be read there.
 		y.configured[t.Item().Name] = t.Source != nil && t.Source.Configured
 	}
 	if y.pair.Options.Replica == nil {
 		return settings, nil
 	}
 	// The rest is only for a replica inside the target gateway.
-	failures, err := expireDeleted(ctx, y.pair, s)
+	failures, err := expireDeleted(ctx, y.pair, s) // applies retention to the mirrors of deleted topics
 	y.failures = append(y.failures, failures...)
 	if independent && err == nil {
 		y.failures = append(y.failures, assess.Finding{Severity: assess.Error, Subject: assess.TopicsSubject,
@@ -86,8 +90,8 @@ func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) 
 			return settings, err
 		}
 	}
-	// The state is read last. That shows what an operator has adopted or accepted. It also fails if promote has
-	// taken over, after which the target's settings are its own, and must not be overwritten.
+	// The state is read last, because an operator may have changed it meanwhile, for example to accept a lost tail. The
+	// read also fails if promote has taken over, after which the target's settings must not be overwritten.
 	return settings, y.pair.Log.Refresh(ctx)
 }
 
@@ -119,7 +123,9 @@ func (y *settingsSync) missed(s *observe.Snapshot) bool {
 		if !t.Mirrored() || !t.Configs.Known() {
 			return false
 		}
-		return !y.configured[t.Name] || t.State.Notes[state.ConfigsOwned] == ""
+		// The first comparison of a mirror's configs sets this note, when it lists those that the replica owns.
+		neverCompared := t.State.Notes[state.ConfigsOwned] == ""
+		return !y.configured[t.Name] || neverCompared
 	})
 }
 
@@ -133,7 +139,8 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 	}
 	allowed, err := y.guard.Allows(ctx, s)
 	if !allowed {
-		c = assess.Reconcile(settings, rules) // again, because the guard may have just stored a lost tail
+		// The guard may have just stored a lost tail in s.State, which Reconcile takes into account, so call it again.
+		c = assess.Reconcile(settings, rules)
 		c.ACLs, c.Quotas, c.Users = nil, nil, nil
 	}
 	return c, err
@@ -143,6 +150,8 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 // killed in between would leave a copied item that is not listed. The next run would take that item for the target's
 // own, and never remove it.
 func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *assess.Findings) (progress bool, err error) {
+	// c.Own has the keys to add to the list, and c.Disown those whose item neither side has any more. c.Notes stores a
+	// hash of each copied value, in a note that is named by CopyKey and is removed together with the key.
 	gone := y.longGone(c.Disown)
 	entries := slices.Concat(state.Own(c.Own, true), c.Notes, state.Own(gone, false))
 	for _, key := range gone {
@@ -165,14 +174,15 @@ const writeBack = 5 * time.Minute
 
 // longGone takes the keys of the owned items that neither side has, and returns those that the replica can disown.
 //
-// The target syncs the state topic, but perhaps not the removal of an item. If a power failure brought a
+// The target fsyncs the state topic, but perhaps not the removal of an item. If a power failure brought a
 // disowned item back, the replica would never remove it again. So the key is kept for writeBack. A user is
 // disowned at once, because the replica must never change a new local user of the same name.
 func (y *settingsSync) longGone(keys []string) (gone []string) {
 	absent := make(map[string]time.Time, len(keys))
 	for _, key := range keys {
 		absent[key] = cmp.Or(y.absent[key], time.Now())
-		if time.Since(absent[key]) >= writeBack || strings.HasPrefix(key, observe.UserKeys) {
+		isUser := strings.HasPrefix(key, observe.UserKeys)
+		if time.Since(absent[key]) >= writeBack || isUser {
 			gone = append(gone, key)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 type Options struct {
 	// Follow keeps the run going until its context ends.
 	Follow bool
-	// Finishing is true if the command finish has started the run.
+	// Finishing is true if the command finish has started the run, to copy the last records.
 	Finishing bool
 	// Removes makes the run delete the commits that the source has deleted. A replica inside a gateway always does.
 	Removes bool
@@ -75,7 +75,9 @@ func (u *setup) targetIsIndependent(s *observe.Snapshot) bool {
 	if !s.Same || u.Finishing {
 		return false
 	}
+	// Applied is set once the promotion of a topic is complete, so that the topic has the source's configs too.
 	promoted := slices.ContainsFunc(slices.Collect(maps.Values(s.State.Topics)), func(t *state.Topic) bool { return t.Applied })
+	// NothingToFollow is false after a drill, which is a promotion that only rehearses a failover.
 	return promoted && u.pair.NothingToFollow(s.Target)
 }
 

@@ -25,13 +25,15 @@ type recorder struct{ *setup }
 // is true if this review has compared all settings of the two sides.
 func (r recorder) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict, allCompared bool) error {
 	entries := r.problemEntries(s, v)
-	leftAlone := groupsLeftAlone(s)
+	switched := groupsLeftAlone(s) // the groups that have switched to the target, whose commits no run may change
 	for i, t := range s.Topics {
 		if s.Same && isLiveCopy(t) {
 			entries = append(entries, r.recordEntries(t, &v.Topics[i])...)
-			entries = append(entries, r.commitEntries(t, v.Commits, leftAlone[t.Name])...)
+			entries = append(entries, r.commitEntries(t, v.Commits, switched[t.Name])...)
 		}
 	}
+	// v.LeftOut names what the operator has excluded from the copy, such as "the topic logs" or "the ACLs". The note
+	// lets status and promote show that list. It describes the continuous copy, so finish does not replace it.
 	if s.Same && !r.Finishing {
 		entries = append(entries, s.State.Renote("", state.LeftOut, strings.Join(v.LeftOut, "\n"))...)
 	}
@@ -52,7 +54,10 @@ const storeEvery = 2
 // recordEntries returns the entries that store how recent the records of a mirror are. For example, they say that the
 // mirror has all that its source held at 10:00, and that partition 0 ended at offset 500 then.
 func (r recorder) recordEntries(t *observe.Topic, v *assess.Topic) (entries []state.Entry) {
-	advanced := v.Complete.Sub(time.UnixMilli(t.State.Complete))
+	// Complete is the time up to which the mirror has all of the source's records. v.Ends are the source's log end
+	// offsets at that time, and Reached is the one that was last stored for a partition.
+	storedComplete := time.UnixMilli(t.State.Complete)
+	advanced := v.Complete.Sub(storedComplete)
 	if advanced < storeEvery*r.Interval {
 		return nil
 	}
@@ -98,6 +103,7 @@ func groupsLeftAlone(s *observe.Snapshot) map[string][]string {
 // addDeletedGroups adds the groups that the source has deleted, and that have moved a copied commit on the target.
 // s.Groups lacks them. If they were not listed as left alone, promote would take their changes for lost commits.
 func addDeletedGroups(s *observe.Snapshot, groups map[string][]string) {
+	// Each element pairs the two sides' commits of one group in one partition. A side that has none is nil.
 	for _, c := range s.Commits.Value.Settings {
 		if c.Source != nil || c.Target.Copy { // the source still has the commit, or a run wrote the target's
 			continue
@@ -107,7 +113,8 @@ func addDeletedGroups(s *observe.Snapshot, groups map[string][]string) {
 		if copied == nil || slices.Contains(groups[topic], group) {
 			continue
 		}
-		if lastCopied, _ := copied.Given(group); lastCopied >= 0 {
+		lastCopied, _ := copied.Given(group) // -1 if no run has copied a commit of the group to this partition
+		if lastCopied >= 0 {
 			groups[topic] = append(groups[topic], group)
 		}
 	}
@@ -140,6 +147,7 @@ func (r recorder) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entrie
 		current[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: "finish has not set them; run it again", Temporary: true}
 	}
 	for _, p := range v.Problems {
+		// A problem without a severity is not shown to the operator. Temporary means that a retry may succeed.
 		reported := p.Severity == assess.Error || (p.Severity != "" && p.Temporary)
 		if p.Kind == assess.Stopped || (p.Kind == assess.Unknown && reported) {
 			current[p.Subject] = state.Problem{Subject: p.Subject, Message: p.Message, Temporary: p.Temporary}
@@ -164,7 +172,7 @@ func (r recorder) covers(subject string) bool {
 	if group, ok := strings.CutPrefix(subject, observe.GroupPrefix); ok {
 		return r.scope.Group(group)
 	}
-	topic, _, _ := strings.Cut(subject, "/")
+	topic, _, _ := strings.Cut(subject, "/") // a partition's subject is topic/index
 	kinds := []string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject, assess.GroupsSubject, assess.TopicsSubject}
 	return slices.Contains(kinds, subject) || r.scope.Topic(cluster.Topic{Name: topic})
 }
@@ -173,14 +181,14 @@ func (r recorder) covers(subject string) bool {
 // promote needs them, and may be unable to ask the source. If the ACLs or quotas could not be read in this review, what
 // the state says about them stays.
 func (r recorder) storeSource(ctx context.Context, s *observe.Snapshot, acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference]) error {
-	now := s.State.Source
+	now := s.State.Source              // a copy of the stored entry, which the lines below bring up to date
 	if r.pair.Options.Replica != nil { // a replica inside the target leaves no quota for promote to set
 		now.Quotas = nil
 	} else if quotas.Known() {
 		now.Quotas = state.QuotasOf(quotas.Value.Missing)
 	}
 	if acls.Known() {
-		now.DeletedACLs = acls.Value.ExtraNames()
+		now.DeletedACLs = acls.Value.ExtraNames() // the ACLs that only the target has
 	}
 	now.DeletedTopics = deletedTopics(s)
 	if reflect.DeepEqual(now, s.State.Source) {
@@ -194,9 +202,11 @@ func (r recorder) storeSource(ctx context.Context, s *observe.Snapshot, acls obs
 func deletedTopics(s *observe.Snapshot) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.State.Topics)) {
 		current, exists := s.Source.Topics[name]
-		recreated := exists && current.ID != s.State.Topics[name].Source
+		copiedID := s.State.Topics[name].Source
+		recreated := exists && current.ID != copiedID
 		stillGone := !exists && slices.Contains(s.State.Source.DeletedTopics, name)
-		if recreated || stillGone || slices.Contains(s.Vanished, name) {
+		provenGone := slices.Contains(s.Vanished, name) // a topic that is merely not listed may only be hidden
+		if recreated || stillGone || provenGone {
 			names = append(names, name)
 		}
 	}

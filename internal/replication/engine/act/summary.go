@@ -29,7 +29,7 @@ type Summary struct {
 	// retention and compaction.
 	Unfinished int              `json:"unfinished"`
 	Findings   []assess.Finding `json:"findings"`
-	// LeftOut lists what is not copied on purpose.
+	// LeftOut names what the operator has excluded from the copy, such as "the topic logs" or "the ACLs".
 	LeftOut []string `json:"left_out,omitempty"`
 	// Offsets says whether the records keep their offsets, or get translated ones.
 	Offsets pair.Offsets `json:"offsets"`
@@ -54,10 +54,10 @@ func (r *Run) summary() *Summary {
 		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.began).Seconds(),
 		Finished: []string{}, Offsets: r.pair.Offsets(),
 	}
-	if r.access != nil {
+	if r.access != nil { // it is nil until the run has started
 		s.ACLs, s.Quotas = r.access.acls, r.access.quotas
 	}
-	var all assess.Findings
+	var all assess.Findings // a set, so a finding of both the verdict and the run appears once
 	if r.Verdict != nil {
 		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
 		r.countTopics(s)
@@ -72,11 +72,12 @@ func (r *Run) summary() *Summary {
 // countTopics adds the copies of the last review to the summary. It leaves out those that wait for an operator.
 func (r *Run) countTopics(s *Summary) {
 	for i, t := range r.Snapshot.Topics {
+		// An obstacle is what an operator must resolve first, such as a recreated source topic.
 		if t.State != nil && assess.Obstacle(t) == "" {
 			s.Topics++
 			s.Partitions += len(t.State.Partitions)
 			s.Deleted += r.Verdict.Topics[i].Deleted
-			if !t.State.Applied {
+			if !t.State.Applied { // finish has not given it the source's configs yet
 				s.Unfinished++
 			}
 		}
@@ -91,6 +92,8 @@ func (r *Run) countGroups(s *Summary) {
 		severity = assess.Error
 	}
 	for _, g := range r.Snapshot.Groups {
+		// A group is listed without offsets if those cannot be read. Only a share group can have none, and still be
+		// copied: it has configs too.
 		offsetsHidden := len(g.Offsets) == 0 && g.Share == nil
 		if g.Active() || offsetsHidden {
 			continue
