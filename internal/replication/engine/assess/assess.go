@@ -19,6 +19,21 @@
 //	gate     the mark that all mirrors must reach before a run copies the commits that it read before that mark
 //	holder   a topic or partition that has not reached the gate, and so delays those commits
 //	accept   an operator's decision to go on despite a problem or a lost tail
+//	setting  an ACL, a quota, a user, a config, a topic or a commit, as a pair of the source's and the target's
+//	note     a named value in the state
+//
+// # Reading a check
+//
+// Most checks are methods of assessor, a, which embeds the snapshot. So a.Topics and a.Groups are what was observed,
+// a.Source is the source's metadata, a.Scope has the operator's patterns for topics and groups, a.State is the state,
+// and a.Began is the snapshot's time. a.Run is nil in a command, and a.run is the same by value, or zero. a.notice
+// adds a finding to the verdict, and a.unknown builds the problem for an unknown fact.
+//
+// The parameters t, p and g are an observed topic, partition and group, and v is the verdict on it. t.State and
+// p.Copy() are what the state has about the copy, or nil if there is no copy. Most observations are facts: a fact is
+// Present with a Value, or absent, or not Known. Its Reason is the error of a failed read, and is otherwise nil. The
+// facts p.Source and p.Target hold a partition's log start offset (Start), last stable offset (Stable) and log end
+// offset (End).
 //
 // # Invariants
 //
@@ -152,12 +167,13 @@ func Assess(in Input) *Verdict {
 		a.topics[t.Name] = &v.Topics[i]
 		v.Topics[i] = Topic{Name: t.Name, Finished: t.Finished(), copy: t.State}
 	}
+	// Until a run has compared all records, the note is missing, and the time stays zero.
 	v.RecordsCompared, _ = time.Parse(time.RFC3339, in.State.Notes[state.RecordsCompared])
-	if in.TargetOnly {
+	if in.TargetOnly { // the source was not asked, so use the list that the last run has stored, one item on each line
 		v.LeftOut = strings.FieldsFunc(in.State.Notes[state.LeftOut], func(r rune) bool { return r == '\n' })
 		a.withoutSource()
 	} else {
-		v.LeftOut = in.Scope.LeftOut(in.Source, in.Options)
+		v.LeftOut = in.Scope.LeftOut(in.Source, in.Options) // such as the topics that are not selected
 		a.withSource(v)
 	}
 	a.collect(v)
@@ -168,7 +184,7 @@ func Assess(in Input) *Verdict {
 // only if its topics are. disaster.go has withoutSource.
 func (a *assessor) withSource(v *Verdict) {
 	a.indexGroups()
-	a.commits()
+	a.commits() // reports commits that differ, and fills a.leftovers
 	for _, t := range a.Topics {
 		a.assessTopic(t, a.topics[t.Name])
 	}
@@ -178,9 +194,9 @@ func (a *assessor) withSource(v *Verdict) {
 	}
 	v.Commits = a.commitsAsOf()
 	a.checkSelection()
-	a.checkListing()
+	a.checkListing() // of the source's groups
 	a.checkHeldCommits()
-	a.checkAccess()
+	a.checkAccess() // ACLs and quotas
 	a.problems = slices.Concat(a.problems, a.run.Differences, a.Differences)
 }
 
@@ -199,7 +215,8 @@ func (a *assessor) collect(v *Verdict) {
 	v.general = errorsOf(slices.Concat(FindingsOf(a.problems), a.run.Findings))
 }
 
-// Counts are the numbers of errors, of differences, and of topics and groups with problems.
+// Counts are the numbers of errors, of differences, and of topics and groups with problems. A topic has vanished if the
+// source has deleted it, and a group is skipped if its commits are not copied.
 type Counts struct{ Errors, Differences, StaleTopics, VanishedTopics, UnknownTopics, UnknownGroups, SkippedGroups int }
 
 // Count returns the counts at the time now. If the verdict is older than MaxLag by then, all topics count as unknown.
@@ -241,7 +258,7 @@ func (v *Verdict) Has(kind Kind) bool {
 	return slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.Kind == kind })
 }
 
-// Waiting reports whether a fact is unknown, and the run still expects to learn it.
+// Waiting reports whether a fact is unknown for a temporary reason, and the run has not given up on it yet.
 func (v *Verdict) Waiting() bool {
 	return slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.Temporary && p.Severity != Error })
 }
@@ -251,7 +268,7 @@ func (v *Verdict) News(earlier *Verdict) []Finding {
 	known := map[Problem]bool{}
 	if earlier != nil {
 		for _, p := range earlier.Problems {
-			known[p.identity()] = true
+			known[p.identity()] = true // the identity ignores details that change, such as offsets
 		}
 	}
 	added := slices.DeleteFunc(slices.Clone(v.Problems), func(p Problem) bool { return known[p.identity()] })
@@ -276,17 +293,17 @@ const (
 func (v *Verdict) ReadyFor(step string) error {
 	var reasons []string
 	for _, t := range v.Topics {
-		if t.hidden || !t.stateAllows(step) {
+		if t.hidden || !t.stateAllows(step) { // hidden: the source does not describe it
 			reasons = append(reasons, fmt.Sprintf("the topic %s is in the state %q", t.Name, t.State))
 			continue
 		}
-		p, refused := t.Refusal()
+		p, refused := t.Refusal()                               // the main reason not to finish it
 		if step == StepFinish && refused && p.Kind != Commits { // finish copies the commits
 			reasons = append(reasons, t.Name+": "+p.Message)
 		}
 	}
 	for _, g := range v.Groups {
-		canSwitch := g.Safe && !g.needsFinish
+		canSwitch := g.Safe && !g.needsFinish // a Kafka Streams application must also wait until its topics are finished
 		if g.State == "unknown" || (step != StepFinish && !canSwitch) {
 			reasons = append(reasons, fmt.Sprintf("the group %s is in the state %q: %s", g.Name, g.State, g.Detail))
 		}
@@ -310,6 +327,7 @@ func (t *Topic) stateAllows(step string) bool {
 func (v *Verdict) Healthy(now time.Time) error {
 	var reasons []string
 	for _, t := range v.Topics {
+		// Complete is the time up to which the copy has all records.
 		if !t.Finished && now.Sub(t.Complete) > MaxLag {
 			reasons = append(reasons, fmt.Sprintf("the topic %s is more than a minute behind", t.Name))
 		}
@@ -320,7 +338,8 @@ func (v *Verdict) Healthy(now time.Time) error {
 	if len(reasons) == 0 && !HasErrors(v.Findings) {
 		return nil
 	}
-	// The warnings about what is not being copied explain the lag.
+	// Add the warnings that explain the lag: unknown facts, open transactions, and commits that wait at the gate (Held)
+	// or are not copied at all (Skipped).
 	var causes []Problem
 	for _, p := range v.Problems {
 		if p.Severity == Warning && slices.Contains([]Kind{Unknown, Transaction, Held, Skipped}, p.Kind) {

@@ -18,8 +18,8 @@ import (
 // brokerConfig is one config to compare, under Kafka's name for it.
 type brokerConfig struct {
 	name string
-	// key is the gateway's own configuration key for it, and unit is the suffix that its value needs there, such as
-	// "ms". A topic default has no key, because it is set with a dynamic config instead.
+	// key is the setting in the gateway's configuration file that has the same effect, and unit is the suffix that its
+	// value needs there, such as "ms". A topic default has no key, because it is set with a dynamic config instead.
 	key, unit string
 	// deletes, unless nil, reports whether a broker with value can delete records that one with other keeps.
 	deletes func(value, other string) bool
@@ -29,6 +29,9 @@ type brokerConfig struct {
 	// only the highest of the source's values is compared, and only a lower value on the target is a difference.
 	shared bool
 }
+
+// isTopicDefault reports whether the config is a default for topics, rather than a limit for clients.
+func (c brokerConfig) isTopicDefault() bool { return c.key == "" }
 
 const (
 	retentionMillis  = "log.retention.ms"
@@ -77,7 +80,8 @@ var brokerConfigs = []brokerConfig{
 	{name: "producer.id.expiration.ms", key: "producer.id_expiration", unit: "ms", recent: true},
 }
 
-// BrokerConfigNames returns the configs that [CompareBrokers] needs.
+// BrokerConfigNames returns the configs that [CompareBrokers] needs: those in the list, the older configs that can
+// stand in for them, and those that tell a gateway from a Kafka broker (GatewayTraits).
 func BrokerConfigNames() []string {
 	names := append([]string{retentionMinutes, retentionHours, timestampEither}, cluster.GatewayTraits...)
 	for _, c := range brokerConfigs {
@@ -94,6 +98,7 @@ func isLower(value, other string) bool {
 	return a >= 0 && (b < 0 || a < b)
 }
 
+// policiesOf splits a cleanup policy, such as "delete, compact", into a sorted set.
 func policiesOf(value string) []string {
 	return slices.Compact(slices.Sorted(strings.FieldsSeq(strings.ReplaceAll(value, ",", " "))))
 }
@@ -168,20 +173,22 @@ func (c brokerConfig) canDelete(value, other string) bool {
 
 // remedy returns the instruction with which an operator can set the config to value on a broker of the target.
 func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string {
-	_, overridden := target.Overrides[c.name]
+	_, overridden := target.Overrides[c.name] // this broker has a dynamic value of its own, which beats the cluster's
 	switch {
-	case c.key == "" && overridden:
+	case c.isTopicDefault() && overridden:
 		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --broker %d --set %s=%s", target.ID, c.name, value)
-	case c.key == "":
+	case c.isTopicDefault():
 		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --set %s=%s", c.name, value)
-	case !target.Configs.OfGateway():
+	case !target.Configs.OfGateway(): // the target is a Kafka broker
 		return fmt.Sprintf("set this in the target's server.properties: %s=%s", c.name, value)
 	}
 	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.key, c.settable(value), c.unit)
-	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 { // the memory coordinator expires none
+	// A gateway reports this value if it has the default group coordinator, memory, which never expires offsets.
+	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 {
 		remedy += " and groups.coordinator: durable"
 	}
-	// The gateway refuses to start with a smaller budget. It does not report its budget, so the remedy always names it.
+	// A gateway refuses to start if its memory_budget has no room for the largest request. It does not report its
+	// budget, so the remedy names that whenever the size is above the default.
 	if c.name == requestBytes && isLower(defaultRequestBytes, value) {
 		remedy += " and a memory_budget of at least that plus request_memory"
 	}

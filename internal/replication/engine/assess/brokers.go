@@ -13,6 +13,9 @@ import (
 // This file compares the defaults and limits of the two clusters, which brokerconfigs.go lists. The plan and finish
 // commands call CompareBrokers, and Reconcile does for a replica.
 //
+// Each config c in that list is either a default for topics, which an operator sets as a dynamic config, or a limit for
+// clients. A gateway takes a limit from its configuration file, where the setting's name is c.key.
+//
 // A copied topic behaves like its source even if the defaults differ, because it gets the source's default as a config
 // of its own. But somebody may remove that config. Say that Kafka keeps records for ever through log.retention.ms, so
 // that a topic's declaration in Terraform has no retention. The next apply removes the config that nobody has declared,
@@ -36,6 +39,7 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	for _, c := range brokerConfigs {
 		for _, source := range valuesOf(c.name, "source", b.Source) {
 			for _, target := range valuesOf(c.name, "target", b.Target) {
+				// If the target is a gateway, and c shares its key with other configs, only one of them is reported.
 				if c.shared && target.broker.Configs.OfGateway() && !decidesKey(c, source.value, b.Source) {
 					continue
 				}
@@ -73,8 +77,9 @@ func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []Bro
 		message := fmt.Sprintf("it is unknown whether the defaults and limits differ, including %s: %v", retentionMillis, brokers[i].Err)
 		unknown = append(unknown, BrokerDifference{Message: message, Deletes: true})
 	}
-	// A broker that lacks only recent configs is merely old, and lacks those features. One that lacks others hides
-	// configs, as hosted ones do, and may then hide the recent ones too.
+	// A config is recent if older Kafka versions do not have it. A broker that lacks only those is merely old, and
+	// lacks those features. One that lacks others hides configs, as hosted ones do, and may then hide the recent ones
+	// too.
 	var names []string
 	hides, deletes := false, false
 	for _, c := range brokerConfigs {
@@ -85,7 +90,7 @@ func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []Bro
 		if slices.ContainsFunc(brokers, omits) {
 			names = append(names, c.name)
 			hides = hides || !c.recent
-			deletes = deletes || c.deletes != nil
+			deletes = deletes || c.deletes != nil // only a config that can delete records has this function
 		}
 	}
 	if hides {
@@ -106,7 +111,7 @@ type brokerValue struct {
 // valuesOf returns the distinct values that the brokers of a side have reported.
 func valuesOf(name, side string, brokers []cluster.BrokerConfigs) (values []brokerValue) {
 	for _, b := range brokers {
-		value, known := effective(b.Configs, name)
+		value, known := effective(b.Configs, name) // normalized, so that 168 hours equal 604800000 ms
 		if known && !slices.ContainsFunc(values, func(v brokerValue) bool { return v.value == value }) {
 			values = append(values, brokerValue{value, b, fmt.Sprintf("the %s's broker %d", side, b.ID)})
 		}
@@ -119,26 +124,28 @@ func valuesOf(name, side string, brokers []cluster.BrokerConfigs) (values []brok
 
 // differenceOf words the message for two values of a config that differ, with the risk and the remedy.
 func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
-	deletes := c.canDelete(target.value, source.value)
+	deletes := c.canDelete(target.value, source.value) // the target can delete records that the source keeps
 	message := fmt.Sprintf("%s is %s on %s and %s on %s", c.name, cmp.Or(source.value, "empty"), source.where, cmp.Or(target.value, "empty"), target.where)
-	if deletes && c.key == "" {
+	if deletes && c.isTopicDefault() {
 		message += ", which can delete records of new topics, and of copied ones once a tool such as Terraform removes their undeclared configs"
 	} else if deletes {
 		message += ", which lets clients delete records"
 	}
 	message += "; "
-	if c.key == "" && c.canDelete(source.value, target.value) {
+	if c.isTopicDefault() && c.canDelete(source.value, target.value) {
 		message += "the source's value can delete records of the target's other topics, so check those and then "
 	}
 	return BrokerDifference{Name: c.name, Message: message + c.remedy(target.broker, source.value), Deletes: deletes}
 }
 
-// brokers adds the result of CompareBrokers to the differences. It skips a config that also differs as a dynamic
-// default, because r.configs reports that. Only a difference that is known to delete records has the kind Differs,
-// which raises the replica's alert. The others are notices, because a replica may well have other limits on purpose.
+// brokers is the step of Reconcile that adds the result of CompareBrokers to the differences. Only a difference that is
+// known to delete records has the kind Differs, which counts in the replica's metric of differences. The others are
+// notices, because a replica may well have other limits on purpose.
 func (r *reconciler) brokers(s observe.Settings) {
 	for _, d := range CompareBrokers(s.Brokers) {
-		if slices.ContainsFunc(s.Defaults.Value.Settings, func(c configSetting) bool { return !c.Equal && c.Item().Name == d.Name }) {
+		// s.Defaults pairs the dynamic topic defaults of both sides. Another step reports those that differ.
+		sameDifference := func(c configSetting) bool { return !c.Equal && c.Item().Name == d.Name }
+		if slices.ContainsFunc(s.Defaults.Value.Settings, sameDifference) {
 			continue
 		}
 		kind := Notice
@@ -154,7 +161,7 @@ func (r *reconciler) brokers(s observe.Settings) {
 // target has the same value as a dynamic default. Only the target lists that default, but both sides behave alike.
 func (r *reconciler) withoutRemedies(s observe.Settings) []configSetting {
 	return slices.DeleteFunc(slices.Clone(s.Defaults.Value.Settings), func(c configSetting) bool {
-		if c.Source != nil || r.State.Owned[c.Target.Key()] {
+		if c.Source != nil || r.State.Owned[c.Target.Key()] { // the source lists it too, or the replica has copied it
 			return false
 		}
 		name := c.Target.Name

@@ -28,11 +28,13 @@ func (a *assessor) withoutSource() {
 		if !t.Finished() && (v.Complete.IsZero() || v.Commits.IsZero()) {
 			v.add(Unknown, Warning, v, "it is unknown how recent its records or commits are")
 		}
-		v.protectOnlyCopy()
+		v.protectOnlyCopy() // advises saving the copy before deleting it, if the source has lost records
 		for i := range v.Problems {
 			v.Problems[i].Severity = Warning
 		}
 	}
+	// Listing is the list of the target's groups. A gateway may omit the groups without members from ListGroups, so
+	// their names are also read from the offsets topic. Unscanned is the error of that read.
 	if err := a.Listing.Value.Unscanned; err != nil {
 		a.notice(Warning, GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
@@ -44,15 +46,17 @@ func (a *assessor) withoutSource() {
 			a.notice(Warning, g.Subject(), "it may be beyond the end of a topic: %v", g.Reason)
 		}
 	}
+	// The note names the partition that has lost its tail, until an operator accepts the loss.
 	if name := a.State.Notes[state.LostTail]; name != "" && mirrorsLeft {
 		a.notice(Warning, name, "since the source lost records here, the replica has kept its ACLs, quotas and users, and has moved no commit back")
 	}
+	// Warn of the ACLs that the last run has found on the target, but not on the source.
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
 		p := a.State.Problems[subject]
-		// Repeat the problems that the last run has stored. A temporary one matters only while a mirror is left. Two
-		// temporary ones are skipped, because they are only markers: of the last quotas that finish sets, and of a
-		// promotion.
+		// Repeat the problems that the last run has stored. A temporary one, which that run was still retrying, matters
+		// only while a mirror is left. Two temporary entries are no failures, but markers: one says that finish has yet
+		// to set the last quotas, and the other (EndSubject) that the replica was promoted.
 		isMarker := subject == QuotaSubject || subject == state.EndSubject
 		if !p.Temporary || (mirrorsLeft && !isMarker) {
 			a.notice(Warning, subject, "%s", reported(p))
@@ -63,28 +67,29 @@ func (a *assessor) withoutSource() {
 // lastKnown sets v.Complete and v.Commits, the times up to which the copy has all records and all commits, to those
 // that the last run has stored. It clears a time if the target may have lost records or commits since.
 func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
-	if t.State.Complete > 0 {
-		v.Complete = time.UnixMilli(t.State.Complete).UTC()
+	recordsAsOf, commitsAsOf := t.State.Complete, t.State.Groups.Time // 0 if no run has stored one
+	if recordsAsOf > 0 {
+		v.Complete = time.UnixMilli(recordsAsOf).UTC()
 	}
-	if t.State.Groups.Time > 0 {
-		v.Commits = time.UnixMilli(t.State.Groups.Time).UTC()
+	if commitsAsOf > 0 {
+		v.Commits = time.UnixMilli(commitsAsOf).UTC()
 	}
 	for _, p := range t.Partitions {
 		copied := p.Copy()
 		if copied == nil {
 			continue
 		}
-		a.checkContents(p.Name, copied, v)
+		a.checkContents(p.Name, copied, v) // adds the problems that runs have stored about its records
 		if !t.Finished() {
 			a.checkRecordsKept(p, copied, v)
 			a.checkCommitsKept(p, copied, v)
 		}
 	}
-	if v.mismatch {
+	if v.mismatch { // a run has found records that differ from the source's
 		v.Complete = time.Time{}
 	}
-	// checkRetention is called only because it sets v.Limits. The promote command applies those higher limits, so
-	// retention deletes nothing, and the problems about it are dropped.
+	// checkRetention is called only because it sets v.Limits, which are retention limits high enough to keep all
+	// records. The promote command applies them, so the problems about retention are dropped.
 	a.checkRetention(t, v)
 	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == Retention })
 }
@@ -95,11 +100,11 @@ func (a *assessor) checkRecordsKept(p *observe.Partition, copied *state.Partitio
 	case !p.Target.Known():
 		v.Complete = time.Time{}
 		v.addProblem(a.unknown(p.Name.String(), "its offsets cannot be listed", p.Target.Certainty))
-	case p.Target.Value.End < copied.Reached:
+	case p.Target.Value.End < copied.Reached: // the offset that the last run has stored as reached
 		v.Complete = time.Time{}
 		v.add(Lost, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.Target.Value.End, copied.Reached-1)
 	}
-	if copied.Stopped != "" {
+	if copied.Stopped != "" { // why a run has stopped copying it for good; Cautious adds the advice to save the copy
 		v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.Cautious(copied.Stopped))
 	}
 }
@@ -107,7 +112,8 @@ func (a *assessor) checkRecordsKept(p *observe.Partition, copied *state.Partitio
 // checkCommitsKept clears the topic's Commits unless the target still has the commits that the last run has copied.
 func (a *assessor) checkCommitsKept(p *observe.Partition, copied *state.Partition, v *Topic) {
 	for _, g := range a.Groups {
-		given, _ := copied.Given(g.Name)
+		given, _ := copied.Given(g.Name) // the last offset that a run has committed for the group, or -1
+		// LeftAlone are the groups whose commits the run did not copy, because they were in use on the target.
 		if given < 0 || slices.Contains(p.Topic.State.Groups.LeftAlone, g.Name) {
 			continue
 		}
@@ -116,7 +122,7 @@ func (a *assessor) checkCommitsKept(p *observe.Partition, copied *state.Partitio
 			continue
 		}
 		i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == p.Name })
-		if i < 0 || g.Offsets[i].Regressed {
+		if i < 0 || g.Offsets[i].Regressed { // the target has no offset, or one below given
 			v.Commits = time.Time{}
 			v.add(Lost, Warning, p.Name, "the target no longer has the offset %d that was copied for the group %s", given, g.Name)
 		}

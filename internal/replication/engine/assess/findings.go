@@ -10,7 +10,7 @@ import (
 // This file defines findings, the warnings and errors that an operator sees. Runs and commands collect theirs in a
 // Findings, which keeps each only once, however often a check repeats it.
 
-// Severity says whether a finding keeps something from being copied.
+// Severity is Error if a finding keeps something from being copied or from being safe, and otherwise Warning.
 type Severity string
 
 // The severities.
@@ -30,12 +30,13 @@ type Finding struct {
 // Findings is a set of findings. The zero value is empty.
 type Findings struct {
 	set map[findingKey]Finding
-	// unconfirmed are the errors that have not recurred since the last call of Recheck.
+	// unconfirmed are the findings that have not been added again since the last Recheck began.
 	unconfirmed map[findingKey]Finding
 	// Added, unless nil, is called for each new finding.
 	Added func(Finding)
 }
 
+// findingKey identifies a finding. See Update for kind.
 type findingKey struct {
 	severity      Severity
 	subject, kind string
@@ -104,7 +105,7 @@ func errorsOf(all []Finding) []Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return f.Severity != Error })
 }
 
-// Sorted returns all findings, with the errors first.
+// Sorted returns all findings, with the errors first. They come first because "error" sorts before "warning".
 func (f *Findings) Sorted() []Finding {
 	all := slices.AppendSeq([]Finding{}, maps.Values(f.set))
 	slices.SortFunc(all, func(a, b Finding) int {

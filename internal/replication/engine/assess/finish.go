@@ -18,8 +18,10 @@ const retentionRemedy = "; raise it on the source, or use --accept retention"
 // source still has. It also sets v.Limits to higher limits with which the target would keep those records.
 //
 // The same limit can delete more on the target than on the source. Kafka deletes only whole segments, so the source can
-// have more than its limits say. The same records can also take more bytes on Iggy.
+// have more than its limits say. The same records can also take more bytes in Iggy, one of the gateway's stores.
 func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
+	// Usage is the measured size and age of the copy. Its Bytes are those of the records that the source still has, in
+	// the target's largest partition.
 	if t.Usage.Reason == nil && !t.Usage.Present() { // no limit could delete anything, or nobody has measured
 		return
 	}
@@ -29,7 +31,7 @@ func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
 
 // checkSizeLimit is the part of checkRetention for retention.bytes. The raised limit leaves room for one more segment.
 func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
-	configs, usage := t.Configs.Value.Configs, t.Usage.Value
+	configs, usage := t.Configs.Value.Configs, t.Usage.Value // the configs are the source's
 	limit := configs.Retention("retention.bytes")
 	if limit < 0 {
 		return
@@ -53,7 +55,7 @@ func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
 func checkTimeLimit(t *observe.Topic, v *Topic) {
 	configs := t.Configs.Value.Configs
 	limit := configs.Retention("retention.ms")
-	unreadAge := t.Usage.Value.UnreadAge.Milliseconds()
+	unreadAge := t.Usage.Value.UnreadAge.Milliseconds() // of the oldest record that a group has yet to read; measured only on Iggy
 	if limit < 0 || unreadAge <= limit {
 		return
 	}
@@ -88,7 +90,8 @@ const (
 	enoughGrowth = 3
 )
 
-// activity is what consecutive snapshots have shown of a topic's producers. Each verdict hands it on to the next.
+// activity is what consecutive snapshots have shown of a topic's producers. Each verdict hands it on to the next. A
+// snapshot is read between its times Began and Ended, so a quiet time counts from one's Ended to a later one's Began.
 type activity struct {
 	// end is the sum of the topic's log end offsets on the source. It was the same from quietSince until checkedAt.
 	// After end has changed, checkedAt is zero until the next snapshot.
@@ -115,7 +118,7 @@ func (last activity) after(s *observe.Snapshot, end int64) activity {
 // checkQuiet adds a problem if a topic has not been quiet for long enough to show that its producers have
 // stopped. They may only be pausing, so the time must be well above the usual gap between their records.
 func (a *assessor) checkQuiet(t *observe.Topic, v *Topic) {
-	if last := a.previous[t.Name]; last != nil {
+	if last := a.previous[t.Name]; last != nil { // the previous verdict on the topic
 		v.activity = last.activity
 	}
 	var end int64
@@ -125,7 +128,7 @@ func (a *assessor) checkQuiet(t *observe.Topic, v *Topic) {
 		}
 		end += p.Source.Value.End
 	}
-	wait := a.run.Wait
+	wait := a.run.Wait // nil unless the run waits for the producers to stop
 	if wait == nil || t.Finished() || end == 0 {
 		return
 	}
@@ -133,6 +136,7 @@ func (a *assessor) checkQuiet(t *observe.Topic, v *Topic) {
 	needed, why := wait.needed(t.Name, v.activity)
 	quietFor := a.Began.Sub(v.activity.quietSince)
 	if needed > wait.Min && quietFor < needed {
+		// It has no severity, because it only delays the finish.
 		v.add(Pausing, "", v, "%s, so it must be quiet for %v", why, needed)
 	}
 }

@@ -14,6 +14,11 @@ import (
 // first judges the group's members and offsets (judgeOffsets). If those are safe, it checks what else the group needs
 // on the target, such as the changelogs of Kafka Streams (checkNeeds). Assess calls it after it has assessed the
 // topics.
+//
+// An observed group g is Active if it is in use on the target: it has members there, or an offset that no run has
+// committed. g.Share is nil unless it is a share group. Each of its offsets o has the commit on both sides, o.Source.At
+// and o.Target.At. o.Translated is the target offset that corresponds to the source's commit, or -1 if the copy has not
+// come that far. o.Promoted says that the topic is promoted, so that no run copies its commits any more.
 
 // Group says whether a group's consumers can switch.
 type Group struct {
@@ -39,14 +44,15 @@ type Offset struct {
 	Target     int64  `json:"target"`
 }
 
-// anyTopic is the key in readersOf of the groups that are unknown, and so may read any topic.
+// anyTopic stands for the topic name in assessor.readersOf for the groups that are unknown, and so may read any topic.
 const anyTopic = ""
 
-// indexGroups fills readersOf and onSource.
+// indexGroups fills a.readersOf, the groups that have offsets for each topic, and a.onSource, which says whether a
+// group still runs on the source.
 func (a *assessor) indexGroups() {
 	a.readersOf, a.onSource = map[string][]*observe.Group{}, map[string]bool{}
 	earlier := map[string]*observe.Group{}
-	if a.Earlier != nil {
+	if a.Earlier != nil { // an older snapshot
 		for _, g := range a.Earlier.Groups {
 			earlier[g.Name] = g
 		}
@@ -56,8 +62,8 @@ func (a *assessor) indexGroups() {
 			a.readersOf[anyTopic] = append(a.readersOf[anyTopic], g)
 			continue
 		}
-		// Consumers that assign partitions themselves are not members of the group. Only a change of its offsets since
-		// the earlier snapshot shows that they are running.
+		// g.OnSource says that it has members there. Consumers that assign partitions themselves are not members. Only
+		// a change of the offsets since the earlier snapshot shows that they are running.
 		a.onSource[g.Name] = g.OnSource || committedSince(earlier[g.Name], g)
 		for _, o := range g.Offsets {
 			readers := a.readersOf[o.Partition.Topic]
@@ -78,20 +84,21 @@ func committedSince(earlier, now *observe.Group) bool {
 }
 
 // commits adds a problem for each difference between the commits of both sides that is more than ordinary lag, such as
-// a commit that only the target has. It also fills a.leftovers, and forbids a switch while there are any.
+// a commit that only the target has. It also fills a.leftovers with the commits that the source has deleted, and that a
+// replica has yet to remove from the target. They forbid a switch.
 func (a *assessor) commits() {
-	// A command knows from the state whether the run is a replica, which removes commits.
+	// Only a replica removes commits. A command knows from the state whether the run is one: the Claim says who runs.
 	removes := a.run.Removes || (a.Run == nil && a.State.Claim.ByGateway())
 	_, differences := ReconcileCommits(a.Snapshot, removes)
 	a.problems = append(a.problems, differences...)
 	a.leftovers = map[string]observe.Commit{}
 	for _, c := range a.Commits.Value.Settings {
-		if removes && c.Source == nil && c.Target.Copy {
+		if removes && c.Source == nil && c.Target.Copy { // only the target has it, and a run has put it there
 			a.leftovers[c.Target.Partition.Topic] = *c.Target
 			a.leftovers[observe.GroupPrefix+c.Target.Group] = *c.Target
 		}
 	}
-	if len(a.leftovers) > 0 && a.Approving {
+	if len(a.leftovers) > 0 && a.Approving { // the verdict is to approve a switch
 		a.notice(Error, GroupsSubject, "the replica has yet to delete commits that the source has deleted")
 	}
 }
@@ -117,7 +124,7 @@ func (a *assessor) assessGroup(g *observe.Group) Group {
 		v.markUnsafe("behind", "the replica has yet to delete its offsets for "+c.Partition.Topic)
 	}
 	late := lateCommits(g)
-	stored, failed := a.stored(g.Subject())
+	stored, failed := a.stored(g.Subject()) // in a command: a failure to copy the group that a run has stored
 	switch {
 	case len(late) > 0:
 		v.markUnsafe("diverged", "the source has a commit that the promoted topic lacks: "+strings.Join(late, ", "))
@@ -135,7 +142,7 @@ func (a *assessor) assessGroup(g *observe.Group) Group {
 // lateCommits describes the offsets that a group has committed on the source after their topic's promotion.
 func lateCommits(g *observe.Group) (late []string) {
 	for _, o := range g.Offsets {
-		if o.Late {
+		if o.Late { // the source's offset was not known at the promotion
 			late = append(late, fmt.Sprintf("offset %d of %s", o.Source.At, o.Partition))
 		}
 	}
@@ -152,9 +159,10 @@ func (a *assessor) checkNeeds(g *observe.Group, v *Group) {
 		return // it has switched already
 	case len(g.Others) > 0:
 		v.markUnsafe("incomplete", "it also has offsets for topics that are not selected: "+strings.Join(g.Others, ", "))
+	// A sink connector's group is named "connect-...". ConnectTopics are the internal topics of Kafka Connect.
 	case strings.HasPrefix(g.Name, sinkPrefix) && a.unfinished(g, a.ConnectTopics):
 		v.markUnsafe("waiting", "it is a sink connector of Kafka Connect; start the workers on the target after finish")
-	case g.Streams:
+	case g.Streams: // its internal topics begin with the group's name
 		copies := slices.Collect(maps.Keys(a.State.Topics))
 		internalTopics := slices.DeleteFunc(copies, func(name string) bool { return !strings.HasPrefix(name, g.Name+"-") })
 		v.needsFinish = a.unfinished(g, internalTopics)
@@ -177,52 +185,57 @@ func (a *assessor) checkSkipped(g *observe.Group, v *Group) {
 	if a.Run != nil {
 		severity = Warning
 	}
-	// The commits are read after the source's bounds, so a new commit can seem to be beyond the end of the log. It
-	// counts as unreachable only if the previous verdict said the same of the group.
+	// The commits are read after the source's log end offsets, so a new commit can seem to be beyond the end of the
+	// log. It counts as unreachable only if the previous verdict said the same of the group.
 	beyondEnd := func(o observe.Offset) bool { return o.BeyondEnd && !o.Promoted }
 	sameVerdict := func(old Group) bool { return old.Name == g.Name && old.Detail == v.Detail }
 	unreachable := slices.ContainsFunc(g.Offsets, beyondEnd) && slices.ContainsFunc(a.Previous.Groups, sameVerdict)
+	// Unplaced names a partition with records for which the source reports no start offset of the share group.
 	unplaced := g.Share != nil && g.Share.Unplaced != ""
 	switch {
 	case g.Active():
 		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), LeftAlone))
-	case a.run.Following && (unreachable || unplaced):
-		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), "%s", g.Unreached()))
+	case a.run.Following && (unreachable || unplaced): // the run keeps copying new records
+		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), "%s", g.Unreached())) // it explains either case
 	}
 }
 
 // unfinished reports whether finish has yet to complete for a topic that the group reads, or for one of the topics in
 // others.
 func (a *assessor) unfinished(g *observe.Group, others []string) bool {
-	open := func(name string) bool { return a.State.Topics[name] == nil || !a.State.Topics[name].Applied }
-	return slices.ContainsFunc(others, open) || slices.ContainsFunc(g.Offsets, func(o observe.Offset) bool { return open(o.Partition.Topic) })
+	// Applied is the last step of finish: the copy has the source's configs.
+	pending := func(name string) bool { return a.State.Topics[name] == nil || !a.State.Topics[name].Applied }
+	inPendingTopic := func(o observe.Offset) bool { return pending(o.Partition.Topic) }
+	return slices.ContainsFunc(others, pending) || slices.ContainsFunc(g.Offsets, inPendingTopic)
 }
 
 // loss explains why a group might not find on the target all the records or state that it has on the source. It returns
 // "" if there is no such reason.
 func (a *assessor) loss(g *observe.Group) string {
-	if len(a.hidden) > 0 {
+	if len(a.hidden) > 0 { // the topics that the source does not describe
 		return "the source hides any offsets that it has for " + strings.Join(a.hidden, ", ")
 	}
-	topics := slices.Clone(g.Changelogs)
+	topics := slices.Clone(g.Changelogs) // all topics that it needs, beginning with the state of Kafka Streams
 	for _, name := range g.Changelogs {
 		if a.State.Topics[name] == nil {
 			return fmt.Sprintf("its state is in the topic %s, which no run has copied", name)
 		}
 	}
 	for _, o := range g.Offsets {
+		// Expired is the target's log start offset if the target has deleted records that the source still has, or 0.
 		if p := a.Partition(o.Partition); p != nil && o.Target.At < p.Expired && p.Expired > 0 {
 			return fmt.Sprintf("the target has deleted records of %s that it has yet to read, and that the source still has", o.Partition)
 		}
 		topics = append(topics, o.Partition.Topic)
 	}
-	for _, t := range a.recreated { // the source has deleted the group's offsets with the topic, and the target has not
+	// When the source deletes and recreates a topic, the group's offsets for it go too. The target still has them.
+	for _, t := range a.recreated {
 		if t.HasCommitsOf(g.Name) {
 			topics = append(topics, t.Name)
 		}
 	}
 	for _, name := range topics {
-		if a.unreliable[name] {
+		if a.unreliable[name] { // its copy is faulty or unknown
 			return fmt.Sprintf("the topic %s is %s", name, a.topics[name].State)
 		}
 	}
@@ -239,9 +252,9 @@ func (a *assessor) judgeOffsets(g *observe.Group) Group {
 			advice = "no run copies those after a promotion, so reset it on the target"
 		}
 		v.Offsets = append(v.Offsets, Offset{o.Partition.Topic, o.Partition.Index, o.Source.At, o.Translated, o.Target.At})
-		differs = differs || !o.InSync()
+		differs = differs || !o.InSync() // InSync: the group would read the same next record on both sides
 		behind = behind || o.Translated < 0 || o.Target.At < o.Translated
-		neverCopied = neverCopied || !o.Given
+		neverCopied = neverCopied || !o.Given // Given: a run has committed an offset here
 	}
 	switch {
 	case g.Active() && a.onSource[g.Name]:
@@ -254,11 +267,11 @@ func (a *assessor) judgeOffsets(g *observe.Group) Group {
 		v.State, v.Safe = "active on target", true
 	case a.onSource[g.Name]:
 		v.State, v.Detail = "active on source", "stop its consumers first"
-	case g.Unreached() != "":
+	case g.Unreached() != "": // why an offset cannot be committed on the target yet
 		v.State, v.Detail = "waiting", g.Unreached()
 	case differs:
 		v.State, v.Detail = "behind", "a run has yet to commit its latest offsets"
-	case g.Share != nil && len(g.Share.Missing) > 0:
+	case g.Share != nil && len(g.Share.Missing) > 0: // group configs that the target lacks
 		v.State, v.Detail = "behind", "a run has yet to copy its configs"
 	default:
 		v.State, v.Safe = "copied", true
@@ -269,6 +282,8 @@ func (a *assessor) judgeOffsets(g *observe.Group) Group {
 // checkListing adds a problem if the list of the source's groups may be incomplete, and one for each of the operator's
 // patterns for groups that matches none.
 func (a *assessor) checkListing() {
+	// A gateway may omit the groups without members from ListGroups, so their names are also read from the offsets
+	// topic. Unscanned is the error of that read.
 	if err := a.Listing.Value.Unscanned; err != nil {
 		a.notice(Warning, GroupsSubject, "%s cannot be read, so groups without members may be missed; name them with --groups: %v", observe.OffsetsTopic, err)
 	}
@@ -286,6 +301,7 @@ func (a *assessor) checkListing() {
 		names = append(names, g.Name)
 	}
 	severity := Warning
+	// A verdict must not approve a switch if a group that the operator has named in this command is missing.
 	if a.Approving && len(a.Options.Selection.Groups) > 0 {
 		severity = Error
 	}

@@ -17,6 +17,15 @@ import (
 //	anyRun     true if every run may make the change, and not only a replica
 //	copied     true if the target's item counts as owned, although the state does not list it
 //	hold       the reason why the item must stay as it is, or ""
+//
+// These fields are plain values:
+//
+//	keys       the prefix of the items' keys in State.Owned, the set of what the replica owns
+//	access     true if the changes wait for the operator after a lost tail
+//	adoption   the message for an item that the replica owns only once an operator has handed it over
+//
+// In a setting s, Source or Target is nil if that side lacks the item, and s.Item() is one that exists. The receiver r
+// collects the changes and differences of one call of Reconcile. r.Replica is nil unless the run is a replica.
 
 type (
 	topicSetting  = observe.Setting[observe.TopicShape]
@@ -31,6 +40,8 @@ func (r *reconciler) users(f observe.Fact[observe.UserComparison]) {
 		r.differs(UserSubject, "they cannot be compared: %v", f.Reason)
 	}
 	isCopy := func(s userSetting) bool { return s.Equal && r.State.Owned[s.Item().Key()] }
+	// Withheld is why the source does not reveal credentials, or "". Users then count as equal whatever their
+	// passwords.
 	if r.Replica != nil && c.Withheld != "" && slices.ContainsFunc(c.Settings, isCopy) {
 		r.differs(UserSubject, "the passwords of copied users may be out of date, because the source does not reveal credentials: %s", c.Withheld)
 	}
@@ -44,7 +55,8 @@ func (r *reconciler) users(f observe.Fact[observe.UserComparison]) {
 	r.Users = follow(r, k, f.Presence, c.Comparison)
 }
 
-// holdUser returns why a replica must not change a user, or "".
+// holdUser returns why a replica must not change a user, or "". r.Replica.SuperUsers are the target's super users, and
+// c.SuperUsers the source's.
 func (r *reconciler) holdUser(s userSetting, c observe.UserComparison) string {
 	principal := security.User(s.Item().Name).String()
 	switch {
@@ -70,7 +82,7 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 			}
 			return s.Target.Partitions < s.Source.Partitions // the run adds them
 		},
-		anyRun: func(topicSetting) bool { return true },
+		anyRun: func(topicSetting) bool { return true }, // so that every run reports the reason that hold gives
 		hold: func(s topicSetting) string {
 			if s.Source == nil {
 				return ""
@@ -92,7 +104,7 @@ func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[obse
 	}
 	k := kind[observe.Config]{subject: ConfigSubject, keys: keys}
 	k.hold = func(s configSetting) string {
-		if err := r.Refused[s.Item()]; err != nil && s.Source != nil {
+		if err := r.Refused[s.Item()]; err != nil && s.Source != nil { // the target's error about this config
 			return "it is refused: " + err.Error()
 		}
 		if keepsLonger(s) {
@@ -115,6 +127,7 @@ func (r *reconciler) raisedOnTarget(s configSetting) bool {
 	if s.Source == nil || s.Target == nil {
 		return false
 	}
+	// r.changed: the target has another value than the one that was copied.
 	return observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.changed(*s.Target)
 }
 
@@ -126,7 +139,8 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 		return !d.Equal && d.Target != nil && observe.IsRetention(d.Target.Name)
 	})
 	// A longer retention on the target is the operator's choice if it comes from a default that differs from the
-	// source's, or from an override that the run has not copied, or that was changed since.
+	// source's, or from an override that the run has not copied, or that was changed since. An override is a
+	// topic-level config. On the item of either side, Longer says that the target's limit keeps more than the source's.
 	keepsLonger := func(c configSetting) bool {
 		if c.Target == nil { // the mirror uses the target's default
 			return c.Source.Longer && hasOwnRetention
@@ -141,7 +155,8 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 	}
 	if s.TopicConfigs.Present() { // from now on, the state lists the copied configs of these mirrors
 		for _, t := range s.Topics.Value.Settings {
-			if t.Source != nil && t.Source.Configured {
+			if t.Source != nil && t.Source.Configured { // its configs were compared
+				// Renote returns the entry that stores the note, or none if it has that value already.
 				r.Notes = append(r.Notes, r.State.Renote(t.Source.Name, state.ConfigsOwned, "yes")...)
 			}
 		}
@@ -156,6 +171,8 @@ func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetti
 	removals = follow(r, kind[observe.Commit]{
 		subject: GroupsSubject, access: true,
 		elsewhere: func(c commitSetting) bool {
+			// Target.Copy says that a run has committed the target's offset, and not the group itself. At is the
+			// offset.
 			if c.Source == nil {
 				return !c.Target.Copy && !removes // in a migration, groups switch one by one and then commit on the target
 			}

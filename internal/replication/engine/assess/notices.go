@@ -28,13 +28,13 @@ const (
 // checkSelection adds a problem if no topic is selected, for each of the operator's patterns that matches no topic, and
 // for each copy whose topic the source has deleted.
 func (a *assessor) checkSelection() {
-	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics))
+	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics)) // the copies of deleted topics, and the selected topics
 	switch {
-	case a.Hidden != nil:
+	case a.Hidden != nil: // the source lists no topic, and has denied a request for one with this error
 		a.problems = append(a.problems, a.unknown(TopicsSubject, "the source shows none", observe.Certainty{Reason: a.Hidden}))
-	case a.Approving && len(a.Topics) == 0:
+	case a.Approving && len(a.Topics) == 0: // the verdict is to approve a switch, which an empty selection must not pass
 		a.notice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
-	case len(names)+len(a.Scope.Topics) == 0:
+	case len(names)+len(a.Scope.Topics) == 0: // if there are patterns, each gets its own warning below
 		a.notice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
 	}
 	for _, pattern := range pair.Unmatched(a.Scope.Topics, names) {
@@ -45,7 +45,7 @@ func (a *assessor) checkSelection() {
 		a.notice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
 	}
 	fate := "unless it was finished, its copy has no retention or compaction"
-	if a.Options.Replica != nil {
+	if a.Options.Replica != nil { // the run is a replica
 		fate = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"
 	} else if a.Same {
 		fate = "its copy stays a mirror until you run migrate discard or promote"
@@ -55,7 +55,8 @@ func (a *assessor) checkSelection() {
 	}
 }
 
-// Abandoned returns the findings about the mirrors of deleted topics that remain after a replica has ended.
+// Abandoned returns a warning for each of the mirrors that remain after a replica has ended, because the source has
+// deleted their topics.
 func Abandoned(topics []string) (findings []Finding) {
 	for _, name := range topics {
 		findings = append(findings, Finding{Warning, name, "it stays a mirror without retention, because the source has deleted it; run migrate discard or promote"})
@@ -64,18 +65,19 @@ func Abandoned(topics []string) (findings []Finding) {
 }
 
 // checkAccess reports the ACLs that differ. Missing ones are a warning, or an error if a run has stored that it failed
-// to copy them. Such a stored failure is ignored once the target is known to lack none.
+// to copy them. Such a stored failure is ignored once the target is known to lack none. a.ACLs is the comparison of
+// both sides: Missing are the ACLs that only the source has, and Extra those that only the target has.
 func (a *assessor) checkAccess() {
 	if a.Same {
 		a.extraACLs(a.ACLs.Value.ExtraNames())
 	}
-	p, failed := a.stored(ACLSubject)
+	p, failed := a.stored(ACLSubject) // failed is true only in a command; reported words p
 	switch {
 	case failed && (len(a.ACLs.Value.Missing) > 0 || a.ACLs.Reason != nil):
 		a.notice(Error, ACLSubject, "%s", reported(p))
 	case len(a.ACLs.Value.Missing) > 0:
 		a.notice(Warning, ACLSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(a.ACLs.Value.Missing))
-	case a.ACLs.Reason != nil: // the runs may leave them out for that reason
+	case a.ACLs.Reason != nil: // only a warning, because the operator may use --skip-acls for that very reason
 		a.notice(Warning, ACLSubject, "they cannot be compared: %v", a.ACLs.Reason)
 	}
 	a.checkQuotas()
@@ -88,18 +90,19 @@ func (a *assessor) checkQuotas() {
 	if !failed || !mayLack {
 		return
 	}
-	// The finish command sets the last quotas only when all topics are finished. Until then they are not overdue.
+	// Some quotas are set only when all topics are finished. A temporary entry marks those, and until then they are not
+	// overdue.
 	if p.Temporary && a.anyUnfinished() {
 		return
 	}
-	p.Temporary = false // no run is retrying
+	p.Temporary = false // or else the message would say that a run is retrying
 	a.notice(Error, QuotaSubject, "%s", reported(p))
 }
 
 // anyUnfinished reports whether finish has yet to be run for a copy whose topic the source may still have.
 func (a *assessor) anyUnfinished() bool {
 	for name, t := range a.State.Topics {
-		if a.Source.MayHave(name) && !t.Applied {
+		if a.Source.MayHave(name) && !t.Applied { // Applied is the last step of finish
 			return true
 		}
 	}
@@ -111,21 +114,21 @@ const (
 	unenforced = "%d are not copied, because the target has no authorizer: every client may do everything there"
 )
 
+// extraACLs warns of each ACL that only the target has.
 func (a *assessor) extraACLs(names []string) {
 	for _, name := range names {
 		a.notice(Warning, ACLSubject, extraItem+"%s", name)
 	}
 }
 
-// ReportACLs adds a finding if the ACLs cannot be copied, or if the target has ACLs that the source lacks, which a run
-// that reports this way never deletes. If the copies are mirrors (same), it names each of those. Otherwise it only
-// counts them.
+// ReportACLs adds a finding if the ACLs cannot be copied, or if the target has ACLs that the source lacks. It is for a
+// run that only adds ACLs. If the copies are mirrors (same), it names each extra ACL. Otherwise it only counts them.
 func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings) {
 	d := acls.Value
 	switch {
 	case !acls.Known():
 		f.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Reason)
-	case d.Unenforced > 0:
+	case d.Unenforced > 0: // the number of the source's ACLs, if the target has no authorizer
 		f.Add(Warning, ACLSubject, unenforced, d.Unenforced)
 	case same:
 		for _, name := range d.ExtraNames() {
@@ -166,7 +169,10 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	for _, p := range status.Problems {
 		onlyReplica := p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject == BrokerSubject
 		commandsFind := p.Subject == ACLSubject || p.Subject == GroupsSubject
-		if p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept) {
+		// Sensitive marks a message that may name ACLs, quotas, users or configs, and Difference one about anything that
+		// the two sides do not have alike.
+		waitsForOperator := p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept)
+		if waitsForOperator {
 			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
 		} else if onlyReplica || (p.Difference && !commandsFind) {
 			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))

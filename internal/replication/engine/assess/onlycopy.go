@@ -14,6 +14,8 @@ import (
 // checkStart adds a problem if a mirror keeps records from before the source's log start offset, because the source has
 // lost them or may have. New records are still copied, so the problem does not make the topic unsafe.
 func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
+	// The fact LostStart is present if the source reports that it has lost those records, and absent if it has deleted
+	// them on purpose. The kind Kept says that the mirror keeps them. SaveCopy is the advice to save the copy.
 	switch {
 	case p.LostStart.Present():
 		v.add(Kept, Error, p.Name, "the source has lost its first records, so the target keeps those before offset %d; %s; "+
@@ -41,6 +43,6 @@ func (t *Topic) protectOnlyCopy() {
 		return
 	}
 	for i, p := range t.Problems {
-		t.Problems[i].Message = observe.Cautious(p.Message)
+		t.Problems[i].Message = observe.Cautious(p.Message) // puts SaveCopy before the advice to delete
 	}
 }

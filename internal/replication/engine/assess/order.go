@@ -28,6 +28,7 @@ type (
 
 // aclFacts is what the order of changes depends on.
 type aclFacts struct {
+	// allowIfNoACL is true if the target allows everyone to access a resource that has no ACL.
 	allowIfNoACL bool
 	// narrowing are the ACLs that differ, and whose change would narrow access, even if the replica may not make it.
 	narrowing []observe.ACL
@@ -40,7 +41,7 @@ type aclFacts struct {
 func (r *reconciler) aclFacts(acls []aclSetting) aclFacts {
 	f := aclFacts{allowIfNoACL: r.Replica.AllowIfNoACL, lasting: map[observe.ACL]bool{}}
 	for _, s := range acls {
-		a := s.Item()
+		a := s.Item() // the ACL, from whichever side has it
 		if s.Equal {
 			f.lasting[patternOf(a)] = true
 		} else if !widens(s) {
@@ -59,8 +60,9 @@ func (f aclFacts) affectsAll(s aclSetting) bool {
 	return f.allowIfNoACL && !f.lasting[patternOf(s.Item())]
 }
 
-// order removes from r.ACLs and r.Users the changes that must wait. For each principal, permissions are taken away
-// first. Then its password changes, and only then does it gain permissions. acls is the comparison of all ACLs.
+// order removes the changes that must wait from r.ACLs and r.Users, which are the changes that the replica is about to
+// make. For each principal, permissions are taken away first. Then its password changes, and only then does it gain
+// permissions. acls is the comparison of all ACLs.
 func (r *reconciler) order(acls []aclSetting) {
 	f := r.aclFacts(acls)
 	mustWait := func(s aclSetting) bool {
@@ -77,7 +79,7 @@ func (r *reconciler) order(acls []aclSetting) {
 		// whoever knows that password would gain them too.
 		oldPassword := slices.ContainsFunc(r.Users, func(u userSetting) bool {
 			gains := mayOpen || (widens(s) && covers(a, u))
-			return u.Target != nil && gains
+			return u.Target != nil && gains // a user that the target lacks has no old password
 		})
 		return opens || overtakes || oldPassword
 	}
@@ -92,7 +94,7 @@ func (r *reconciler) order(acls []aclSetting) {
 func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []userSetting) {
 	for _, u := range users {
 		restricts := func(s aclSetting) bool {
-			closes := s.Source != nil && f.affectsAll(s)
+			closes := s.Source != nil && f.affectsAll(s) // a resource's first ACL locks everyone else out
 			return closes || (!widens(s) && covers(s.Item(), u))
 		}
 		if slices.ContainsFunc(due, restricts) {
@@ -106,13 +108,19 @@ func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []u
 }
 
 // widens reports whether a change adds an ALLOW or removes a DENY.
-func widens(s aclSetting) bool { return s.Item().Denies() == (s.Source == nil) }
+func widens(s aclSetting) bool {
+	if removal := s.Source == nil; removal {
+		return s.Item().Denies()
+	}
+	return !s.Item().Denies()
+}
 
 // covers reports whether an ACL applies to a user.
 func covers(a observe.ACL, u userSetting) bool {
 	return sharePrincipals(a.Principal, security.User(u.Item().Name).String())
 }
 
+// sharePrincipals reports whether some user matches both principals.
 func sharePrincipals(a, b string) bool { return a == b || a == "User:*" || b == "User:*" }
 
 // patternOf returns only the resource pattern of an ACL, for use as a map key.

@@ -17,6 +17,7 @@ const OffsetsSubject = "offsets"
 type offsetKeeper struct {
 	// topic and group match the default names of the application's topics and groups. Either may be nil.
 	topic, group *regexp.Regexp
+	// name and effect complete the warning "it seems to belong to NAME, which EFFECT".
 	name, effect string
 }
 
@@ -29,7 +30,7 @@ var offsetKeepers = []offsetKeeper{
 		effect: "keeps the offsets of its control topic in its tables, and would silently drop rows",
 	},
 	{
-		group:  regexp.MustCompile("^" + sinkPrefix),
+		group:  regexp.MustCompile("^" + sinkPrefix), // "connect-"
 		name:   "a sink connector of Kafka Connect",
 		effect: "skips or repeats records if it keeps its offsets in its destination, as those with exactly-once delivery do",
 	},

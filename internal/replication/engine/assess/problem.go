@@ -22,21 +22,22 @@ type Kind string
 // first in this order decides its state.
 const (
 	Diverged    Kind = "diverged"    // the source has received something that a promoted topic never gets
-	Recreated   Kind = "recreated"   // the source topic is another than the one that was copied
+	Recreated   Kind = "recreated"   // the source has deleted the copied topic, and created another of its name
 	Blocked     Kind = "blocked"     // the topic cannot be prepared on the target
 	Stopped     Kind = "stopped"     // nothing more can be copied to a partition
 	Stale       Kind = "stale"       // the keys of a compacted partition differ
 	Unknown     Kind = "unknown"     // a fact cannot be read
 	Retention   Kind = "retention"   // the target would delete records that the source keeps
-	Retrying    Kind = "retrying"    // another run has stored that it gets temporary errors
+	Retrying    Kind = "retrying"    // a command has found in the state that a run gets temporary errors
 	Live        Kind = "live"        // producers write to the source
-	Transaction Kind = "transaction" // one is open on the source
+	Transaction Kind = "transaction" // a transaction is open on the source
 	Behind      Kind = "behind"      // records are left to copy
 	Consumers   Kind = "consumers"   // a group reads the topic on the source
 	Commits     Kind = "commits"     // the target lacks a group's last commits
 	Pausing     Kind = "pausing"     // the producers may only be pausing
 )
 
+// byPriority lists those kinds in the same order.
 var byPriority = []Kind{Diverged, Recreated, Blocked, Stopped, Stale, Unknown, Retention, Retrying, Live, Transaction, Behind, Consumers, Commits, Pausing}
 
 // The other kinds.
@@ -44,9 +45,9 @@ const (
 	Vanished Kind = "vanished" // the source has deleted a topic, whose copy stays
 	Differs  Kind = "differs"  // an ACL, a quota, a user or a config differs
 	Skipped  Kind = "skipped"  // a group's commits are not copied
-	Held     Kind = "held"     // all commits wait for a topic
+	Held     Kind = "held"     // all commits wait at the gate for a topic
 	Lost     Kind = "lost"     // the target has lost what was copied
-	Kept     Kind = "kept"     // a mirror keeps the records that the source has lost at its start, or may have
+	Kept     Kind = "kept"     // a mirror keeps its first records, because the source may have lost them
 	Notice   Kind = "notice"   // anything else
 )
 
@@ -79,7 +80,7 @@ func (p Problem) identity() Problem {
 
 // Located returns the message, prefixed with "partition N: " if the problem is about one partition.
 func (p Problem) Located() string {
-	if _, index, isPartition := strings.Cut(p.Subject, "/"); isPartition {
+	if _, index, isPartition := strings.Cut(p.Subject, "/"); isPartition { // a partition's subject is "topic/index"
 		return "partition " + index + ": " + p.Message
 	}
 	return p.Message
@@ -116,9 +117,10 @@ func (a *assessor) notice(severity Severity, subject, format string, args ...any
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknown returns the problem for a fact that cannot be read. Its message is text, unless that is empty, and then the
-// reason. The problem is an error, unless the reason is temporary and a run is retrying. Then it has no severity at
-// first, becomes a warning after grace, and an error only after UnknownTimeout.
+// unknown returns the problem for a fact that cannot be read, of which c says why and since when. The message is "text:
+// reason", or only the reason if text is empty. The problem is an error, unless the reason is temporary and a run is
+// retrying. Then it has no severity at first, becomes a warning after grace, and an error after the run's
+// UnknownTimeout.
 func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
 	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Reason), ": ")
 	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Temporary: cluster.Temporary(c.Reason)}
@@ -154,5 +156,5 @@ func reported(p state.Problem) string {
 	if p.Temporary {
 		return "the run is retrying: " + p.Message
 	}
-	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix)
+	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix) // the prefix is "stopped: "
 }

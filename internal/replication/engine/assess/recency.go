@@ -27,14 +27,15 @@ type mark struct {
 func (k *mark) reachedBy(t *state.Topic) bool {
 	for index := int32(0); int(index) < len(k.ends); index++ {
 		end, copied := k.ends[index], t.Partitions[index]
-		if end > 0 && (copied == nil || copied.Next < end) {
+		if end > 0 && (copied == nil || copied.Next < end) { // Next is the next source offset to copy
 			return false
 		}
 	}
 	return true
 }
 
-// storedMark returns the last mark that an earlier run has stored as reached, or nil if there is none.
+// storedMark returns the last mark that an earlier run has stored as reached, or nil if there is none. The state has
+// its time in t.Complete, and its offsets in each partition's Reached.
 func storedMark(t *state.Topic) *mark {
 	if t.Complete == 0 {
 		return nil
@@ -55,20 +56,22 @@ func storedMark(t *state.Topic) *mark {
 // mark, in v.next. Say that the source ends at 100 at 12:00:00. A later verdict finds the copy at 120 and the source at
 // 150. The copy has passed 100, so Complete becomes 12:00:00, and 150 becomes the next mark.
 func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
-	if t.State == nil || v.mismatch {
+	if t.State == nil || v.mismatch { // there is no copy, or its records differ from the source's
 		return
 	}
+	// last is the previous verdict on the topic. Its copy is the t.State that it saw, which is replaced when a topic is
+	// copied anew.
 	last := a.previous[t.Name]
 	if last == nil || last.copy != t.State { // the first verdict on this copy
 		v.next = storedMark(t.State)
 	} else {
 		v.next = last.next
 		reached := &mark{at: last.Complete, ends: last.Ends}
-		if reached.reachedBy(t.State) { // or else the target has lost its tail
+		if reached.reachedBy(t.State) { // it no longer holds if the target has lost records
 			v.reach(reached)
 		}
 	}
-	if v.Has(faulty...) {
+	if v.Has(faulty...) { // such a copy may lack records below its position, so its time must not advance
 		return
 	}
 	now := &mark{at: a.Began}
@@ -95,21 +98,26 @@ func (t *Topic) reach(k *mark) { t.Complete, t.Ends = k.at, k.ends }
 func (a *assessor) commitsAsOf() time.Time {
 	previous := a.Previous.Commits
 	wasRecreated := having(a.Previous.Topics, Recreated)
-	asOf := a.Listing.Since
+	asOf := a.Listing.Since // when the groups were read
 	limit := func(to time.Time) {
 		if to.Before(asOf) {
 			asOf = to
 		}
 	}
 	limit(a.Began) // the groups are read later, but only for the topics that existed then
+	// leftovers are commits that the source has deleted, and the target still has.
 	if !a.AllGroupsKnown() || len(a.leftovers) > 0 {
 		limit(previous) // a commit may be missing, or has yet to be removed
 	}
 	for _, g := range a.Groups {
-		if g.Share != nil && g.Share.Unplaced != "" && !g.Active() { // the share group cannot be copied yet
+		// A share group cannot be copied while the source reports no start offset for a partition (Unplaced). That does
+		// not matter once the group is Active, which means in use on the target.
+		if g.Share != nil && g.Share.Unplaced != "" && !g.Active() {
 			limit(previous)
 		}
 		for _, o := range g.Offsets {
+			// Translated is the target offset that corresponds to the source's commit, or -1 if the copy has not come
+			// that far. InSync says that the target's commit equals it.
 			switched := g.Active() && o.Translated >= 0 && o.Target.At >= o.Translated
 			if o.Promoted || o.InSync() || switched || a.Topic(o.Partition.Topic).Recreated() {
 				continue // there is nothing to copy
@@ -134,10 +142,10 @@ func (a *assessor) commitsAsOf() time.Time {
 // that fails over thus finds every record that the source had when it committed; see package commits.
 //
 // A copy that can never reach the mark is no holder: one that is promoted, or whose source is deleted, recreated or has
-// lost its tail. Nor is a partition with an application's positions (observe.Partition.Positions), because its own
-// records wait for the mark, like commits.
+// lost its tail. Nor is a partition whose records say how far an application has come, as in the offsets topic of Kafka
+// Connect, because those records wait for the mark themselves, like commits.
 func Holders(s *observe.Snapshot, k *observe.Mark) []string {
-	holders := slices.Clone(k.Unknown)
+	holders := slices.Clone(k.Unknown) // those whose ends could not be read for the mark
 	for name, end := range k.Ends {
 		if end != 0 && holdsBack(s, k, name) {
 			holders = append(holders, name.String())
@@ -163,11 +171,13 @@ func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) boo
 	if copied == nil {
 		return true
 	}
-	if copied.Stopped != "" || p.Positions {
+	if copied.Stopped != "" || p.Positions { // it is stopped for good, or has an application's progress
 		return false
 	}
-	reached := t.Source.Value.ID == k.IDs[t.Name] && copied.Next >= k.Ends[name]
-	return !reached || p.Fault.Presence != observe.Absent
+	sameTopic := t.Source.Value.ID == k.IDs[t.Name]
+	reached := sameTopic && copied.Next >= k.Ends[name]
+	provenFaultless := p.Fault.Presence == observe.Absent
+	return !reached || !provenFaultless
 }
 
 // Outdated reports whether the run should give up the mark k and take a new one, because the copies might never reach
@@ -206,7 +216,7 @@ func (a *assessor) checkHeldCommits() {
 
 // failing reports whether a reported problem keeps a topic, or the topic of a partition, from being copied.
 func (a *assessor) failing(subject string) bool {
-	name, _, _ := strings.Cut(subject, "/")
+	name, _, _ := strings.Cut(subject, "/") // a partition's subject is "topic/index"
 	t := a.topics[name]
 	return t != nil && slices.ContainsFunc(t.Problems, func(p Problem) bool {
 		return p.Severity != "" && slices.Contains(faulty, p.Kind) && p.Kind != Stale // a stale topic is still copied

@@ -23,8 +23,8 @@ import (
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
-	// Replica is nil for a run outside the target, such as migrate run. Such a run adds ACLs and quotas without
-	// Reconcile, which then reports only those that the target has and the source lacks.
+	// Replica is nil for a run outside the target, such as migrate run. Such a run adds the missing ACLs and quotas by
+	// itself, so Reconcile reports only those that the target has and the source lacks.
 	Replica *pair.Replica
 	// State says what the replica owns, and whether the source has lost a tail.
 	State *state.State
@@ -62,7 +62,7 @@ type reconciler struct {
 // Reconcile returns the changes that are safe now.
 func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	r := &reconciler{SettingRules: rules}
-	if n := s.ACLs.Value.Unenforced; n > 0 {
+	if n := s.ACLs.Value.Unenforced; n > 0 { // the source has n ACLs, and the target no authorizer
 		r.differs(ACLSubject, unenforced, n)
 	}
 	// If the ACLs or the quotas cannot be read, nothing is reported here, because the run calls ReportUnreadable.
@@ -70,13 +70,15 @@ func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	r.Quotas = follow(r, accessKind[observe.Quota](r, QuotaSubject, observe.QuotaKeys), s.Quotas.Presence, s.Quotas.Value.Comparison)
 	r.users(s.Users)
 	r.topics(s.Topics)
+	// Ignore the topic defaults that an operator has set on the target to match the source's static configs.
 	s.Defaults.Value.Settings = r.withoutRemedies(s)
-	r.brokers(s)
+	r.brokers(s) // only reports
+	// A retention limit that an operator has raised on the target (raisedOnTarget) is left alone.
 	r.configs(observe.DefaultKeys, s.Defaults, r.raisedOnTarget)
 	r.topicConfigs(s)
 	r.configs(observe.GroupKeys, s.GroupConfigs, r.raisedOnTarget)
 	if r.Replica != nil {
-		r.order(s.ACLs.Value.Settings)
+		r.order(s.ACLs.Value.Settings) // drops the changes of ACLs and users that must wait for others
 	}
 	return r.Changes
 }
@@ -88,7 +90,8 @@ func (r *reconciler) differs(subject, format string, args ...any) {
 // kind has the rules that follow applies to one kind of item, such as ACLs. Each of its functions may be nil.
 type kind[T observe.Item] struct {
 	subject string
-	// keys is the prefix of its items' keys. It is empty for a kind that State.Owned does not cover.
+	// keys is the prefix of its items' keys in State.Owned, the set of what the replica owns. It is empty if the state
+	// does not track the kind.
 	keys string
 	// access is true if its changes must wait for the operator after a lost tail. The source may then be a restored
 	// backup, whose old settings would undo newer ones.
@@ -128,7 +131,7 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 		if k.keys == "" && s.Equal { // there is nothing to own or to report
 			continue
 		}
-		key := s.Item().Key()
+		key := s.Item().Key() // the item is the source's, or else the target's
 		exists[key] = true
 		if s.Equal {
 			f.keep(s, key)
@@ -136,6 +139,7 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 			f.resolve(s, key)
 		}
 	}
+	// Give up the keys of items that neither side has any more. That takes a list from the source (Listed).
 	mayOwn := r.Replica != nil || k.anyRun != nil
 	if k.keys != "" && c.Listed && mayOwn {
 		for key := range r.State.Owned {
@@ -151,7 +155,7 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 type kindReconciler[T observe.Item] struct {
 	*reconciler
 	kind     kind[T]
-	listed   bool            // see observe.Comparison
+	listed   bool            // false if the source cannot list the kind, as without an authorizer
 	reported map[string]bool // the messages so far, because several settings can share one
 	changes  []observe.Setting[T]
 }
@@ -226,7 +230,7 @@ func (f *kindReconciler[T]) obstacle(s observe.Setting[T], owned bool) (why stri
 		return cmp.Or(f.kind.adoption, "it was not copied, so it stays until you delete it on the target"), Warning
 	case s.Source == nil && f.edited(s):
 		return "it was changed on the target, so it stays until you delete it there", Warning
-	case f.kind.access && f.State.Notes[state.LostTail] != "":
+	case f.kind.access && f.State.Notes[state.LostTail] != "": // the note stays until an operator accepts the loss
 		return AwaitsAccept, Error
 	}
 	return "", Warning
@@ -245,8 +249,9 @@ func (f *kindReconciler[T]) copiedValues(s observe.Setting[T]) string {
 	return fingerprint(*s.Source) + fingerprint(*s.Target)
 }
 
-// fingerprint returns a hash of an item's content. The state stores that instead of the content, which may be a
-// credential. It ends with a semicolon, so that several fingerprints can be concatenated.
+// fingerprint returns a hash of an item's content, or "" for an item that is only a key, such as an ACL. The state
+// stores that instead of the content, which may be a credential. It ends with a semicolon, so that several fingerprints
+// can be concatenated.
 func fingerprint(item observe.Item) string {
 	if item.Content() == "" {
 		return ""
@@ -260,6 +265,8 @@ func (r *reconciler) own(keys, key, fingerprints string) {
 	if keys == "" {
 		return
 	}
+	// CopyKey names the note with an item's fingerprints, which belongs to no topic (""). Renote returns the entry that
+	// stores it, or none if it has that value already.
 	r.Notes = append(r.Notes, r.State.Renote("", state.CopyKey(key), fingerprints)...)
 	if !r.State.Owned[key] {
 		r.Own = append(r.Own, key)

@@ -24,7 +24,8 @@ type Topic struct {
 	State   string `json:"state"`
 	Safe    bool   `json:"safe"`
 	Records int64  `json:"records"`
-	// Lag is the number of source offsets that are left to copy.
+	// Lag is the number of source offsets that are left to copy, and Deleted the number that the source deleted before
+	// they were copied.
 	Lag      int64     `json:"lag"`
 	Deleted  int64     `json:"deleted_before_copy"`
 	Detail   string    `json:"detail"`
@@ -49,7 +50,8 @@ type Topic struct {
 	// copy is the topic's entry in the state. If the next verdict sees another pointer, the topic is being copied anew.
 	copy *state.Topic
 	// next is the mark that the copy has to reach before Complete advances.
-	next     *mark
+	next *mark
+	// activity is what the snapshots so far have shown of the topic's producers.
 	activity activity
 }
 
@@ -102,7 +104,7 @@ func (t *Topic) first(kinds []Kind) (first Problem, found bool) {
 // Refusal returns the main reason not to finish the topic, if there is one.
 func (t *Topic) Refusal() (p Problem, refused bool) { return t.first(byPriority) }
 
-// faulty are the kinds of problems with which a copy may lack records that it has already passed.
+// faulty are the kinds of problems with which a copy may lack records below the offset that it has reached.
 var faulty = []Kind{Recreated, Blocked, Stopped, Stale, Unknown}
 
 const (
@@ -111,7 +113,9 @@ const (
 	keysUnknown   = "the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides"
 )
 
-// Obstacle says why a topic cannot be copied until an operator acts, or is empty.
+// Obstacle says why a topic cannot be copied until an operator acts, or is empty. t.Mirror is the value of the config
+// mirror.source that would mark a target topic as the mirror of t, or "" if offsets are translated. t.MirrorOf is the
+// value that the target's topic has. A topic is Identified if that is known, and also whether each side has the topic.
 func Obstacle(t *observe.Topic) string {
 	switch {
 	case t.Recreated() && t.Promoted():
@@ -119,7 +123,7 @@ func Obstacle(t *observe.Topic) string {
 	case t.Recreated():
 		return "the source topic was deleted and recreated; " + observe.SaveAndStartOver
 	case !t.Identified(), t.State != nil, !t.Target.Present():
-		return "" // the other cases are about a target topic that is not a copy
+		return "" // the cases below are about a topic that is known to exist on the target, and is not a copy
 	case t.Mirror == "" && t.Occupied > 0:
 		return fmt.Sprintf("the target topic already holds data (%d offsets); delete it there, or exclude it", t.Occupied)
 	case t.Mirror != "" && !t.MirrorOf.Present():
@@ -144,15 +148,16 @@ func (a *assessor) assessTopic(t *observe.Topic, v *Topic) {
 		if Copyable(t) {
 			a.checkFault(p, v)
 			a.checkPosition(p, v)
-			a.checkStart(p, v)
+			a.checkStart(p, v) // has the source lost its first records?
 		}
 	}
-	v.protectOnlyCopy()
+	v.protectOnlyCopy() // advises saving the copy before deleting it, if the source has lost records
 	if a.Same && !t.Finished() {
 		a.checkReaders(v)
 	}
-	a.checkRetention(t, v)
-	a.checkQuiet(t, v)
+	a.checkRetention(t, v) // would the source's limits delete records from the finished copy?
+	a.checkQuiet(t, v)     // have the producers stopped, or only paused?
+	// Mark the problems that the operator has named in --accept, if their kind allows that.
 	for i, p := range v.Problems {
 		if slices.Contains(Acceptable, string(p.Kind)) && slices.Contains(a.Options.Accept, string(p.Kind)) {
 			v.Problems[i].Accepted = true
@@ -160,7 +165,7 @@ func (a *assessor) assessTopic(t *observe.Topic, v *Topic) {
 		}
 	}
 	v.Lag = t.Lag()
-	a.setRecency(t, v)
+	a.setRecency(t, v) // sets v.Complete
 	a.setState(t, v)
 }
 
@@ -189,8 +194,8 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 	}
 	// A stored problem counts only while its effect lasts, because it may have been repaired since.
 	stored, failed := a.stored(t.Name)
-	if failed && !t.Complete() && !v.Has(faulty...) {
-		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored))
+	if failed && !t.Complete() && !v.Has(faulty...) { // Complete: the copy has reached the source's log end offsets
+		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored)) // the kind is Retrying while the run has not given up
 	}
 	for _, f := range a.run.Findings {
 		if f.Severity == Error && f.Subject == t.Name {
@@ -202,11 +207,12 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 // checkContents adds the problems that runs have stored about the records of one partition: offsets that the source
 // deleted before they were copied, records or keys that differ, and a comparison that has failed.
 func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *Topic) {
+	// Purged counts the deleted offsets that a run has found to be no loss.
 	if lost := p.Deleted - v.copy.Purged(name.Index); lost > 0 {
 		v.Deleted += lost
 		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", lost)
 	}
-	mismatch := v.copy.Notes[state.MismatchKey(name.Index)]
+	mismatch := v.copy.Notes[state.MismatchKey(name.Index)] // how a comparison has found the records to differ, or ""
 	switch {
 	case mismatch != "" && v.Finished:
 		v.add(Notice, Warning, name, "%s", mismatch)
@@ -221,12 +227,12 @@ func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *
 		v.add(Stale, Warning, name, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case p.Stale:
 		v.add(Stale, Error, name, "%s; %s", staleKeys, observe.SaveAndStartOver)
-	case p.KeysUnknown() && (v.Finished || a.TargetOnly):
+	case p.KeysUnknown() && (v.Finished || a.TargetOnly): // the copy may have missed a tombstone, and no run will check
 		v.add(Stale, Warning, name, "the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
 	case p.KeysUnknown():
 		v.add(Unknown, Warning, name, keysUnknown)
 	}
-	reason := v.copy.Notes[state.UncomparedKey(name.Index)]
+	reason := v.copy.Notes[state.UncomparedKey(name.Index)] // why a comparison has failed, or ""
 	if reason == "" {
 		return
 	}
@@ -238,13 +244,15 @@ func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *
 	}
 }
 
-// checkFault adds a problem if a partition cannot be copied any further, or if it is unknown whether it can.
+// checkFault adds a problem if a partition cannot be copied any further, or if it is unknown whether it can. p.Fault is
+// the result of a check for lost or foreign records. copied.Stopped is a fault that a run has stored, which is final.
 func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
 	copied := p.Copy()
 	subject := p.Name.String()
 	switch {
 	case copied != nil && copied.Stopped != "":
-		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped)) // an earlier release stored a less cautious remedy
+		// Cautious adds the advice to save the copy before deleting it, which an earlier release did not store.
+		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped))
 	case !p.Source.Known():
 		v.addProblem(a.unknown(subject, "its offsets cannot be listed", p.Source.Certainty))
 	case !p.Target.Known():
@@ -262,7 +270,7 @@ func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
 	if !failed || copied == nil || copied.Stopped != "" || p.Fault.Present() {
 		return
 	}
-	if copied.Next < p.Source.Value.Stable {
+	if copied.Next < p.Source.Value.Stable { // Next is the next source offset to copy
 		v.add(kindOf(stored, Stopped), "", p.Name, "%s", reported(stored))
 	}
 }
@@ -302,7 +310,7 @@ func (a *assessor) checkPosition(p *observe.Partition, v *Topic) {
 	if a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
 		v.add(Notice, Warning, p.Name, "the target has deleted the offsets %d to %d, which the source has; trim them there, or %s", from.Start, start-1, observe.StartOver)
 	}
-	if a.Earlier != nil {
+	if a.Earlier != nil { // an older snapshot
 		var before observe.Fact[cluster.Bounds] // a new partition was empty
 		if earlier := a.Earlier.Partition(p.Name); earlier != nil {
 			before = earlier.Source
@@ -312,9 +320,9 @@ func (a *assessor) checkPosition(p *observe.Partition, v *Topic) {
 		}
 	}
 	switch {
-	case p.HeldUp:
+	case p.HeldUp: // the run has copied up to a transaction that stays open
 		severity := Error
-		if a.run.Following || a.run.Wait != nil { // it copies the rest later
+		if a.run.Following || a.run.Wait != nil { // the run goes on, or waits to finish, and so copies the rest later
 			severity = Warning
 		}
 		v.add(Transaction, severity, p.Name, "%s", OpenTransaction(from))
@@ -333,7 +341,7 @@ func OpenTransaction(b cluster.Bounds) string {
 // checkReaders adds a problem for each group that keeps a mirror from being promoted. No run copies a topic's commits
 // after its promotion, so its groups must have stopped on the source, and the target must have their last commits.
 func (a *assessor) checkReaders(v *Topic) {
-	if a.Listing.Reason != nil {
+	if a.Listing.Reason != nil { // the list of groups may be incomplete
 		v.add(Commits, "", v, "the groups cannot be listed")
 	}
 	if c, exists := a.leftovers[v.Name]; exists {
@@ -343,11 +351,11 @@ func (a *assessor) checkReaders(v *Topic) {
 		switch {
 		case a.onSource[g.Name]:
 			v.add(Consumers, "", v, "the group %s is active on the source; stop its consumers, or use --exclude-groups", g.Name)
-		case !g.Active() && !g.Copied():
+		case !g.Active() && !g.Copied(): // Active: it is in use on the target, and needs no commits from the source
 			v.add(Commits, "", v, "the target lacks the last commits of the group %s", g.Name)
 		}
 	}
-	for _, g := range a.readersOf[anyTopic] {
+	for _, g := range a.readersOf[anyTopic] { // unknown groups, which may read any topic
 		v.add(Commits, "", v, "the group %s cannot be copied", g.Name)
 	}
 }
@@ -384,8 +392,8 @@ func (a *assessor) setState(t *observe.Topic, v *Topic) {
 		}
 		return
 	}
-	connect := slices.Contains(a.ConnectTopics, t.Name)
-	workers := a.Listing.Value.ConnectWorkers
+	connect := slices.Contains(a.ConnectTopics, t.Name) // it is an internal topic of Kafka Connect or a schema registry
+	workers := a.Listing.Value.ConnectWorkers           // a group of them with members on the source, or ""
 	switch {
 	case t.State == nil:
 		v.State = "not started"
