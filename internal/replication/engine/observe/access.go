@@ -18,7 +18,9 @@ import (
 )
 
 // This file reads the ACLs and the client quotas of both sides, and pairs them with Compare (compare.go). A run copies
-// what the target lacks, and package assess reports the differences that remain.
+// what the target lacks, and package assess reports the differences that remain. Compare takes Items, which have a Key
+// to pair them by and a Content that can differ. In each of the resulting Settings, Source or Target is nil if that
+// side lacks the item.
 
 // ACL is one access control entry with its resource.
 type ACL struct {
@@ -39,7 +41,7 @@ func (a ACL) Key() string {
 	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeys, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
 }
 
-// Content implements Item.
+// Content implements Item. It is empty, because all of an ACL is in its key.
 func (ACL) Content() string { return "" }
 
 // Denies reports whether it is a DENY ACL.
@@ -80,7 +82,7 @@ func (o *Observer) ACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifferen
 		return Fact[ACLDifference]{Certainty: absent(time.Now())}, nil
 	}
 	d, err := o.compareACLs(ctx, scope)
-	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE on the cluster"))
+	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE on the cluster")) // names the permission in a denial
 }
 
 // outOfScope reports whether the ACL is about a single topic or group that is not selected for copying. An ACL with a
@@ -91,7 +93,7 @@ func (a ACL) outOfScope(scope pair.Scope) bool {
 	}
 	switch a.Resource {
 	case kmsg.ACLResourceTypeTopic:
-		return !scope.Names(a.Name)
+		return !scope.Names(a.Name) // Names: the scope selects that name, whether or not the topic exists
 	case kmsg.ACLResourceTypeGroup:
 		return !scope.Group(a.Name)
 	}
@@ -102,15 +104,18 @@ func (a ACL) outOfScope(scope pair.Scope) bool {
 // authorizer, which is not an error here.
 func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
 	excluded := func(a ACL) bool { return a.outOfScope(scope) }
-	wanted, err := describeACLs(ctx, o.verified(o.pair.Source))
+	// A replica must not take another cluster's list for the source's, so its client checks the cluster ID.
+	wanted, err := describeACLs(ctx, o.checkingClusterID(o.pair.Source))
 	listed := !errors.Is(err, kerr.SecurityDisabled) // the source has an authorizer
 	if listed && err != nil {
 		return d, err
 	}
-	if !listed && o.pair.Options.Replica == nil { // only a replica reports the copies that the source no longer lists
+	if !listed && o.pair.Options.Replica == nil { // only a replica goes on, to report the ACLs that it has copied earlier
 		return d, nil
 	}
 	wanted = slices.DeleteFunc(wanted, excluded)
+	// Same says that the copies are mirrors. Only then are the target's extra ACLs reported even if there is nothing to
+	// copy. err is nil if this returns, because only a replica gets here with an error, and it makes only mirrors.
 	if len(wanted) == 0 && !o.pair.Same() {
 		return d, err
 	}
@@ -127,7 +132,7 @@ func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDiff
 			d.Extra = append(d.Extra, *s.Target)
 		}
 	}
-	return d, err
+	return d, err // that of listing the target's ACLs
 }
 
 // describeACLs returns all ACLs of a cluster. A cluster without that API is treated like one without an authorizer.
@@ -148,7 +153,7 @@ func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error
 				all = append(all, ACL{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
 			}
 		}
-		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage) // nil for the code 0
 	})
 	return all, err
 }
@@ -206,7 +211,7 @@ func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
 
 // compareQuotas lists and pairs the quotas of both sides. A source without that API counts as having listed none.
 func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
-	wanted, err := DescribeQuotas(ctx, o.verified(o.pair.Source))
+	wanted, err := DescribeQuotas(ctx, o.checkingClusterID(o.pair.Source))
 	listed := !cluster.Unsupported(err)
 	if listed && err != nil {
 		return d, err
@@ -216,7 +221,8 @@ func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ erro
 	if err != nil && (len(wanted) > 0 || cluster.Fatal(ctx, err)) {
 		return d, err
 	}
-	d.Comparison = Compare(wanted, present, listed && err == nil, func(a, b Quota) bool { return a.Value == b.Value })
+	bothListed := listed && err == nil
+	d.Comparison = Compare(wanted, present, bothListed, func(a, b Quota) bool { return a.Value == b.Value })
 	for _, s := range d.Settings {
 		if s.Source != nil && !s.Equal {
 			d.Missing = append(d.Missing, s.Source.Change(false))

@@ -45,8 +45,8 @@ func hasStreamsMetadata(o Offset) bool {
 	return version == 2 || (version == 1 && len(metadata) == headerSize)
 }
 
-// changelogsOf returns a group's changelog topics, whose names begin with the group's. If the groups "app" and
-// "app-eu" both match a topic, it belongs to the longer name.
+// changelogsOf returns a group's changelog topics, whose names begin with the group's. listed are all groups of the
+// source. If the groups "app" and "app-eu" both match a topic, it belongs to the longer name.
 func changelogsOf(s *Snapshot, listed kadm.ListedGroups, group string) (topics []string) {
 	for name := range s.Source.Topics {
 		if !strings.HasSuffix(name, "-changelog") || !strings.HasPrefix(name, group+"-") {
@@ -61,13 +61,15 @@ func changelogsOf(s *Snapshot, listed kadm.ListedGroups, group string) (topics [
 	return topics
 }
 
-// The usual names of Connect's config, offset and status topics, and the keys in them.
+// connectTopic matches the usual names of the config, offset and status topics of Connect and MirrorMaker 2, and that of
+// a schema registry's topic. connectKey matches the keys in Connect's topics, such as "connector-x" or `["x",{...}]`.
 var (
 	connectTopic = regexp.MustCompile(`(?i)(connect|mm2).*(config|offset|status)|^_schemas$`)
 	connectKey   = regexp.MustCompile(`^(session-key$|connector-|status-(connector|task|topic)-|\["[^"]+", ?\{)`)
 )
 
-// positionKey matches the keys in Connect's offset topic: a connector's name and a source partition.
+// positionKey matches the keys in Connect's offset topic: a JSON array of a connector's name and its place in the
+// external system, such as `["x",{"file":"a"}]`, with or without the JSON converter's envelope.
 var positionKey = regexp.MustCompile(`^(\{"schema":null,"payload":)?\["[^"]+", ?(\{|null\])`)
 
 // IsConnectPosition reports whether a record of a compacted topic says how far a source connector of Kafka Connect has
@@ -114,6 +116,7 @@ func (o *Observer) hasConnectKeys(ctx context.Context, t cluster.Topic) (found b
 			break
 		}
 		from := cluster.Read{Ref: cluster.Ref{Partition: name}, Offset: bounds[name].Start}
+		// Sample is a Scan of committed records that fetches little at a time.
 		err = o.source.Sample(ctx, from, bounds[name].Stable, func(r *cluster.Record) bool {
 			found = connectKey.Match(r.Key)
 			left--

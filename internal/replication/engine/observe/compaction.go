@@ -10,17 +10,18 @@ import (
 // This file tracks which offsets compaction may have touched. The two sides compact at different times, so a record
 // that only one side has at such an offset is no sign of a loss.
 //
-// The gaps remain after cleanup.policy has changed to delete. So a run stores the result of Compaction in the note
-// state.Compacted. For example, if compaction is turned off when a log ends at 500, CompactedBelow returns 500 from
-// then on, and only the records from 500 on must be identical on both sides.
+// The gaps that compaction leaves remain after cleanup.policy has changed to delete. So a run stores the result of
+// Compaction in the topic's note state.Compacted, which is empty for a topic that was never compacted. For example, if
+// compaction is turned off when a log ends at 500, CompactedBelow returns 500 from then on, and only the records from
+// 500 on must be identical on both sides.
 
 // CompactedBelow returns the source offset below which either side may have compacted the partition, under
 // its present cleanup.policy or an earlier one. The topic must have a copy.
 func (p *Partition) CompactedBelow() int64 {
-	if p.Topic.MayCompact() {
+	if p.Topic.MayCompact() { // the source compacts it, or its configs are unknown
 		return math.MaxInt64
 	}
-	return p.Topic.State.CompactedBelow(p.Name.Index)
+	return p.Topic.State.CompactedBelow(p.Name.Index) // from the note
 }
 
 // Compaction returns the value that the note state.Compacted of a copy should have. While either side may
@@ -28,13 +29,13 @@ func (p *Partition) CompactedBelow() int64 {
 // at that time. If a request fails, the note keeps its value.
 func (c Comparer) Compaction(ctx context.Context, t *Topic) string {
 	noted := t.State.Notes[state.Compacted]
-	if t.Configs.Value.Configs.Compacts() {
+	if t.Configs.Value.Configs.Compacts() { // the source's cleanup.policy
 		return state.StillCompacted
 	}
 	if noted != state.StillCompacted || !t.Configs.Known() {
 		return noted
 	}
-	// A mirror compacts until it has the new policy too.
+	// The source has stopped compacting since the note was stored. A mirror goes on until it has the new policy too.
 	target, err := c.Target.DescribeTopic(ctx, t.Name)
 	if err != nil || target.Configs.Compacts() {
 		return noted
@@ -48,5 +49,5 @@ func (c Comparer) Compaction(ctx context.Context, t *Topic) string {
 	for i, name := range partitions {
 		ends[i] = bounds[name].End
 	}
-	return state.CompactedUntil(ends)
+	return state.CompactedUntil(ends) // formats them as the note's value
 }

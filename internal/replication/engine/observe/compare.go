@@ -18,7 +18,8 @@ type Item interface {
 	Content() string
 }
 
-// The keys of each kind of Item that a replica can own begin with one of these.
+// A replica owns the items that it has copied, and may change or remove only those. The key of such an item begins with
+// the prefix of its kind. The last three are for topic defaults, group configs and the configs of mirrors.
 const (
 	ACLKeys     = "acl "
 	QuotaKeys   = "quota "
@@ -45,7 +46,8 @@ type Comparison[T Item] struct {
 	Listed bool
 }
 
-// Compare pairs the items of the two sides by their keys.
+// Compare pairs the items of the two sides by their keys. listed becomes Comparison.Listed, and equal compares two
+// items with the same key.
 func Compare[T Item](source, target []T, listed bool, equal func(a, b T) bool) Comparison[T] {
 	c := Comparison[T]{Listed: listed}
 	index := map[string]int{} // of each key in c.Settings

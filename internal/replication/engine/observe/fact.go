@@ -23,6 +23,18 @@
 //
 // [Observer.Snapshot] in observer.go is the place to start.
 //
+// # Common names
+//
+//	o.pair     the clients of both sides (Source, Target), the state topic (Log) and the operator's Options, in
+//	           which Replica is nil unless the run is one
+//	o.source   like o.target, a side's client that retries only for a short time
+//	s          a snapshot of both sides, begun at s.Began; s.Same says that the copies are mirrors
+//	t, p       a topic and a partition in it; their Source and Target are facts, which for p hold the bounds
+//	t.State    what the state has about a topic's copy, or nil if there is none; p.Copy() is the same for a partition
+//	Next, End  in the state of a partition's copy: its position, and the target offset after its last record
+//	Ref, Read  a partition with its topic's ID, and such a Ref with the offset to read from
+//	Scan       calls a function for each record up to an offset, until the function returns false
+//
 // # Invariants
 //
 //  1. Every [Fact] is present, absent or unknown. A refusal, a timeout and an omission from a list

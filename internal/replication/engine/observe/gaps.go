@@ -13,9 +13,9 @@ import (
 // assess.Wait.
 
 const (
-	// gapProbes is the number of timestamps in the window for which Gaps looks up the next record.
+	// gapProbes is the number of timestamps for which Gaps looks up the next record.
 	gapProbes = 120
-	// gapBudget ends the lookups early, so that they do not delay a switch over a slow link.
+	// gapBudget ends the lookups early, so that they do not delay the finish command over a slow link.
 	gapBudget = 3 * time.Second
 )
 
@@ -35,7 +35,7 @@ func (o *Observer) Gaps(ctx context.Context, s *Snapshot, window time.Duration) 
 			probeAt[t] = max(0, probeAt[t]-step)
 		}
 		for t, found := range o.timestamps(ctx, probeAt) {
-			first := slices.Min(found)
+			first := slices.Min(found) // the earliest among the topic's partitions
 			if walks[t] == nil {
 				walks[t] = &gapWalk{latest: first, earliest: first}
 			}
@@ -44,7 +44,7 @@ func (o *Observer) Gaps(ctx context.Context, s *Snapshot, window time.Duration) 
 	}
 	gaps := map[string]time.Duration{}
 	for t, w := range walks {
-		if w.latest-w.earliest >= 2*step {
+		if w.latest-w.earliest >= 2*step { // records that are closer together count as one burst
 			gaps[t.Name] = time.Duration(w.longest) * time.Millisecond
 		}
 	}
@@ -68,7 +68,7 @@ func (o *Observer) windowEnds(ctx context.Context, s *Snapshot, window time.Dura
 		if len(recent[t]) > 0 && slices.Min(recent[t]) <= now {
 			ends[t] = now
 		} else {
-			idle[t] = cluster.MaxTimestamp
+			idle[t] = cluster.MaxTimestamp // makes ListOffsets find the record with the largest timestamp
 		}
 	}
 	for t, last := range o.timestamps(ctx, idle) {

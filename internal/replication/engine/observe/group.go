@@ -22,7 +22,7 @@ type Group struct {
 	// Changelogs are the source's topics in which Kafka Streams keeps the group's state, whether they are selected or
 	// not.
 	Changelogs []string
-	// Share is nil unless it is a share group, whose offsets are its start offsets.
+	// Share is nil unless it is a share group. The Offsets of such a group are its share-partition start offsets.
 	Share *ShareGroup
 	// OnSource and OnTarget are true if the group has members on that side.
 	OnSource, OnTarget bool
@@ -35,11 +35,11 @@ type Group struct {
 }
 
 // ShareGroup is what a share group has beside its start offsets. Unlike a consumer group, it takes its settings from
-// the broker. One of them says where the group starts in a partition for which it has no offset: at the earliest record
-// if FromEarliest is true.
+// group configs on the broker.
 type ShareGroup struct {
 	// Missing are the source's group configs that the target lacks.
-	Missing      cluster.Configs
+	Missing cluster.Configs
+	// FromEarliest is true if the group starts at the earliest record of a partition for which it has no offset.
 	FromEarliest bool
 	// Unplaced names a partition that has records, but for which the source reports no start offset of the group. A run
 	// cannot tell where the group should continue there. It is empty if there is no such partition.
@@ -57,20 +57,20 @@ type Offset struct {
 	Given      bool // a run has committed an offset for the group here
 	Regressed  bool // the target's offset is below the last one that a run has committed
 	Promoted   bool // the topic is promoted, so no run commits this offset
-	Late       bool // the source's offset was not known at the promotion, so the target lacks it
+	Late       bool // the topic was promoted before any run had seen the source's offset, so the target lacks it
 	// AsOf is a time at which the offset that the target now has was the group's current one on the source. It is zero
 	// unless a run knows such a time.
 	AsOf time.Time
 }
 
-// Listing is what the lists of groups show beside the selected ones.
+// Listing is what a snapshot knows of all groups, beyond the selected ones.
 type Listing struct {
 	// Names are the source's groups, selected or not.
 	Names []string
 	// ConnectWorkers names a selected group of Kafka Connect workers that has members on the source, or is empty.
 	ConnectWorkers string
 	// Unscanned is the error that keeps __consumer_offsets from being read, or nil. Groups without members may then be
-	// missing from Names; see lister.
+	// missing from Names, because a gateway's ListGroups may omit them.
 	Unscanned error
 }
 
@@ -91,10 +91,10 @@ func (g *Group) Copied() bool {
 	return g.Known() && g.Unreached() == "" && !slices.ContainsFunc(g.Offsets, func(o Offset) bool { return !o.Copied() })
 }
 
-// GroupPrefix begins the subject of a finding about a group.
+// GroupPrefix begins the subject of a warning or an error about a group, which tells it from a topic of the same name.
 const GroupPrefix = "group "
 
-// Subject names the group in findings.
+// Subject names the group in warnings and errors.
 func (g *Group) Subject() string { return GroupPrefix + g.Name }
 
 // Active reports whether the group is in use on the target, so that its offsets there are its own.

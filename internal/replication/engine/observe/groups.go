@@ -27,7 +27,7 @@ import (
 type groupReader struct {
 	pair           *pair.Pair
 	source, target *lister
-	ages           ages
+	ages           ages // since when each unknown fact has been unknown
 	// last are the sorted names of the source's groups that mattered in the last read. The next read asks for them by
 	// name, even if the source no longer lists them.
 	last []string
@@ -83,14 +83,16 @@ func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets
 // fetchSource reads the offsets of the source's selected groups. It also sets s.Listing, and sets r.last to the groups
 // for which matters returns true.
 func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
+	// Also ask for the groups of the last read, and for those whose commits a run has copied (GroupNames).
 	expected := slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))
 	listing, err := r.source.all(ctx, s.Source, expected...)
 	if err != nil {
 		return nil, err
 	}
+	// Literals are the operator's patterns that name exactly one group. It may exist although no list has it.
 	names := selectedGroups(s, union(listing.Names, pair.Literals(s.Scope.Groups)))
 	for _, name := range names {
-		if r.source.listed[name].ProtocolType == "connect" && r.source.hasMembers(name) {
+		if r.source.listed[name].ProtocolType == "connect" && r.source.hasMembers(name) { // listed is the response to ListGroups
 			listing.ConnectWorkers = name
 		}
 	}
@@ -111,7 +113,7 @@ func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]
 // that the source does not describe, for example because the client lacks the permission.
 func (r *groupReader) matters(s *Snapshot, hidden []*Topic, group string, offsets cluster.GroupOffsets) bool {
 	switch {
-	case slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(group) }):
+	case slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(group) }): // a run has copied such offsets
 		return true // the source omits those offsets, and the group may have no others
 	case offsets.Err != nil:
 		return true
@@ -151,9 +153,11 @@ func selectedGroups(s *Snapshot, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !s.Scope.Group(name) })
 }
 
-// add sets s.Groups and s.Commits from the offsets that fetch has read.
+// add sets s.Groups from the offsets that fetch has read. It also sets s.Commits, which pairs the commits that both
+// sides have for mirrors.
 func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) error {
-	if r.pair.Log != nil && len(read.to) > 0 { // read the state again, because a running copy may just have made those commits
+	// Read the state again, because a run may just have made those commits. Log is nil until the state topic exists.
+	if r.pair.Log != nil && len(read.to) > 0 {
 		if err := r.pair.Log.Refresh(ctx); err != nil {
 			return err
 		}
@@ -178,13 +182,14 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 		if onSource {
 			s.Groups = append(s.Groups, g)
 		} else if cluster.IsShare(r.target.listed[name]) {
-			g.Share = &ShareGroup{}
+			g.Share = &ShareGroup{} // only the target has the group; commitsOf needs to know its type
 		}
 		if s.Same && g.Known() {
 			source = append(source, commitsOf(s, g, read.from[name])...)
 			target = append(target, commitsOf(s, g, read.to[name])...)
 		}
 	}
+	// The comparison is as certain as the list of groups. true says that the source has listed its commits.
 	s.Commits = Fact[Comparison[Commit]]{s.Listing.Certainty, Compare(source, target, true, Identical)}
 	return r.translate(ctx, s)
 }
@@ -196,7 +201,7 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[string]cluster.GroupOffsets) error {
 	now, err := r.pair.Source.Metadata(ctx)
 	if now.ID != s.Source.ID { // the offsets may be those of another cluster at the same address
-		r.source.markIncomplete(fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain))
+		r.source.markIncomplete(fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain)) // ErrAgain makes it temporary
 	}
 	for _, t := range s.Topics {
 		if _, listed := now.Topics[t.Name]; t.Source.Present() && !listed {
@@ -248,8 +253,9 @@ func (r *groupReader) group(ctx context.Context, s *Snapshot, name string, from,
 	}
 	g.addOffsets(s, from.OffsetResponses, to.OffsetResponses)
 	if g.Share != nil && g.promoted(s) {
-		g.Share.Missing = nil
+		g.Share.Missing = nil // no configs are left to copy
 	}
+	// The group has Moved to the target if it has an offset there that no run has committed.
 	to.Each(func(o kadm.OffsetResponse) {
 		if !g.Moved && o.At >= 0 && s.Topic(o.Topic) != nil {
 			g.Moved = !r.isCopy(ctx, s, name, o.Offset)
@@ -265,7 +271,7 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 	for _, o := range from.Sorted() {
 		name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
 		t := s.Topic(o.Topic)
-		if t == nil {
+		if t == nil { // the topic is not selected
 			if s.Source.MayHave(o.Topic) && !slices.Contains(g.Others, o.Topic) {
 				g.Others = append(g.Others, o.Topic)
 			}
@@ -276,6 +282,8 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 			bounds = p.Source
 		}
 		if o.At < 0 { // only a share group has such offsets
+			// The group has no start offset here. Unless it starts at the earliest record, or the partition is empty, a
+			// run cannot tell where it should continue.
 			if !g.Share.FromEarliest && bounds.Value.Start < bounds.Value.End {
 				g.Share.Unplaced = name.String()
 			}
@@ -293,6 +301,7 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 		}
 		offset.Promoted = t.Promoted()
 		if offset.Promoted && t.Source.Present() {
+			// Knew is true if a run had seen this offset on the source by the time of the promotion.
 			offset.Late = copied == nil || !copied.Knew(g.Name, o.At)
 		}
 		g.Offsets = append(g.Offsets, offset)
@@ -304,7 +313,7 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *state.Partition) Offset {
 	o := Offset{Partition: name, Source: kadm.Offset{At: -1}, Target: target, Translated: -1, Begun: copied != nil}
 	if copied != nil {
-		last, _ := copied.Given(group)
+		last, _ := copied.Given(group) // the last offset that a run has committed for the group, or -1
 		o.Given = last >= 0
 		o.Regressed = target.At < last
 	}
@@ -327,22 +336,23 @@ func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o k
 		return false
 	}
 	copied := t.State.Partitions[o.Partition]
-	if copied.Wrote(group, o.At) {
+	if copied.Wrote(group, o.At) { // the state has that very offset as a run's commit
 		if p := s.Partition(name); p != nil && p.Target.Present() {
 			r.copiedIn[group][name] = p.Target.Value.Epoch
 		}
 		return true
 	}
+	// Only a mirror allows for an older offset. LeftAlone are the groups that a run has already found in use there.
 	if !s.Same || t.Promoted() || slices.Contains(t.State.Groups.LeftAlone, group) {
 		return false
 	}
-	_, highest := copied.Given(group)
+	_, highest := copied.Given(group) // the highest offset that a run has ever committed for the group
 	mayBeOlderCopy := o.LeaderEpoch < 0 && o.At <= highest
 	if !mayBeOlderCopy {
 		return false
 	}
 	epoch, seen := r.copiedIn[group][name]
-	if !seen {
+	if !seen { // this process has no epoch to compare with, so the target may have restarted
 		return true
 	}
 	now, _ := r.target.Bounds(ctx, []cluster.Partition{name}) // the snapshot's may be older than the restart
@@ -415,7 +425,7 @@ func (g *Group) promoted(s *Snapshot) bool {
 // TargetGroups returns all groups of the target, selected or not, with their offsets there.
 func (o *Observer) TargetGroups(ctx context.Context, s *Snapshot) (groups []*Group, _ Fact[Listing], _ error) {
 	r := &o.groups
-	if s.TargetOnly {
+	if s.TargetOnly { // a snapshot without the source, for which fetch has not begun a round
 		r.ages.beginRound(s.Began)
 	}
 	listing, err := r.target.all(ctx, s.Target, slices.Collect(maps.Keys(s.State.GroupNames()))...)

@@ -11,12 +11,14 @@ import (
 // This file checks each copy for faults, on behalf of a command that does not copy, such as status. The comparisons
 // themselves are in truncation.go and keys.go for the source, and in tail.go for the target.
 
-// Inspect sets the Fault and Expired of each partition whose bounds are known. A run does not need it, because it finds
-// faults as it copies. Inspect must directly follow Snapshot, before the state is read again, because it relies on the
-// order in which the bounds and the state were read (invariant 4).
+// Inspect checks each partition whose bounds are known. It sets its Fault, and its Expired if the target has deleted
+// records that the source still has. A run does not need it, because it finds faults as it copies. Inspect must
+// directly follow Snapshot, before the state is read again, because it relies on the order in which the bounds and the
+// state were read (invariant 4).
 func (o *Observer) Inspect(ctx context.Context, s *Snapshot) error {
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
+			// Identified: it is known whether each side has the topic, and whether the target's is a mirror.
 			if !t.Identified() || !p.Source.Known() || !p.Target.Known() {
 				continue
 			}
@@ -42,12 +44,13 @@ func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error)
 	switch {
 	case copied == nil:
 		return nil, nil
-	case copied.Stopped != "":
+	case copied.Stopped != "": // a fault that a run has stored
 		return errors.New(copied.Stopped), nil
 	case p.Topic.Promoted():
-		return Truncated(p.Source.Value.End, copied), nil
+		return Truncated(p.Source.Value.End, copied), nil // only checks that the source's log does not end below the position
 	}
-	c := Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: p.Topic.Mirror != "", CompactedBelow: p.CompactedBelow()}
+	isMirror := p.Topic.Mirror != ""
+	c := Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: isMirror, CompactedBelow: p.CompactedBelow()}
 	fault, err = o.sourceFault(ctx, c, p)
 	if fault != nil || err != nil || c.Mirror {
 		return fault, err
@@ -59,7 +62,7 @@ func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error)
 // records that no run has written.
 func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err error) {
 	copied := p.Copy()
-	if fault := LostHead(copied, p.Target.Value); fault != nil {
+	if fault := LostHead(copied, p.Target.Value); fault != nil { // the target has deleted the first copied records
 		return fault, nil
 	}
 	end := p.Target.Value.End
@@ -70,7 +73,7 @@ func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err er
 		}
 		end = min(bounds[p.Name].End, copied.End)
 	}
-	tail, err := ReadTail(ctx, o.target, p.TargetRef(), copied, end)
+	tail, err := ReadTail(ctx, o.target, p.TargetRef(), copied, end) // checks the last copied record, and those after it
 	return tail.Problem, err
 }
 
@@ -79,16 +82,20 @@ func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err er
 func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault, err error) {
 	comparer := Comparer{o.source, o.target}
 	found, err := comparer.Ends(ctx, c, p.Source.Value)
-	if found.Fault != nil || err != nil || !found.Unsure {
+	if found.Fault != nil || err != nil || !found.Unsure { // Unsure: compaction has removed the records to compare
 		return found.Fault, err
 	}
-	if c.State.Released || c.State.Stale { // a finished or stale copy can differ although the source has lost nothing
+	// The keys can differ although the source has lost nothing if the copy was ever finished (Released), or is known to
+	// have missed a tombstone (Stale).
+	if c.State.Released || c.State.Stale {
 		return nil, nil
 	}
 	keys, err := comparer.Keys(ctx, KeyRange{c.Source, c.Target, c.State.Next, c.State.End})
 	if err != nil {
 		return nil, err
 	}
+	// Changed counts the keys that the target lacks, or has with another value. kept counts those that only the target
+	// has, unless its retention is going to delete them anyway.
 	hasRetention := c.Mirror || p.Topic.Configs.Value.Configs.Deletes()
 	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, hasRetention)
 	if kept+keys.Changed > 0 {
@@ -97,7 +104,8 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 	return nil, err
 }
 
-// findExpired sets p.Expired if the target has deleted copied records that the source still has.
+// findExpired sets p.Expired if the target has deleted copied records that the source still has. It is the target
+// offset at which the deleted records end.
 func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
 	copied := p.Copy()
 	start := p.Target.Value.Start
@@ -105,9 +113,11 @@ func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
 		return nil
 	}
 	translated := p.Topic.Mirror == ""
+	// First is the target offset of the first copied record.
 	if translated && (copied.Records == 0 || start <= copied.First()) { // it has deleted no copied record
 		return nil
 	}
+	// first is the target offset of the source's first record. reached is false if the copy has not come that far.
 	first, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)
 	if reached && first < min(start, copied.End) {
 		p.Expired = min(start, copied.End)

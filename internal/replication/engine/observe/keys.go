@@ -46,6 +46,7 @@ func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Pa
 	if !retention {
 		return d.Deleted, nil
 	}
+	// start is the target offset that corresponds to the source's log start offset, if the copy has reached that.
 	start, reached, err := log.Translate(ctx, name, d.SourceStart)
 	if !reached {
 		return 0, err
@@ -61,8 +62,9 @@ func (d KeyDifference) keptFrom(start int64) int64 {
 	return d.Deleted
 }
 
-// Keys reads a partition on both sides, and compares the latest value of each key, which is what an application would
-// load from it. It ignores a key that has another record beyond the range, because the copy gets that later.
+// Keys reads a partition through the comparer's clients of both sides, and compares the latest value of each key, which
+// is what an application would load from it. It ignores a key that has another record beyond the range, because the
+// copy gets that later.
 func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err error) {
 	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
 	for range 2 {
@@ -85,7 +87,8 @@ type keyShard struct {
 // maxKeys bounds the memory of a comparison to about 100 MB. More keys take several passes.
 const maxKeys = 1 << 21
 
-// latest is the hash of a key's last value on each side, or 0 if it has none.
+// latest is what is known of one key. source and target are the hashes of its last value on each side, or 0 if it has
+// none or a tombstone. targetOffset is the offset of its last record on the target.
 type latest struct {
 	source, target uint64
 	targetOffset   int64
@@ -96,7 +99,7 @@ type latest struct {
 // keyTable holds the keys of one shard.
 type keyTable struct {
 	keyShard
-	keys map[uint64]latest
+	keys map[uint64]latest // by the key's hash
 }
 
 // put calls change with the entry of a record's key and the hash of the record's value. It ignores a record without a
@@ -108,7 +111,7 @@ func (t keyTable) put(r *cluster.Record, change func(entry *latest, value uint64
 	}
 	var value uint64
 	if r.Value != nil {
-		value = xxh3.Hash(r.Value) | 1 // 0 stands for a tombstone
+		value = xxh3.Hash(r.Value) | 1 // never 0, which stands for a tombstone
 	}
 	entry := t.keys[key]
 	change(&entry, value)
@@ -129,8 +132,8 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 		return err
 	}
 	if t.overflows() {
-		t.keys = nil // free the memory for the halves
-		nextBit := shard.mask + 1
+		t.keys = nil              // free the memory for the halves
+		nextBit := shard.mask + 1 // the mask is a run of low bits, such as 0b011
 		low := keyShard{mask: shard.mask | nextBit, bits: shard.bits, limit: shard.limit}
 		high := keyShard{mask: shard.mask | nextBit, bits: shard.bits | nextBit, limit: shard.limit}
 		if err := c.someKeys(ctx, r, low, d); err != nil {

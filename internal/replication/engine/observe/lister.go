@@ -24,7 +24,7 @@ const OffsetsTopic = "__consumer_offsets"
 
 // lister finds the groups of one side, and reads their offsets.
 //
-// ListGroups does not suffice for that. A gateway with the memory coordinator omits the groups without
+// ListGroups does not suffice for that. A gateway with the default group coordinator, memory, omits the groups without
 // members, although it keeps their offsets. So the lister also reads the group names in OffsetsTopic.
 type lister struct {
 	*cluster.Cluster
@@ -54,7 +54,9 @@ func (l *lister) list(ctx context.Context, m cluster.Metadata) error {
 // markIncomplete records why the side may have more groups, unless there is a reason already.
 func (l *lister) markIncomplete(reason error) { l.incomplete = cmp.Or(l.incomplete, reason) }
 
-// all returns the names of the groups that ListGroups returns, that OffsetsTopic has, or that the caller expects.
+// all returns the names of the groups that ListGroups returns, that OffsetsTopic has, or that the caller expects. If
+// OffsetsTopic cannot be read for a lasting reason, such as a denial, found.Unscanned says why, and the list still
+// counts as complete.
 func (l *lister) all(ctx context.Context, m cluster.Metadata, expected ...string) (found Listing, err error) {
 	if err := l.list(ctx, m); err != nil {
 		return found, err
@@ -69,7 +71,7 @@ func (l *lister) all(ctx context.Context, m cluster.Metadata, expected ...string
 	case err != nil:
 		found.Unscanned = err
 	case slices.Contains(topic.Leaders, -1): // a partition has no leader, so no broker lists its groups
-		l.markIncomplete(fmt.Errorf("%s: %s: %w", l.Name, OffsetsTopic, kerr.LeaderNotAvailable))
+		l.markIncomplete(fmt.Errorf("%s: %s: %w", l.Name, OffsetsTopic, kerr.LeaderNotAvailable)) // l.Name is "source" or "target"
 	}
 	found.Names = union(l.listed.Groups(), expected, slices.Collect(maps.Keys(l.scanned)))
 	return found, nil
@@ -86,7 +88,7 @@ func union(lists ...[]string) []string {
 // so only if the topic has one partition, as a gateway's has. Kafka's topic has many and can be large, but Kafka lists
 // all its groups anyway.
 func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
-	if len(topic.Leaders) != 1 {
+	if len(topic.Leaders) != 1 { // it has one entry for each partition
 		return nil
 	}
 	l.position.Partition = topic.Partitions()[0]
@@ -126,13 +128,14 @@ func groupOfCommit(recordKey []byte) (group string, ok bool) {
 	return key.Group, true
 }
 
+// errNoState is about a group that ListGroups returns without its state, such as Stable or Empty.
 var errNoState = errors.New("it may not be described, so its members are unknown")
 
 // offsets fetches the offsets of the named groups. kinds tells which of them are share groups.
 //
 // If it is unknown whether a group has members, the group gets an error, and no request is sent for it. That is so if
-// ListGroups has returned it without a state. It is also so if an incomplete list omits it, and its coordinator may
-// then be the very broker that does not respond.
+// ListGroups has returned it without a state. It is also so if an incomplete list omits it, because its coordinator may
+// be the very broker that has not responded.
 func (l *lister) offsets(ctx context.Context, names []string, kinds kadm.ListedGroups) (map[string]cluster.GroupOffsets, error) {
 	result := map[string]cluster.GroupOffsets{}
 	var asked []string

@@ -35,6 +35,8 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 	for _, t := range s.Topics {
 		expected = append(expected, t.Name)
 	}
+	// Metadata omits the topics that the client may not describe. Resolve asks for the omitted ones by name, and adds
+	// them to source.Topics, or to source.Unknown if it cannot tell whether they exist.
 	if err := o.pair.Source.Resolve(ctx, source, expected); err != nil {
 		return nil, err
 	}
@@ -50,8 +52,8 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 		}
 		partitions = append(partitions, t.Partitions()...)
 		k.IDs[name] = t.ID
-		if s.Topic(name) == nil { // the next snapshot must ask for it, even if its list omits it
-			o.uncopied[name] = true
+		if s.Topic(name) == nil { // it is newer than the snapshot
+			o.uncopied[name] = true // makes the next snapshot ask for it by name, even if the metadata omits it
 		}
 	}
 	bounds, failed, err := o.source.EachBounds(ctx, partitions)
@@ -65,7 +67,8 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 	return k, err
 }
 
-// willCopy reports whether a topic of the source is selected, and neither promoted nor recreated.
+// willCopy reports whether a topic of the source is selected, and neither promoted nor recreated. It is recreated if
+// the source has deleted the copied topic, and created another of its name.
 func (s *Snapshot) willCopy(topic cluster.Topic) bool {
 	if !s.Scope.Topic(topic) {
 		return false

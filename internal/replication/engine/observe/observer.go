@@ -31,11 +31,11 @@ type Observer struct {
 	pair *pair.Pair
 	// source and target are the pair's clients, limited to the retry time that was passed to New.
 	source, target *cluster.Cluster
-	ages           ages
+	ages           ages // since when each unknown fact has been unknown; ages.now is when the snapshot began
 	// uncopied are the source's topics that were seen, but have no copy yet. The next snapshot asks for them by name,
 	// so that a list which omits one is not taken for its deletion.
 	uncopied map[string]bool
-	last     *Snapshot
+	last     *Snapshot // the previous one
 	groups   groupReader
 }
 
@@ -44,7 +44,7 @@ type Observer struct {
 func New(p *pair.Pair, retries time.Duration) *Observer {
 	o := &Observer{pair: p, target: p.Target.Within(retries), uncopied: map[string]bool{}, last: &Snapshot{}}
 	o.Await = func(ctx context.Context, _ *Snapshot, work func(context.Context) error) error { return work(ctx) }
-	if p.Source != nil {
+	if p.Source != nil { // it is nil for a command that works without the source
 		o.source = p.Source.Within(retries)
 	}
 	o.groups = groupReader{pair: p, source: newLister(o.source), target: newLister(o.target)}
@@ -55,7 +55,7 @@ func New(p *pair.Pair, retries time.Duration) *Observer {
 func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot, err error) {
 	s = &Snapshot{Scope: scope, Began: time.Now()}
 	o.ages.beginRound(s.Began)
-	s.Source, s.Target, err = o.pair.Open(ctx)
+	s.Source, s.Target, err = o.pair.Open(ctx) // reads the metadata of both sides
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,8 @@ func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot,
 	return s, nil
 }
 
-// Survey takes a snapshot, and adds the faults, the groups and the applications to it. Commands such as status use it.
+// Survey takes a snapshot, and adds the faults, the groups and the topics of applications such as Kafka Connect to it.
+// Commands such as status use it.
 func (o *Observer) Survey(ctx context.Context, scope pair.Scope) (*Snapshot, error) {
 	s, err := o.Snapshot(ctx, scope)
 	for _, add := range []func(context.Context, *Snapshot) error{o.Inspect, o.Groups, o.Applications} {
@@ -93,6 +94,8 @@ func (o *Observer) Survey(ctx context.Context, scope pair.Scope) (*Snapshot, err
 // deleted.
 func (o *Observer) copies(ctx context.Context, target cluster.Metadata) ([]string, error) {
 	names := slices.Sorted(maps.Keys(o.pair.State().Topics))
+	// Metadata omits the topics that the client may not describe. Resolve asks for the omitted ones by name, and adds
+	// them to the metadata's Topics, or to its Unknown if it cannot tell. MayHave is true for both.
 	err := o.pair.Target.Resolve(ctx, target, names)
 	return slices.DeleteFunc(names, func(name string) bool { return !target.MayHave(name) }), err
 }
@@ -105,6 +108,7 @@ func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 		return err
 	}
 	copies = slices.DeleteFunc(copies, func(name string) bool { return !s.Scope.Topic(cluster.Topic{Name: name}) })
+	// Literals are the operator's patterns that name exactly one topic.
 	expected := slices.Concat(copies, slices.Collect(maps.Keys(o.uncopied)), pair.Literals(s.Scope.Topics))
 	if err := o.pair.Source.Resolve(ctx, s.Source, expected); err != nil {
 		return err
@@ -117,20 +121,20 @@ func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 			continue
 		}
 		t := &Topic{Name: name, Source: o.topicOn(s.Source, "source", name), Target: o.topicOn(s.Target, "target", name)}
-		for range t.Source.Value.Leaders {
+		for range t.Source.Value.Leaders { // one for each partition
 			t.AddPartition()
 		}
 		s.Topics = append(s.Topics, t)
 	}
 	s.Vanished = slices.DeleteFunc(copies, s.Source.MayHave)
-	if len(s.Topics)+len(s.Scope.Topics) > 0 {
+	if len(s.Topics)+len(s.Scope.Topics) > 0 { // the source shows topics, or the operator has given patterns
 		return nil
 	}
 	return o.probeHidden(ctx, s)
 }
 
-// probeHidden finds out whether the source shows no topics because it has none, or because the client may not
-// describe them. It asks for a topic that does not exist, and sets Hidden if the source denies that.
+// probeHidden finds out whether the source shows no topics because it has none, or because the client may not describe
+// them. It asks for a topic that does not exist. If the source denies that, s.Hidden gets the error.
 func (o *Observer) probeHidden(ctx context.Context, s *Snapshot) error {
 	name := o.pair.Options.StateTopic + "-probe"
 	probe := cluster.Metadata{Topics: map[string]cluster.Topic{}, Unknown: map[string]error{}}
@@ -167,7 +171,7 @@ func (o *Observer) boundsOn(ctx context.Context, c *cluster.Cluster, partitions 
 	}, err
 }
 
-// readTargetBounds sets the Target of every partition, and the Occupied of every topic.
+// readTargetBounds sets the Target of every partition, and each topic's Occupied, the number of offsets on the target.
 func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 	var partitions []cluster.Partition
 	for _, t := range s.Topics {
@@ -207,7 +211,7 @@ func (o *Observer) readState(ctx context.Context, s *Snapshot) error {
 			t.State = s.State.Topics[t.Name]
 		}
 		if s.Same {
-			t.Mirror = pair.MirrorSource(s.Source.ID, t.Source.Value)
+			t.Mirror = pair.MirrorSource(s.Source.ID, t.Source.Value) // the value of mirror.source that its mirror must have
 		}
 	}
 	return nil
@@ -245,7 +249,7 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, unpromoted, mirror.SourceConfig)
 	for name, d := range described {
 		t := s.Topic(name)
-		t.MirrorOf = o.mirrorOf(name, d)
+		t.MirrorOf = o.mirrorOf(name, d) // the value that the target's topic has
 		if t.State == nil {
 			continue
 		}
@@ -253,7 +257,7 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 		case Present:
 			for _, p := range t.Partitions {
 				if copied := t.State.Partitions[p.Name.Index]; copied != nil && p.Target.Present() {
-					copied.Reach(p.Target.Value.Start, p.Target.Value.End)
+					copied.Reach(p.Target.Value.Start, p.Target.Value.End) // sets the copy's progress, in memory only
 				}
 			}
 		case Absent:
@@ -266,7 +270,7 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 }
 
 // notePromotion handles a topic that the target has promoted, although the state still lists it as a mirror. It asks
-// the target where the copied records end, and passes that to the pair.
+// the target where the copied records end, because producers may have written beyond them, and adds that to the state.
 func (o *Observer) notePromotion(ctx context.Context, t *Topic) error {
 	ends, err := o.target.ImportedEnds(ctx, t.Target.Value)
 	if cluster.Fatal(ctx, err) {

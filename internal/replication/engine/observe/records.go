@@ -14,7 +14,8 @@ import (
 )
 
 // This file compares a whole mirror with its source, record by record. A run does so in the background, by calling
-// Comparer.Advance until the comparison, which is called a pass, is done. Comparer.Lacking is for package salvage.
+// Comparer.Advance until the comparison, which is called a pass, is done. Comparer.Lacking lets package salvage find
+// the source's records that a mirror lacks. A Comparer is a client for each side.
 //
 // Both work on one window of offsets at a time, to bound their memory. They read the mirror's records into a map of
 // hashes, then read the same offsets from the source, and remove each offset that the source has too. What remains in
@@ -32,6 +33,7 @@ type window struct {
 	damage error
 }
 
+// copiedRecord is the hash of a mirror's record, and whether the record has a key.
 type copiedRecord struct {
 	hash  state.Hash
 	keyed bool
@@ -40,6 +42,7 @@ type copiedRecord struct {
 // errDamaged is about a batch on the target that no consumer can read.
 var errDamaged = errors.New("the copy is damaged")
 
+// errPolicyChanged ends a step whose result could be due to compaction that the caller did not know of.
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
 // scanTarget reads the copy. It wraps the error of an unreadable batch in errDamaged, so that callers can tell damage
@@ -66,7 +69,7 @@ func (c Comparer) readWindow(ctx context.Context, target cluster.Ref, from, end 
 		return true
 	})
 	if batch, damaged := errors.AsType[*cluster.BatchError](err); damaged {
-		w.to = min(batch.Next, end)
+		w.to = min(batch.Next, end) // the offset after the unreadable batch
 		w.damage = err
 		return w, nil
 	}
@@ -91,6 +94,7 @@ func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cl
 		if err != nil {
 			return err
 		}
+		// Unlike Scan, this also gets the committed records behind a transaction that is still open.
 		err = c.Source.ScanCommitted(ctx, cluster.Read{Ref: r.Source, Offset: from}, w.to, source, func(r *cluster.Record) bool {
 			copied := w.match(r)
 			more = copied || visit(r)
@@ -106,6 +110,7 @@ func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cl
 
 // Mirror is a partition whose copy has the source's offsets.
 type Mirror struct {
+	// KeyRange names the partition on both sides (Source, Target), and says how far it is copied.
 	KeyRange
 	// Start is the first offset that both sides should have.
 	Start int64
@@ -125,9 +130,10 @@ type Step struct {
 
 // Advance takes the next step of a pass, which is one comparison of a whole mirror with its source.
 //
-// It compares the offsets that were never compacted one window at a time. Each side compacts at its own time,
-// so for the other offsets only the last record of each key must agree. That is the last step, which reads the
-// whole partition.
+// It compares the offsets that were never compacted one window at a time. Each side compacts at its own time, so for
+// the other offsets only the last record of each key must agree. That is the last step, which reads the whole
+// partition. The pass goes on at the offset pass.Next, and ends at pass.End. pass.Gaps says that an earlier window had
+// records which the source lacks, so that the keys must be compared too.
 func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step Step, err error) {
 	from := max(pass.Next, m.Start, m.CompactedBelow)
 	switch {
@@ -172,7 +178,8 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 			return step, cmp.Or(err, errPolicyChanged)
 		}
 	}
-	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0 // the source lacks records, so compareLatest must check that compaction explains it
+	// If the source lacks records, compareLatest must check that compaction explains it.
+	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0
 	switch {
 	case surplus >= start:
 		step.Mismatch = fmt.Sprintf("the source lacks records that the target has, as at offset %d", surplus)
@@ -249,6 +256,9 @@ func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) 
 	if err != nil {
 		return Step{Pass: pass}, err
 	}
+	// Changed counts the keys that the target lacks, or has with another value. keptFrom counts those that only the
+	// target has, unless all lie below the source's log start offset. Behind counts the keys of either sort for which
+	// the source has the later record.
 	keys := d.Changed + d.keptFrom(d.SourceStart)
 	onlyOnTarget := keys - d.Behind
 	switch {

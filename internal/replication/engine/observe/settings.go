@@ -20,7 +20,9 @@ import (
 
 // This file reads and pairs the SCRAM users, the cluster's topic defaults and the group configs of both sides.
 // Observer.Settings collects those, together with the ACLs and quotas (access.go). A run passes the result to
-// assess.Reconcile, which decides what to change or report.
+// assess.Reconcile, which decides what to change or report. Compare (compare.go) does the pairing. It takes Items,
+// which have a Key to pair them by and a Content that can differ, and is told whether the source could list them at
+// all.
 
 // Settings is the comparison of everything but records and commits. A field that nobody has filled in is unknown.
 // [Observer.CompareTopics] fills in Topics and TopicConfigs.
@@ -45,6 +47,8 @@ func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s 
 		return s, err
 	}
 	users, err := o.compareUsers(ctx)
+	// factOf makes the fact unknown after an error, and returns only a fatal one. Needing names the permission in a
+	// denial.
 	s.Users, err = factOf(ctx, users, cluster.Needing(err, "DESCRIBE on the cluster"))
 	if err != nil {
 		return s, err
@@ -57,10 +61,10 @@ func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s 
 	return s, err
 }
 
-// verified returns the client with which to list the source's settings. A replica removes from the target whatever the
-// source's list omits, so a list from another cluster at the source's address would do harm. A replica's client
-// therefore checks that each response is from the cluster that the state names as the source.
-func (o *Observer) verified(source *cluster.Cluster) *cluster.Cluster {
+// checkingClusterID returns the client with which to list the source's settings. A replica removes from the target
+// whatever the source's list omits, so a list from another cluster at the source's address would do harm. A replica's
+// client therefore checks that each response is from the cluster that the state names as the source.
+func (o *Observer) checkingClusterID(source *cluster.Cluster) *cluster.Cluster {
 	if o.pair.Options.Replica == nil {
 		return source
 	}
@@ -70,7 +74,7 @@ func (o *Observer) verified(source *cluster.Cluster) *cluster.Cluster {
 // User is a SCRAM user. Its credentials are empty unless its side has revealed them.
 type User struct {
 	Name        string
-	Credentials map[int8]security.ScramCredential
+	Credentials map[int8]security.ScramCredential // by mechanism
 }
 
 // Key implements Item.
@@ -100,14 +104,16 @@ type UserComparison struct {
 	SuperUsers []string
 }
 
+// compareUsers lists and pairs the users of both sides. It compares credentials only in a replica that can copy them,
+// which takes direct access to its gateway's store of users (replica.Users).
 func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	replica := o.pair.Options.Replica
 	copies := replica != nil && replica.Users != nil
-	source, listed, err := DescribeUsers(ctx, o.verified(o.source), copies)
+	source, listed, err := DescribeUsers(ctx, o.checkingClusterID(o.source), copies)
 	if err != nil {
 		return UserComparison{}, err
 	}
-	var target mirror.Export
+	var target mirror.Export // a side's users, with their credentials or the reason (Refusal) why those are missing
 	if copies {
 		target.Users, err = mirror.ReadUsers(ctx, replica.Users)
 	} else {
@@ -151,6 +157,7 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
 	}
+	// This reason stands if the caller has not asked for credentials. Otherwise the response replaces it.
 	e.Refusal = "only a replica inside a gateway with a user store asks for them"
 	if err == nil && credentials {
 		e, err = mirror.ExportOf(resp)
@@ -180,7 +187,7 @@ func mechanismsOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (users mirror
 // is one of the cluster's defaults for topics.
 type Config struct {
 	Topic, Group, Name, Value string
-	// Mirror is the topic's mirror.source.
+	// Mirror is the value of the topic's config mirror.source, which names the source topic that it mirrors.
 	Mirror string
 	// Longer is true if the config is a retention limit whose value on the target keeps more than the source's.
 	Longer bool
@@ -197,7 +204,7 @@ func (c Config) Key() string {
 	return DefaultKeys + c.Name
 }
 
-// Content implements Item.
+// Content implements Item. The "=" keeps an empty value from counting as no content.
 func (c Config) Content() string { return "=" + c.Value }
 
 func (c Config) String() string {
@@ -221,7 +228,7 @@ type configLister func(context.Context, *cluster.Cluster, pair.Scope) ([]Config,
 // compareConfigs compares one kind of configs. A side that cannot list them counts as having none.
 func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list configLister) (Fact[Comparison[Config]], error) {
 	var target []Config
-	source, err := list(ctx, o.verified(o.source), scope)
+	source, err := list(ctx, o.checkingClusterID(o.source), scope)
 	listed := !errors.Is(err, errUnlisted)
 	if err == nil || !listed {
 		target, err = list(ctx, o.target, scope)
@@ -238,7 +245,7 @@ var catalog, _ = topicconfig.NewCatalog(nil)
 
 // topicDefaults is the configLister for the dynamic defaults that apply to all topics of a cluster.
 func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all []Config, _ error) {
-	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeBroker, []string{""})
+	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeBroker, []string{""}) // the empty name stands for all brokers
 	for name, value := range described[""].Configs {
 		_, isTopicDefault := catalog.LookupBroker(name)
 		// The number of replicas belongs to one cluster, and Kafka stores this default by itself.
@@ -274,7 +281,7 @@ func groupConfigs(ctx context.Context, c *cluster.Cluster, scope pair.Scope) (al
 	groups = slices.DeleteFunc(groups, func(name string) bool { return !scope.Group(name) })
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
 	for group, d := range described {
-		for name, value := range d.Overrides {
+		for name, value := range d.Overrides { // those that are set on the group itself
 			all = append(all, Config{Group: group, Name: name, Value: value})
 		}
 		err = cmp.Or(err, d.Err)

@@ -36,12 +36,13 @@ type Snapshot struct {
 	// Groups are the source's groups that have offsets for the selected topics, or whose offsets cannot be read. They
 	// are sorted by name.
 	Groups []*Group
-	// Listing is unknown if there may be more groups.
+	// Listing is the list of all groups. It is unknown if there may be more.
 	Listing Fact[Listing]
 	// Commits pairs the offsets that the groups of both sides have for mirrors. It includes the groups that only the
 	// target has, and omits those that are unknown.
 	Commits Fact[Comparison[Commit]]
 
+	// ACLs and Quotas say how those differ between the sides.
 	ACLs   Fact[ACLDifference]
 	Quotas Fact[QuotaDifference]
 
@@ -102,7 +103,7 @@ type Topic struct {
 	MirrorOf Fact[string]
 	// Occupied is the number of offsets in a target topic that is not a copy.
 	Occupied int64
-	// Usage is absent if no retention limit could delete anything.
+	// Usage is the size and the age of the copy. It is absent if no retention limit could delete anything.
 	Usage Fact[Usage]
 }
 
@@ -112,13 +113,13 @@ func (t *Topic) Identified() bool { return t.Source.Known() && t.Target.Known() 
 // Finished reports whether the copy is open to producers.
 func (t *Topic) Finished() bool { return t.State != nil && t.State.Finished }
 
-// Promoted reports whether the copy was a mirror, and no longer is.
+// Promoted reports whether the copy was a mirror, and is finished. t.Mirror stays set after that.
 func (t *Topic) Promoted() bool { return t.Mirror != "" && t.Finished() }
 
 // Recreated reports whether the source's topic has another ID than the one that was copied, so that it must have been
 // deleted and created again.
 func (t *Topic) Recreated() bool {
-	return t.State != nil && t.Source.Present() && t.State.Source != t.Source.Value.ID
+	return t.State != nil && t.Source.Present() && t.State.Source != t.Source.Value.ID // State.Source is the copied ID
 }
 
 // HasCommitsOf reports whether a run has copied any of a group's commits to the topic's copy.
@@ -127,7 +128,7 @@ func (t *Topic) HasCommitsOf(group string) bool {
 		return false
 	}
 	for _, p := range t.State.Partitions {
-		if last, _ := p.Given(group); last >= 0 {
+		if last, _ := p.Given(group); last >= 0 { // the last offset that a run has committed for the group, or -1
 			return true
 		}
 	}
@@ -177,7 +178,8 @@ type Partition struct {
 	Expired int64
 }
 
-// Copy returns the state of the partition's copy, or nil if there is none.
+// Copy returns the state of the partition's copy. It returns nil if there is none, if the copy is that of a deleted
+// topic of the same name, or if p is nil.
 func (p *Partition) Copy() *state.Partition {
 	if p == nil || p.Topic.State == nil || p.Topic.Recreated() {
 		return nil

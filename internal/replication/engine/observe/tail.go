@@ -20,7 +20,8 @@ import (
 
 // Tail is what a target partition holds after the last record that the state confirms as copied.
 type Tail struct {
-	// Copied is the pending batch that the tail begins with, or nil.
+	// Copied is the pending batch that the tail begins with, together with its first offset on the target (Base). It is
+	// nil if there is none.
 	Copied *state.Copied
 	// Problem says why nothing more can be copied to the partition, or is nil.
 	Problem error
@@ -30,7 +31,8 @@ type Tail struct {
 var ErrForeign = errors.New("something else has written to the target")
 
 // ReadTail reads the target from the last confirmed record up to the offset end, and compares what it finds with the
-// pending batches. It does not read the source, which may have compacted or deleted those records since.
+// pending batches. It does not read the source, which may have compacted or deleted those records since. p is the state
+// of the copy. StartOver, in the messages, is the advice to delete the copy.
 func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partition, end int64) (t Tail, err error) {
 	if end < p.End {
 		t.Problem = fmt.Errorf("the target has lost records: its log ends at offset %d, not %d; %s", end, p.End, StartOver)
@@ -38,9 +40,10 @@ func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partit
 	}
 	// The log end offset alone does not prove that the target has lost nothing, because a target can skip offsets, and
 	// so reach its former end again. So the scan begins one record earlier, and checks that the last copied record is
-	// there. It does not check that after a finish (Released), because retention may have deleted the record.
+	// there. It does not check that if no record was copied, or if the topic was ever finished (Released), because
+	// retention may then have deleted the record.
 	from := p.End
-	lastIsMissing := p.Records > 0 && !p.Released
+	lastIsMissing := p.Records > 0 && !p.Released // until the scan finds it
 	if lastIsMissing {
 		from--
 	}
@@ -82,8 +85,8 @@ type tailMatcher struct {
 	base, count int64
 	hash, times state.Hash
 
-	matches []state.Batch
-	foreign int64 // the offset of the first record that no batch explains, or -1
+	matches []state.Batch // the longest pending batches that match so far; a batch's Hash and Times are like hash and times
+	foreign int64         // the offset of the first record that no batch explains, or -1
 }
 
 func newTailMatcher(pending []state.Batch) *tailMatcher {
@@ -101,7 +104,7 @@ func (m *tailMatcher) add(r *cluster.Record) (more bool) {
 		m.base = r.Offset
 	}
 	if m.foreign < 0 {
-		m.foreign = r.Offset
+		m.foreign = r.Offset // unless this record or a later one completes a batch
 	}
 	if r.Offset != m.base+m.count { // a batch has no gaps
 		return false
@@ -123,7 +126,8 @@ func (m *tailMatcher) ambiguous() bool {
 }
 
 // matching returns the pending batches that have the given number of records, hash of their content, and hash of their
-// timestamps. Iggy replaces missing timestamps, so if no batch matches in all three, it ignores the timestamps.
+// timestamps. A target that stores its records in Iggy replaces missing timestamps. So if no batch matches in all
+// three, matching ignores the timestamps.
 func matching(pending []state.Batch, counts []int64, count int64, hash, times state.Hash) []state.Batch {
 	var exact, sameContent []state.Batch
 	for i, b := range pending {
@@ -144,7 +148,7 @@ func matching(pending []state.Batch, counts []int64, count int64, hash, times st
 // LostHead returns a fault if the target has deleted the first copied records of a topic that was never finished. Until
 // then a translated copy has no retention, so nothing should delete them.
 func LostHead(p *state.Partition, target cluster.Bounds) error {
-	if p.Records == 0 || p.Released || target.Start <= p.First() {
+	if p.Records == 0 || p.Released || target.Start <= p.First() { // First is the target offset of the first copied record
 		return nil
 	}
 	return fmt.Errorf("the target has lost records: its log starts at offset %d, not %d; %s", target.Start, p.First(), StartOver)

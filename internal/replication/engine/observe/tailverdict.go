@@ -6,7 +6,8 @@ import (
 )
 
 // This file is the decision within Comparer.Ends (truncation.go), and does no I/O. Ends takes the last records that
-// were copied, reads the source from the first of them on, and calls tailRules.judge for each record that it gets.
+// were copied, reads the source from the first of them on, and calls tailRules.judge for each record that it gets. The
+// aim is to find out whether the source has lost its tail. A fingerprint is a record's offset, hash and key.
 //
 // Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, that is a fault.
 // If it has none at 8, but its record at 9 has the same key, compaction may explain that. Ends itself deals with the
@@ -14,6 +15,7 @@ import (
 
 // tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
+	// Match has the outcome: a Fault, or Unsure if compaction has removed the records that would show one.
 	Match
 	// missing are the copied records for which the source has shown neither the same record, nor a later one that may
 	// have replaced it in a compaction.
@@ -48,8 +50,9 @@ func (rules tailRules) judge(v tailVerdict, source fingerprint) tailVerdict {
 		// nothing is left that could confirm the source's tail.
 		v.Unsure = source.offset > rules.last
 	default:
-		v.Fault = replaced(source.offset)
+		v.Fault = replaced(source.offset) // the source has another record here than the copy, or one that the copy lacks
 	}
+	// A copied record is no longer missing if it has just matched, or if the source's record may have replaced it.
 	explained := func(f fingerprint) bool { return f.offset == v.matched || rules.supersedes(source, f) }
 	if slices.ContainsFunc(v.missing, explained) {
 		v.missing = slices.DeleteFunc(slices.Clone(v.missing), explained)

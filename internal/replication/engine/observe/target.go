@@ -21,7 +21,7 @@ import (
 func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pair.Scope) (*Snapshot, error) {
 	s := &Snapshot{Scope: scope, State: o.pair.State(), Same: true, TargetOnly: true, Began: time.Now(), Target: target}
 	o.ages.beginRound(s.Began)
-	names, err := o.copies(ctx, target)
+	names, err := o.copies(ctx, target) // those that the state lists, unless the target has deleted them
 	if err != nil {
 		return nil, err
 	}
@@ -31,18 +31,22 @@ func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pa
 	})
 	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
 	for _, name := range names {
+		// MirrorOf is the topic's config mirror.source, which only a mirror has. It begins with the source's cluster
+		// ID.
 		t := &Topic{Name: name, Target: o.topicOn(target, "target", name), MirrorOf: o.mirrorOf(name, described[name])}
 		// A topic that the state lacks still counts if it is a mirror of our source, because a run may have been killed
 		// after it created the mirror, and before it stored that in the state.
-		mirrorsSource := strings.HasPrefix(t.MirrorOf.Value, s.State.Claim.Source+"/")
-		if t.Target.Known() && o.pair.CopyOf(t.Target.Value) == nil && !mirrorsSource {
+		sourceClusterID := s.State.Claim.Source
+		mirrorsSource := strings.HasPrefix(t.MirrorOf.Value, sourceClusterID+"/")
+		notInState := t.Target.Known() && o.pair.CopyOf(t.Target.Value) == nil
+		if notInState && !mirrorsSource {
 			continue
 		}
-		t.Mirror = t.MirrorOf.Value
-		if t.MirrorOf.Present() { // a mirror has its source's configs
+		t.Mirror = t.MirrorOf.Value // the value that it should have, which only the source could contradict
+		if t.MirrorOf.Present() {   // a mirror has its source's configs
 			t.Configs = Found(described[name], s.Began)
 		}
-		for range t.Target.Value.Leaders {
+		for range t.Target.Value.Leaders { // one for each partition
 			t.AddPartition()
 		}
 		s.Topics = append(s.Topics, t)

@@ -16,7 +16,8 @@ import (
 
 // This file makes Items (compare.go) of topics, of the configs of mirrors, and of commits, so that package assess can
 // treat their differences like those of any other setting. Runs and the status command call CompareTopics, and
-// groups.go calls commitsOf.
+// groups.go calls commitsOf. An Item has a Key, by which Compare pairs those of both sides, and a Content that can
+// differ.
 
 // TopicShape is a topic's name and number of partitions, as an Item.
 type TopicShape struct {
@@ -34,7 +35,8 @@ func (t TopicShape) Content() string { return strconv.Itoa(t.Partitions) }
 
 func (t TopicShape) String() string { return "the topic " + t.Name }
 
-// Mirrored reports whether the topic is known to be a mirror of what the source has now.
+// Mirrored reports whether the topic is known to be a mirror of what the source has now. MirrorOf is present if the
+// target's topic is a mirror. t may be nil.
 func (t *Topic) Mirrored() bool {
 	return t != nil && t.Source.Present() && t.MirrorOf.Present() && t.State != nil && !t.Recreated() && !t.Promoted()
 }
@@ -48,10 +50,12 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 	)
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Topics)) {
 		own, t := s.Target.Topics[name], s.Topic(name)
-		// Only mirrors and the target's own topics are compared. Package assess reports any other topic by itself.
+		// Only mirrors and the target's own topics are compared. A topic is the target's own if the scope selects it,
+		// the snapshot has no source topic for it, and it is not a copy. Package assess reports any other topic by
+		// itself.
 		onlyOnTarget := t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil
 		if t.Mirrored() || onlyOnTarget {
-			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)})
+			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)}) // one leader for each partition
 		}
 		if !t.Mirrored() {
 			continue
@@ -62,7 +66,7 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 		}
 	}
 	samePartitions := func(a, b TopicShape) bool { return a.Partitions == b.Partitions }
-	to.Topics = Found(Compare(source, target, true, samePartitions), s.Began)
+	to.Topics = Found(Compare(source, target, true, samePartitions), s.Began) // true: the source has listed its topics
 	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, mirrors)
 	var wanted, present []Config
 	for _, name := range mirrors {
@@ -80,6 +84,8 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 // defaults differ: if the source keeps records for 30 days by default, and the target for 7, the mirror needs a
 // retention.ms of 30 days.
 func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) {
+	// Configs are all values in effect, and Overrides those that are set on the topic. WithImplied adds the configs
+	// that an older Kafka lacks, with the values that it behaves by.
 	source := t.Configs.Value.Configs.WithImplied()
 	item := func(name, value string) Config {
 		return Config{Topic: t.Name, Mirror: t.Mirror, Name: name, Value: value, Longer: KeepsLonger(name, target.Configs[name], source[name])}
@@ -92,6 +98,7 @@ func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) 
 		// If the mirror has an override, the target's default cannot be seen. An override with the source's value may
 		// be needed, so it stays. Any other is removed, and the next comparison then sees the default.
 		alreadyPinned := known && setOnTarget && value == source[name]
+		// A local config makes sense only in its own cluster, and is never copied.
 		if !cluster.LocalConfig(name) && (setOnSource || defaultDiffers || alreadyPinned) {
 			wanted = append(wanted, item(name, source[name]))
 		}
@@ -139,7 +146,8 @@ func (c Commit) String() string {
 	return fmt.Sprintf("the commit of the group %s for %s", c.Group, c.Partition.Topic)
 }
 
-// commitsOf returns a group's commits for the mirrors.
+// commitsOf returns a group's commits for the mirrors. They count as copies unless the group is Active, which means in
+// use on the target.
 func commitsOf(s *Snapshot, g *Group, offsets cluster.GroupOffsets) (all []Commit) {
 	for _, o := range offsets.Sorted() {
 		if o.At >= 0 && s.Topic(o.Topic).Mirrored() {

@@ -19,7 +19,8 @@ import (
 // because it knows in which epoch it has read. Comparer.Ends compares the last copied records with the source's, and so
 // works for a new run and for commands too.
 
-// Copy is a partition that is being copied.
+// Copy is a partition that is being copied. State.Records is the number of its copied records, or for a mirror the
+// number of offsets that it holds.
 type Copy struct {
 	Source, Target cluster.Ref
 	State          *state.Partition
@@ -42,7 +43,8 @@ type Side interface {
 // Comparer compares copies with their sources. One goroutine at a time may use its clients.
 type Comparer struct{ Source, Target Side }
 
-// Truncated returns a fault if end, the source's log end offset, is below the position of the copy p.
+// Truncated returns a fault if end, the source's log end offset, is below the position of the copy p. SaveAndStartOver
+// is the advice to save the copy, and then to delete it.
 func Truncated(end int64, p *state.Partition) error {
 	if end >= p.Next {
 		return nil
@@ -50,6 +52,7 @@ func Truncated(end int64, p *state.Partition) error {
 	return fmt.Errorf("the source has lost records: its log ends at offset %d, but %d were copied; %s", end, p.Next, SaveAndStartOver)
 }
 
+// replaced returns the fault for an offset at which the source no longer has what was copied.
 func replaced(offset int64) error {
 	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, SaveAndStartOver)
 }
@@ -58,6 +61,7 @@ func replaced(offset int64) error {
 // given leader epoch, and now is the source's present bounds. If the caller has read up to 100 in epoch 4, and the
 // source says that epoch 4 has ended at 90, the source has lost the records from 90 on.
 func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, read int64, now cluster.Bounds) (fault, err error) {
+	// There is nothing to check without an epoch, within the same one, or if the source has deleted all that was read.
 	if epoch < 0 || epoch == now.Epoch || read <= now.Start {
 		return nil, nil
 	}
@@ -112,6 +116,7 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 			return Match{}, err
 		}
 	}
+	// If a mirror has no record left to compare, read the source from the first offset that both should hold.
 	from := max(source.Start, p.State.End-p.State.Records)
 	last := int64(-1)
 	if len(copied) > 0 {
@@ -120,6 +125,8 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	}
 	end := min(p.State.Next, source.Stable)
 	copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
+	// judge (tailverdict.go) removes from verdict.missing each copied record that the source has, or may have compacted
+	// in favor of a later one. The verdict is decided once it has a fault, or is Unsure.
 	verdict := tailVerdict{missing: copied, matched: -1}
 	rules := tailRules{last: last, mirror: p.Mirror, compactedBelow: p.CompactedBelow}
 	err = c.Source.Scan(ctx, cluster.Read{Ref: p.Source, Offset: from}, end, cluster.Committed, func(r *cluster.Record) bool {
@@ -156,7 +163,7 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 		for _, f := range missing {
 			records[f.offset] = copiedRecord{keyed: f.key != nil}
 		}
-		surplus, err := c.lastSurplus(ctx, p.Source, records)
+		surplus, err := c.lastSurplus(ctx, p.Source, records) // the offset of such a record, or -1
 		if err != nil || surplus < 0 {
 			return Match{Unsure: true}, err
 		}
@@ -167,7 +174,7 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 // lastOfMirror reads up to lastRecords of a mirror's last records from the target, none of them below the offset first.
 // The state has no hashes of a mirror's records.
 func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last []fingerprint, err error) {
-	first = max(first, p.State.End-p.State.Records)
+	first = max(first, p.State.End-p.State.Records) // nor below the mirror's own first offset
 	// The log may end with offsets that have no records, so the search goes backwards in growing steps.
 	end := p.State.End
 	step := int64(lastRecords)
@@ -183,7 +190,7 @@ func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last [
 		end = start
 		step *= lastRecords
 	}
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, errDamaged) { // the target has an unreadable batch, so advise copying the topic again
 		err = fmt.Errorf("%w; %s", err, StartOver)
 	}
 	return last, err

@@ -18,7 +18,8 @@ import (
 type Usage struct {
 	// Bytes is the size on the target of the records that the source still has, in the largest partition.
 	Bytes int64
-	// OnIggy is true if the target stores the topic in Iggy, where retention deletes single records, not whole segments.
+	// OnIggy is true if the target stores the topic in Iggy, one of the gateway's stores, where retention deletes
+	// single records, not whole segments.
 	OnIggy bool
 	// UnreadAge is an upper limit on how long Iggy has held the oldest record that a group has yet to read.
 	UnreadAge time.Duration
@@ -31,7 +32,7 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	var partitions kadm.TopicsSet
 	for _, t := range s.Topics {
 		t.Usage.Certainty = absent(s.Began)
-		if t.State == nil || t.State.Applied {
+		if t.State == nil || t.State.Applied { // it has no copy, or the source's limits apply to the copy already
 			continue
 		}
 		for _, p := range t.Partitions {
@@ -44,7 +45,7 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	if len(partitions) == 0 {
 		return nil
 	}
-	storage := o.target.Storage(ctx, partitions)
+	storage := o.target.Storage(ctx, partitions) // the size of each partition, and whether it is in Iggy
 	slowest := lowestCommits(s.Groups)
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -72,7 +73,7 @@ func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
 	for _, g := range groups {
 		for _, o := range g.Offsets {
 			other, exists := lowest[o.Partition]
-			if o.Target.At >= 0 && (!exists || o.Target.At < other) {
+			if o.Target.At >= 0 && (!exists || o.Target.At < other) { // At is the committed offset, or -1
 				lowest[o.Partition] = o.Target.At
 			}
 		}
@@ -81,12 +82,15 @@ func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
 }
 
 // mayHaveExpired reports whether a mirror has existed for longer than retention.ms, so that Iggy could delete its first
-// records. Iggy counts a record's age from when it was copied, and not from its timestamp. The state's CaughtUp is used
-// as the time at which the copy began.
+// records. Iggy counts a record's age from when it was copied, and not from its timestamp.
 func mayHaveExpired(s *Snapshot, p *Partition) bool {
 	limit := p.Topic.Configs.Value.Configs.Retention("retention.ms")
-	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.Copy().CaughtUp > limit
+	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.copyBegan() > limit
 }
+
+// copyBegan returns the Unix milliseconds that count as the time at which the partition's copy began. The state sets
+// CaughtUp to that time, and changes it only for a compacted partition.
+func (p *Partition) copyBegan() int64 { return p.Copy().CaughtUp }
 
 // addUsage measures one partition, and raises the figures in its topic's Usage if the partition's are higher. storage
 // has the sizes that the target reports, and slowest the lowest commit in each partition.
@@ -95,7 +99,7 @@ func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, stor
 	first := max(target.Start, p.Source.Value.Start) // the target offset of the first record that the source still has
 	if !s.Same {
 		translated, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)
-		if !reached {
+		if !reached { // the copy has not come that far, so it has no record that the source still has
 			return err
 		}
 		first = translated
@@ -122,8 +126,8 @@ func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, stor
 		return nil
 	}
 	firstUnread := cluster.Read{Ref: p.TargetRef(), Offset: max(commit, first)}
-	return o.target.Sample(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
-		earliestStored := time.UnixMilli(max(r.Timestamp, p.Copy().CaughtUp))
+	return o.target.Sample(ctx, firstUnread, target.End, func(r *cluster.Record) bool { // reads just that record
+		earliestStored := time.UnixMilli(max(r.Timestamp, p.copyBegan())) // it was not copied before either time
 		u.UnreadAge = max(u.UnreadAge, s.Began.Sub(earliestStored))
 		return false
 	})
