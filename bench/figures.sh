@@ -10,6 +10,7 @@
 #   network     Iggy 2 ms away from the gateway
 #   failover    takeovers between gateways
 #   footprint   memory, startup, and the cost of filters and of schema validation
+#   codec       consumers of the record format with and without iggy.fetch_compression=none
 #   partitions  memory, open files, CPU time and disk with up to 10,000 partitions
 #
 # Without a PART, all run, which takes about 45 minutes on two cores. ROUNDS is 5 by default.
@@ -18,7 +19,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production volume network failover footprint partitions)
+all=(defaults production volume network failover footprint codec partitions)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -141,6 +142,14 @@ volume() {
 
 network() {
 	formats batch -delay 2ms -only 1k,latency,transactions,stock-1 -bytes 64000000 -java "$java"
+}
+
+# bench passes no flags on to a gateway, so a script adds this one.
+codec() {
+	printf '#!/bin/sh\nexec "%s" "$@" --iggy.fetch_compression=none\n' "$gateway" >"$work/uncompressed"
+	chmod +x "$work/uncompressed"
+	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$work/uncompressed" -baseline "$gateway" -rounds "$rounds" \
+		-servers record,baseline -only zstd-16k -bytes 80000000
 }
 
 failover() {
