@@ -4,30 +4,32 @@
 // # Terms
 //
 // Package observe defines the basic terms. In short, a run is a process that copies topics from a source cluster to a
-// target cluster, and keeps its progress, the state, on the target. A replica is a run inside the target's gateway.
-// A command, such as status, only looks. A mirror is a copy with the source's offsets, and Snapshot.Same says that
-// the copies are mirrors. A lost tail is copied records that the source no longer has. This package adds these terms:
+// target cluster, and keeps its progress, the state, on the target. A replica is a run inside the target's gateway. A
+// command here means one that is not a run, such as status. A mirror is a copy with the source's offsets. Snapshot.Same
+// is true if the copies are mirrors, and false if their offsets are translated. A lost tail is copied records that the
+// source no longer has. This package adds these terms:
 //
 //	problem  a reason why a topic or group is not safe, or deserves attention; it has a [Kind]
 //	finding  a warning or an error for the operator; every problem with a severity is one
 //	subject  what a problem or finding is about: a topic, a partition, a group or a kind of object
 //	switch   to move clients from the source to the target; safe means that they lose nothing by it
 //	mark     the source's log end offsets at one time; a copy that has reached it is at least that recent
-//	owned    a setting on the target that a replica has copied, and so may change or remove
+//	setting  an ACL, a quota, a user, a config, a topic or a commit, as a pair of the source's and the target's
+//	owned    said of a setting on the target that a replica has copied, and so may change or remove
 //	finish   to open a copy to producers, and give it the source's configs; for a mirror, that is its promotion
 //	stale    said of a copy whose keys or records differ from the source's, as after a missed tombstone
-//	gate     the mark that all mirrors must reach before a run copies the commits that it read before that mark
+//	gate     a mark taken just after reading the source's commits; a run copies those once all mirrors have reached it
 //	holder   a topic or partition that has not reached the gate, and so delays those commits
 //	accept   an operator's decision to go on despite a problem or a lost tail
-//	setting  an ACL, a quota, a user, a config, a topic or a commit, as a pair of the source's and the target's
 //	note     a named value in the state
 //
 // # Reading a check
 //
 // Most checks are methods of assessor, a, which embeds the snapshot. So a.Topics and a.Groups are what was observed,
 // a.Source is the source's metadata, a.Scope has the operator's patterns for topics and groups, a.State is the state,
-// and a.Began is the snapshot's time. a.Run is nil in a command, and a.run is the same by value, or zero. a.notice
-// adds a finding to the verdict, and a.unknown builds the problem for an unknown fact.
+// and a.Began is the snapshot's time. The pointer a.Run describes the run, and is nil in a command. Its copy a.run is
+// zero in a command, and so needs no check for nil. The method a.notice adds a finding to the verdict, and a.unknown
+// builds the problem for an unknown fact.
 //
 // The parameters t, p and g are an observed topic, partition and group, and v is the verdict on it. t.State and
 // p.Copy() are what the state has about the copy, or nil if there is no copy. Most observations are facts: a fact is
@@ -79,7 +81,7 @@ type Input struct {
 	Options  pair.Options
 	// Approving is true if the verdict is used to approve a switch. Selecting nothing is then an error.
 	Approving bool
-	// Differences are differences in the settings that a command has found, or that the replica has reported to it.
+	// Differences are the settings that a command knows to differ, from its own comparison or the replica's status.
 	Differences []Problem
 	// Run is nil for a command that does not copy. Its verdict uses the problems that a run has stored instead.
 	Run *Run
@@ -87,13 +89,13 @@ type Input struct {
 
 // Run is what a run knows beside its observations.
 type Run struct {
-	// Following is true if the run keeps copying new records, and Finishing if it is going to finish the topics.
+	// Following is true if the run keeps copying new records. Finishing is true if it is going to finish the topics.
 	Following, Finishing bool
 	// Removes is true if the run deletes from the target the commits that the source has deleted.
 	Removes bool
 	// Findings are about the run's own actions.
 	Findings []Finding
-	// Differences are the result of the run's last [Reconcile]. That comparison began at the time Compared.
+	// Differences are the settings that differed in the run's last [Reconcile]. Compared is when that comparison began.
 	Differences []Problem
 	Compared    time.Time
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
@@ -123,7 +125,7 @@ type Verdict struct {
 	// Findings are the problems that have a severity, and the findings of the run, errors first.
 	Findings []Finding
 
-	// general are the errors that belong to no single topic or group. They forbid every step in ReadyFor.
+	// general are the errors that belong to no single topic or group. While there is one, ReadyFor refuses every step.
 	general []Finding
 }
 
@@ -145,8 +147,8 @@ type assessor struct {
 	// active on the source.
 	readersOf map[string][]*observe.Group
 	onSource  map[string]bool
-	// leftovers are commits that the source has deleted, and whose copies a run has yet to remove from the target. Each
-	// can be looked up by the name of its topic, and by the subject of its group.
+	// leftovers are commits that the source has deleted, and whose copies a run has yet to remove from the target. The
+	// map has one of them for each affected topic, under its name, and for each affected group, under "group NAME".
 	leftovers map[string]observe.Commit
 }
 
@@ -188,7 +190,7 @@ func (a *assessor) withSource(v *Verdict) {
 	for _, t := range a.Topics {
 		a.assessTopic(t, a.topics[t.Name])
 	}
-	a.unreliable = having(v.Topics, Recreated, Stopped, Stale, Unknown)
+	a.unreliable = having(v.Topics, Recreated, Stopped, Stale, Unknown) // true for each topic with one of these
 	for _, g := range a.Groups {
 		v.Groups = append(v.Groups, a.assessGroup(g))
 	}
@@ -221,7 +223,7 @@ type Counts struct{ Errors, Differences, StaleTopics, VanishedTopics, UnknownTop
 
 // Count returns the counts at the time now. If the verdict is older than MaxLag by then, all topics count as unknown.
 func (v *Verdict) Count(now time.Time) Counts {
-	// oneIfAny returns 1 if a problem of a kind is reported, and otherwise 0.
+	// oneIfAny returns 1 if there is a warning or an error of a kind, and otherwise 0.
 	oneIfAny := func(problems []Problem, kind Kind) int {
 		return min(1, count(problems, func(p Problem) bool { return p.Kind == kind && p.Severity != "" }))
 	}
@@ -298,7 +300,7 @@ func (v *Verdict) ReadyFor(step string) error {
 			continue
 		}
 		p, refused := t.Refusal()                               // the main reason not to finish it
-		if step == StepFinish && refused && p.Kind != Commits { // finish copies the commits
+		if step == StepFinish && refused && p.Kind != Commits { // missing commits do not count: finish copies them
 			reasons = append(reasons, t.Name+": "+p.Message)
 		}
 	}

@@ -18,15 +18,17 @@ import (
 // brokerConfig is one config to compare, under Kafka's name for it.
 type brokerConfig struct {
 	name string
-	// key is the setting in the gateway's configuration file that has the same effect, and unit is the suffix that its
-	// value needs there, such as "ms". A topic default has no key, because it is set with a dynamic config instead.
+	// key is the name of the equivalent setting in the gateway's configuration file. It is empty for a topic default,
+	// which an operator sets as a dynamic config instead. unit is the suffix that a value needs in that file, such as
+	// "ms".
 	key, unit string
-	// deletes, unless nil, reports whether a broker with value can delete records that one with other keeps.
+	// deletes compares two values of the config. It reports whether the first can delete records that the second keeps.
+	// It is nil if the config never deletes records.
 	deletes func(value, other string) bool
-	// recent is true if older Kafka brokers lack it, together with its feature.
+	// recent is true if older versions of Kafka do not have the config.
 	recent bool
-	// shared is true if one key of the gateway stands for several of Kafka's configs. The key cannot equal them all, so
-	// only the highest of the source's values is compared, and only a lower value on the target is a difference.
+	// shared is true if several of Kafka's configs have the same key. One setting cannot equal them all, so it only has
+	// to be at least as high as each of them.
 	shared bool
 }
 
@@ -53,7 +55,7 @@ var brokerConfigs = []brokerConfig{
 	{name: "log.cleaner.delete.retention.ms", deletes: isLower},
 	{name: "log.cleaner.min.compaction.lag.ms", deletes: isLower},
 	{name: "log.cleaner.max.compaction.lag.ms", recent: true},
-	// Retention then counts from the producer's timestamp, which can be old when the record arrives.
+	// With CreateTime, retention counts from the producer's timestamp, which can be old when the record arrives.
 	{name: "log.message.timestamp.type", deletes: func(value, _ string) bool { return value == "CreateTime" }},
 	{name: timestampBefore},
 	{name: timestampAfter},
@@ -120,7 +122,9 @@ func effective(c cluster.Configs, name string) (value string, known bool) {
 		return strconv.FormatInt(max(-1, c.Int(name)), 10), known
 	case cleanupPolicy:
 		return strings.Join(policiesOf(value), ","), known
-	case timestampBefore, timestampAfter: // before Kafka 4.0, one config limits both directions unless these are set
+	// Before Kafka 4.0, timestampEither limits timestamps in both directions. It applies if the config for one
+	// direction is missing, or is unlimited (MaxInt64).
+	case timestampBefore, timestampAfter:
 		either, exists := c[timestampEither]
 		if exists && (!known || c.Int(name) == math.MaxInt64) {
 			return either, true
@@ -145,7 +149,8 @@ func retentionOf(c cluster.Configs) (value string, known bool) {
 	return "", false
 }
 
-// centuryMinutes stands for offsets that never expire. Kafka's highest value does not fit into a time.Duration.
+// centuryMinutes is 100 years, which a gateway takes for "offsets never expire". The highest offsets.retention.minutes
+// that Kafka allows would overflow the gateway's time.Duration.
 const centuryMinutes = "52560000"
 
 // defaultRequestBytes is the default of Kafka and of the gateway, whose default memory_budget has room for it.
@@ -183,12 +188,13 @@ func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string 
 		return fmt.Sprintf("set this in the target's server.properties: %s=%s", c.name, value)
 	}
 	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.key, c.settable(value), c.unit)
-	// A gateway reports this value if it has the default group coordinator, memory, which never expires offsets.
+	// A gateway's default group coordinator, memory, never expires offsets, and reports that as MaxInt32. The retention
+	// takes effect only with the durable coordinator.
 	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 {
 		remedy += " and groups.coordinator: durable"
 	}
-	// A gateway refuses to start if its memory_budget has no room for the largest request. It does not report its
-	// budget, so the remedy names that whenever the size is above the default.
+	// A gateway refuses to start if its setting memory_budget has no room for the largest request. The target's budget
+	// is unknown here, so the remedy mentions it whenever requests may be larger than by default.
 	if c.name == requestBytes && isLower(defaultRequestBytes, value) {
 		remedy += " and a memory_budget of at least that plus request_memory"
 	}

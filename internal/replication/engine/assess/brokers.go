@@ -39,7 +39,7 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	for _, c := range brokerConfigs {
 		for _, source := range valuesOf(c.name, "source", b.Source) {
 			for _, target := range valuesOf(c.name, "target", b.Target) {
-				// If the target is a gateway, and c shares its key with other configs, only one of them is reported.
+				// A gateway may have one setting for several of Kafka's configs (c.shared). Report only one of those.
 				if c.shared && target.broker.Configs.OfGateway() && !decidesKey(c, source.value, b.Source) {
 					continue
 				}
@@ -52,10 +52,9 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	return differences
 }
 
-// decidesKey is for configs that share one key of the gateway, such as group.max.size and group.consumer.max.size. It
-// reports whether c has the highest value among them on the source, and is the first if several do. Only that config's
-// difference is reported, because its remedy removes the other differences too, and a configuration file must not set a
-// key twice.
+// decidesKey is for configs that a gateway has one setting for, such as group.max.size and group.consumer.max.size. It
+// reports whether c, with this value, is the highest of them on the source. In a tie, the first in the list wins.
+// Setting the gateway to that value satisfies the other configs too, so the operator needs only that one remedy.
 func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bool {
 	var name, highest string
 	for _, other := range brokerConfigs {
@@ -77,9 +76,9 @@ func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []Bro
 		message := fmt.Sprintf("it is unknown whether the defaults and limits differ, including %s: %v", retentionMillis, brokers[i].Err)
 		unknown = append(unknown, BrokerDifference{Message: message, Deletes: true})
 	}
-	// A config is recent if older Kafka versions do not have it. A broker that lacks only those is merely old, and
-	// lacks those features. One that lacks others hides configs, as hosted ones do, and may then hide the recent ones
-	// too.
+	// A broker can omit a config for two reasons. An old Kafka lacks the newer configs (c.recent), which deserves no
+	// warning. A hosted one hides configs. So warn only if a config is missing that every version has, and then name
+	// all missing ones.
 	var names []string
 	hides, deletes := false, false
 	for _, c := range brokerConfigs {
@@ -122,7 +121,7 @@ func valuesOf(name, side string, brokers []cluster.BrokerConfigs) (values []brok
 	return values
 }
 
-// differenceOf words the message for two values of a config that differ, with the risk and the remedy.
+// differenceOf describes two values of a config that differ, with the risk and the remedy.
 func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
 	deletes := c.canDelete(target.value, source.value) // the target can delete records that the source keeps
 	message := fmt.Sprintf("%s is %s on %s and %s on %s", c.name, cmp.Or(source.value, "empty"), source.where, cmp.Or(target.value, "empty"), target.where)
@@ -138,34 +137,35 @@ func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
 	return BrokerDifference{Name: c.name, Message: message + c.remedy(target.broker, source.value), Deletes: deletes}
 }
 
-// brokers is the step of Reconcile that adds the result of CompareBrokers to the differences. Only a difference that is
-// known to delete records has the kind Differs, which counts in the replica's metric of differences. The others are
-// notices, because a replica may well have other limits on purpose.
+// brokers is the step of Reconcile that adds the result of CompareBrokers to r.Differences. A difference that is known
+// to delete records gets the kind Differs, which the replica's metrics count. The others get the kind Notice, because a
+// replica may well have other limits on purpose.
 func (r *reconciler) brokers(s observe.Settings) {
 	for _, d := range CompareBrokers(s.Brokers) {
-		// s.Defaults pairs the dynamic topic defaults of both sides. Another step reports those that differ.
+		// s.Defaults compares the topic defaults that are set as dynamic configs. Reconcile reports those in a later
+		// step, so skip them here.
 		sameDifference := func(c configSetting) bool { return !c.Equal && c.Item().Name == d.Name }
 		if slices.ContainsFunc(s.Defaults.Value.Settings, sameDifference) {
 			continue
 		}
 		kind := Notice
-		if d.Deletes && d.Name != "" {
+		if d.Deletes && d.Name != "" { // without a Name, the configs could not be compared
 			kind = Differs
 		}
 		r.Differences = append(r.Differences, problem(kind, Warning, BrokerSubject, "%s", d.Message))
 	}
 }
 
-// withoutRemedies returns the comparison of the dynamic topic defaults, without those that an operator has set on the
-// target as brokerConfig.remedy advises. Say that the source has log.retention.ms in its server.properties, and the
-// target has the same value as a dynamic default. Only the target lists that default, but both sides behave alike.
+// withoutRemedies returns the comparison of the dynamic topic defaults, minus the differences that come from following
+// this file's advice. Say that the source has log.retention.ms in its server.properties, and an operator has set the
+// same value as a dynamic default on the target. Only the target then lists that default, but both sides behave alike.
 func (r *reconciler) withoutRemedies(s observe.Settings) []configSetting {
 	return slices.DeleteFunc(slices.Clone(s.Defaults.Value.Settings), func(c configSetting) bool {
 		if c.Source != nil || r.State.Owned[c.Target.Key()] { // the source lists it too, or the replica has copied it
 			return false
 		}
 		name := c.Target.Name
-		own, _ := effective(cluster.Configs{name: c.Target.Value}, name)
+		own, _ := effective(cluster.Configs{name: c.Target.Value}, name) // the target's value, normalized
 		return slices.ContainsFunc(valuesOf(name, "source", s.Brokers.Source), func(v brokerValue) bool { return v.value == own })
 	})
 }

@@ -33,8 +33,9 @@ func (a *assessor) withoutSource() {
 			v.Problems[i].Severity = Warning
 		}
 	}
-	// Listing is the list of the target's groups. A gateway may omit the groups without members from ListGroups, so
-	// their names are also read from the offsets topic. Unscanned is the error of that read.
+	// The groups are checked so that promote can find commits beyond the end of a copy. Warn of those that may be
+	// missed. A gateway may omit groups without members from ListGroups, so the list of the target's groups (a.Listing)
+	// is also read from the offsets topic. Unscanned is the error of that read.
 	if err := a.Listing.Value.Unscanned; err != nil {
 		a.notice(Warning, GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
@@ -46,17 +47,18 @@ func (a *assessor) withoutSource() {
 			a.notice(Warning, g.Subject(), "it may be beyond the end of a topic: %v", g.Reason)
 		}
 	}
-	// The note names the partition that has lost its tail, until an operator accepts the loss.
+	// The note LostTail names a partition whose tail the source has lost. It is removed when an operator accepts the
+	// loss.
 	if name := a.State.Notes[state.LostTail]; name != "" && mirrorsLeft {
 		a.notice(Warning, name, "since the source lost records here, the replica has kept its ACLs, quotas and users, and has moved no commit back")
 	}
-	// Warn of the ACLs that the last run has found on the target, but not on the source.
+	// DeletedACLs are those that the last run has found on the target, but not on the source.
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
 		p := a.State.Problems[subject]
-		// Repeat the problems that the last run has stored. A temporary one, which that run was still retrying, matters
-		// only while a mirror is left. Two temporary entries are no failures, but markers: one says that finish has yet
-		// to set the last quotas, and the other (EndSubject) that the replica was promoted.
+		// Repeat the problems that the last run has stored. If p.Temporary is set, that run had not given up yet, and
+		// the problem matters only while a mirror is left to promote. Two markers are stored as temporary problems too,
+		// and are never shown here: "finish has yet to set the quotas" and "the replica was promoted" (EndSubject).
 		isMarker := subject == QuotaSubject || subject == state.EndSubject
 		if !p.Temporary || (mirrorsLeft && !isMarker) {
 			a.notice(Warning, subject, "%s", reported(p))
@@ -64,8 +66,8 @@ func (a *assessor) withoutSource() {
 	}
 }
 
-// lastKnown sets v.Complete and v.Commits, the times up to which the copy has all records and all commits, to those
-// that the last run has stored. It clears a time if the target may have lost records or commits since.
+// lastKnown sets v.Complete and v.Commits, the times up to which the copy has all records and all commits. It takes
+// them from what the last run has stored, but leaves a time zero if the target may have lost records or commits since.
 func (a *assessor) lastKnown(t *observe.Topic, v *Topic) {
 	recordsAsOf, commitsAsOf := t.State.Complete, t.State.Groups.Time // 0 if no run has stored one
 	if recordsAsOf > 0 {
@@ -100,11 +102,13 @@ func (a *assessor) checkRecordsKept(p *observe.Partition, copied *state.Partitio
 	case !p.Target.Known():
 		v.Complete = time.Time{}
 		v.addProblem(a.unknown(p.Name.String(), "its offsets cannot be listed", p.Target.Certainty))
-	case p.Target.Value.End < copied.Reached: // the offset that the last run has stored as reached
+	case p.Target.Value.End < copied.Reached: // Reached is where the copy ended at the time v.Complete
 		v.Complete = time.Time{}
 		v.add(Lost, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.Target.Value.End, copied.Reached-1)
 	}
-	if copied.Stopped != "" { // why a run has stopped copying it for good; Cautious adds the advice to save the copy
+	// Stopped is why a run has given up on the partition. If that text advises deleting the copy, Cautious adds the
+	// advice to save it first.
+	if copied.Stopped != "" {
 		v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.Cautious(copied.Stopped))
 	}
 }

@@ -36,7 +36,7 @@ type Findings struct {
 	Added func(Finding)
 }
 
-// findingKey identifies a finding. See Update for kind.
+// findingKey identifies a finding. Its kind is not a problem's Kind, but the message, or a text that stands for it.
 type findingKey struct {
 	severity      Severity
 	subject, kind string
@@ -54,8 +54,8 @@ func (f *Findings) Put(findings ...Finding) {
 	}
 }
 
-// Update adds a finding, or replaces the one with the same severity, subject and kind. kind is any text that the caller
-// chooses to identify a finding whose message changes while a run goes on. Put uses the message itself.
+// Update adds a finding whose message may change while a run goes on. The caller chooses a fixed text, kind, to stand
+// for the message. The finding replaces an earlier one with the same severity, subject and kind.
 func (f *Findings) Update(kind string, finding Finding) {
 	if f.set == nil {
 		f.set = map[findingKey]Finding{}
@@ -84,7 +84,8 @@ func (f *Findings) Recheck(check func() error) error {
 	return nil
 }
 
-// Failed reports whether a subject has an error that was added since the last Recheck began.
+// Failed reports whether a subject has an error. Once a Recheck has begun, an older error counts only if it has been
+// added again.
 func (f *Findings) Failed(subject string) bool {
 	for key := range f.set {
 		_, old := f.unconfirmed[key]

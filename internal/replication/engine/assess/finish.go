@@ -20,9 +20,9 @@ const retentionRemedy = "; raise it on the source, or use --accept retention"
 // The same limit can delete more on the target than on the source. Kafka deletes only whole segments, so the source can
 // have more than its limits say. The same records can also take more bytes in Iggy, one of the gateway's stores.
 func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
-	// Usage is the measured size and age of the copy. Its Bytes are those of the records that the source still has, in
-	// the target's largest partition.
-	if t.Usage.Reason == nil && !t.Usage.Present() { // no limit could delete anything, or nobody has measured
+	// t.Usage is the measured size and age of the copy. Go on only if it was measured, or if measuring it has failed.
+	// Otherwise either no limit could delete anything, or the snapshot did not ask for it.
+	if t.Usage.Reason == nil && !t.Usage.Present() {
 		return
 	}
 	a.checkSizeLimit(t, v)
@@ -31,8 +31,10 @@ func (a *assessor) checkRetention(t *observe.Topic, v *Topic) {
 
 // checkSizeLimit is the part of checkRetention for retention.bytes. The raised limit leaves room for one more segment.
 func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
-	configs, usage := t.Configs.Value.Configs, t.Usage.Value // the configs are the source's
-	limit := configs.Retention("retention.bytes")
+	// The configs are the source's. usage.Bytes is what the records that the source still has take on the target, in
+	// the largest partition.
+	configs, usage := t.Configs.Value.Configs, t.Usage.Value
+	limit := configs.Retention("retention.bytes") // -1 if it is unlimited, or the topic is only compacted
 	if limit < 0 {
 		return
 	}
@@ -42,7 +44,8 @@ func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
 		v.add(Retention, Warning, v, "retention.bytes=%d may delete records that the source still has: %v"+retentionRemedy, limit, t.Usage.Reason)
 		return
 	}
-	// A mirror has the source's segment.bytes. Except on Iggy, it deletes nothing while it has only one segment.
+	// A mirror has the source's segment.bytes, and its retention never deletes the only segment. That does not help on
+	// Iggy, which deletes single records.
 	oneSegment := a.Same && !usage.OnIggy && usage.Bytes <= segment
 	if usage.Bytes > limit && !oneSegment {
 		v.raiseLimit("retention.bytes", usage.Bytes+segment)
@@ -50,12 +53,14 @@ func (a *assessor) checkSizeLimit(t *observe.Topic, v *Topic) {
 	}
 }
 
-// checkTimeLimit is the part of checkRetention for retention.ms. It objects only if a group has yet to read the
-// records.
+// checkTimeLimit is the part of checkRetention for retention.ms. It adds a problem only if the limit would delete
+// records that a group has yet to read.
 func checkTimeLimit(t *observe.Topic, v *Topic) {
 	configs := t.Configs.Value.Configs
 	limit := configs.Retention("retention.ms")
-	unreadAge := t.Usage.Value.UnreadAge.Milliseconds() // of the oldest record that a group has yet to read; measured only on Iggy
+	// UnreadAge is how long the target has held the oldest such record. It is measured only on Iggy, and is otherwise
+	// 0.
+	unreadAge := t.Usage.Value.UnreadAge.Milliseconds()
 	if limit < 0 || unreadAge <= limit {
 		return
 	}
@@ -78,20 +83,23 @@ type Wait struct {
 	// Gaps has the longest recent time between two records of each topic; see observe.Observer.Gaps. It omits the
 	// topics for which that is unknown.
 	Gaps map[string]time.Duration
-	// Min is how long finish watches every topic anyway. Max is the longest that any topic has to be quiet.
+	// Min is how long the finish command watches all topics for new records in any case. Max caps the quiet time that
+	// is required of a topic.
 	Min, Max time.Duration
 }
 
 const (
 	// A topic must be quiet for gapsToWait times its longest gap. With records up to 5 s apart, that is 20 s.
 	gapsToWait = 4
-	// If Gaps lacks a topic, the gaps between the snapshots that saw it grow are used, once it has grown enoughGrowth
-	// times.
+	// If Wait.Gaps lacks a topic, its gaps are estimated from the snapshots. That estimate is trusted once they have
+	// seen the topic grow enoughGrowth times.
 	enoughGrowth = 3
 )
 
-// activity is what consecutive snapshots have shown of a topic's producers. Each verdict hands it on to the next. A
-// snapshot is read between its times Began and Ended, so a quiet time counts from one's Ended to a later one's Began.
+// activity is what consecutive snapshots have shown of a topic's producers. Each verdict hands it on to the next.
+//
+// Reading a snapshot takes from its time Began to its time Ended. So a topic that is unchanged in two snapshots is
+// known to be quiet only from the end of the first to the beginning of the second.
 type activity struct {
 	// end is the sum of the topic's log end offsets on the source. It was the same from quietSince until checkedAt.
 	// After end has changed, checkedAt is zero until the next snapshot.
@@ -128,13 +136,15 @@ func (a *assessor) checkQuiet(t *observe.Topic, v *Topic) {
 		}
 		end += p.Source.Value.End
 	}
-	wait := a.run.Wait // nil unless the run waits for the producers to stop
-	if wait == nil || t.Finished() || end == 0 {
+	wait := a.run.Wait                           // nil unless the run waits for the producers to stop
+	if wait == nil || t.Finished() || end == 0 { // with end == 0, it has never had a record
 		return
 	}
 	v.activity = v.activity.after(a.Snapshot, end)
 	needed, why := wait.needed(t.Name, v.activity)
 	quietFor := a.Began.Sub(v.activity.quietSince)
+	// A quiet time of up to wait.Min needs no check here, because any new record in that time is a problem of kind
+	// Live.
 	if needed > wait.Min && quietFor < needed {
 		// It has no severity, because it only delays the finish.
 		v.add(Pausing, "", v, "%s, so it must be quiet for %v", why, needed)

@@ -44,7 +44,7 @@ type Offset struct {
 	Target     int64  `json:"target"`
 }
 
-// anyTopic stands for the topic name in assessor.readersOf for the groups that are unknown, and so may read any topic.
+// anyTopic is the key in a.readersOf for the groups whose offsets cannot be read. Those may consume any topic.
 const anyTopic = ""
 
 // indexGroups fills a.readersOf, the groups that have offsets for each topic, and a.onSource, which says whether a
@@ -87,12 +87,13 @@ func committedSince(earlier, now *observe.Group) bool {
 // a commit that only the target has. It also fills a.leftovers with the commits that the source has deleted, and that a
 // replica has yet to remove from the target. They forbid a switch.
 func (a *assessor) commits() {
-	// Only a replica removes commits. A command knows from the state whether the run is one: the Claim says who runs.
+	// Only a replica removes commits. A command is no run, so it asks the state whether a replica does the copying:
+	// Claim identifies the last run, and ByGateway says that it is inside a gateway.
 	removes := a.run.Removes || (a.Run == nil && a.State.Claim.ByGateway())
 	_, differences := ReconcileCommits(a.Snapshot, removes)
 	a.problems = append(a.problems, differences...)
 	a.leftovers = map[string]observe.Commit{}
-	for _, c := range a.Commits.Value.Settings {
+	for _, c := range a.Commits.Value.Settings { // pairs of commits; Source or Target is nil if that side has none
 		if removes && c.Source == nil && c.Target.Copy { // only the target has it, and a run has put it there
 			a.leftovers[c.Target.Partition.Topic] = *c.Target
 			a.leftovers[observe.GroupPrefix+c.Target.Group] = *c.Target
@@ -124,14 +125,15 @@ func (a *assessor) assessGroup(g *observe.Group) Group {
 		v.markUnsafe("behind", "the replica has yet to delete its offsets for "+c.Partition.Topic)
 	}
 	late := lateCommits(g)
-	stored, failed := a.stored(g.Subject()) // in a command: a failure to copy the group that a run has stored
+	// A command also shows why the last run has failed to copy the group, if that run has stored a problem about it.
+	stored, failed := a.stored(g.Subject())
 	switch {
 	case len(late) > 0:
 		v.markUnsafe("diverged", "the source has a commit that the promoted topic lacks: "+strings.Join(late, ", "))
 		v.Problems = append(v.Problems, problem(Diverged, Error, g.Subject(), "%s", v.Detail))
 	case failed && v.State == "behind":
-		v.Detail = reported(stored)
-	case a.Same && v.State == "behind":
+		v.Detail = reported(stored) // the stored problem as a message
+	case a.Same && v.State == "behind": // the commits for mirrors wait at the gate
 		v.Detail += ", which it does once all topics have caught up"
 	case v.Safe:
 		a.checkNeeds(g, &v)
@@ -142,7 +144,7 @@ func (a *assessor) assessGroup(g *observe.Group) Group {
 // lateCommits describes the offsets that a group has committed on the source after their topic's promotion.
 func lateCommits(g *observe.Group) (late []string) {
 	for _, o := range g.Offsets {
-		if o.Late { // the source's offset was not known at the promotion
+		if o.Late { // no run had seen this commit by the time of the promotion
 			late = append(late, fmt.Sprintf("offset %d of %s", o.Source.At, o.Partition))
 		}
 	}
@@ -159,10 +161,11 @@ func (a *assessor) checkNeeds(g *observe.Group, v *Group) {
 		return // it has switched already
 	case len(g.Others) > 0:
 		v.markUnsafe("incomplete", "it also has offsets for topics that are not selected: "+strings.Join(g.Others, ", "))
-	// A sink connector's group is named "connect-...". ConnectTopics are the internal topics of Kafka Connect.
+	// A sink connector's group is named "connect-...". It must wait until its own topics are finished, and also the
+	// internal topics of Kafka Connect (a.ConnectTopics).
 	case strings.HasPrefix(g.Name, sinkPrefix) && a.unfinished(g, a.ConnectTopics):
 		v.markUnsafe("waiting", "it is a sink connector of Kafka Connect; start the workers on the target after finish")
-	case g.Streams: // its internal topics begin with the group's name
+	case g.Streams: // a Kafka Streams application, whose internal topics begin with the group's name
 		copies := slices.Collect(maps.Keys(a.State.Topics))
 		internalTopics := slices.DeleteFunc(copies, func(name string) bool { return !strings.HasPrefix(name, g.Name+"-") })
 		v.needsFinish = a.unfinished(g, internalTopics)
@@ -181,22 +184,25 @@ const LeftAlone = "it is active on the target, so its offsets there are left alo
 // checkSkipped adds a problem if a run does not copy a group's commits: because the group is active on the target, or
 // because the source has an offset for it that no copy can ever reach.
 func (a *assessor) checkSkipped(g *observe.Group, v *Group) {
-	var severity Severity // a command shows it in the group's state
+	// Only a run warns. In a command the problem has no severity, because the group's state already shows it.
+	var severity Severity
 	if a.Run != nil {
 		severity = Warning
 	}
-	// The commits are read after the source's log end offsets, so a new commit can seem to be beyond the end of the
-	// log. It counts as unreachable only if the previous verdict said the same of the group.
+	// A commit beyond the end of the source's log can never be copied. But commits are read after the log end offsets,
+	// so a new one may only seem to be beyond the end. It counts as unreachable once two verdicts in a row agree on the
+	// group.
 	beyondEnd := func(o observe.Offset) bool { return o.BeyondEnd && !o.Promoted }
 	sameVerdict := func(old Group) bool { return old.Name == g.Name && old.Detail == v.Detail }
 	unreachable := slices.ContainsFunc(g.Offsets, beyondEnd) && slices.ContainsFunc(a.Previous.Groups, sameVerdict)
-	// Unplaced names a partition with records for which the source reports no start offset of the share group.
+	// A share group cannot be copied either if a partition has records, but the source reports no start offset of the
+	// group for it. Unplaced names such a partition.
 	unplaced := g.Share != nil && g.Share.Unplaced != ""
 	switch {
 	case g.Active():
 		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), LeftAlone))
 	case a.run.Following && (unreachable || unplaced): // the run keeps copying new records
-		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), "%s", g.Unreached())) // it explains either case
+		v.Problems = append(v.Problems, problem(Skipped, severity, g.Subject(), "%s", g.Unreached())) // a text for either case
 	}
 }
 
@@ -212,10 +218,12 @@ func (a *assessor) unfinished(g *observe.Group, others []string) bool {
 // loss explains why a group might not find on the target all the records or state that it has on the source. It returns
 // "" if there is no such reason.
 func (a *assessor) loss(g *observe.Group) string {
-	if len(a.hidden) > 0 { // the topics that the source does not describe
+	// a.hidden are the topics that the source does not describe. It omits their commits too, so any group may have
+	// some.
+	if len(a.hidden) > 0 {
 		return "the source hides any offsets that it has for " + strings.Join(a.hidden, ", ")
 	}
-	topics := slices.Clone(g.Changelogs) // all topics that it needs, beginning with the state of Kafka Streams
+	topics := slices.Clone(g.Changelogs) // collects all topics that it needs; Changelogs hold the state of Kafka Streams
 	for _, name := range g.Changelogs {
 		if a.State.Topics[name] == nil {
 			return fmt.Sprintf("its state is in the topic %s, which no run has copied", name)
@@ -245,8 +253,8 @@ func (a *assessor) loss(g *observe.Group) string {
 // judgeOffsets returns the verdict that follows from a group's own offsets and members.
 func (a *assessor) judgeOffsets(g *observe.Group) Group {
 	v := Group{Name: g.Name, Offsets: []Offset{}}
-	var differs, behind, neverCopied bool // each is true if it holds for any offset
-	advice := "delete it on the target to get those"
+	var differs, behind, neverCopied bool            // each is true if it holds for any offset
+	advice := "delete it on the target to get those" // "it" is the group, and "those" its offsets on the source
 	for _, o := range g.Offsets {
 		if o.Promoted {
 			advice = "no run copies those after a promotion, so reset it on the target"
@@ -301,7 +309,8 @@ func (a *assessor) checkListing() {
 		names = append(names, g.Name)
 	}
 	severity := Warning
-	// A verdict must not approve a switch if a group that the operator has named in this command is missing.
+	// A pattern that matches no group may be a typing error. If the operator has given the patterns to this very
+	// command (Selection), and its verdict is to approve a switch, that must fail.
 	if a.Approving && len(a.Options.Selection.Groups) > 0 {
 		severity = Error
 	}

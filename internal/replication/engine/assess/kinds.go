@@ -9,9 +9,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the rules by which a run makes users, topics, configs and commits on the target like the source's. Each
-// function describes one sort of item in a value of the type kind, and passes that to follow (both in settings.go).
-// follow reports the differences and returns the changes. For an item that differs, it consults these callbacks:
+// This file has the rules by which a run makes users, topics, configs and commits on the target like the source's. The
+// rules for one sort of item are a struct of the generic type kind. The function follow (settings.go) applies them: it
+// reports the differences and returns the changes. For an item that differs, it consults these callbacks of the struct:
 //
 //	elsewhere  true if another part of the run handles this difference, so that follow ignores it
 //	anyRun     true if every run may make the change, and not only a replica
@@ -22,7 +22,7 @@ import (
 //
 //	keys       the prefix of the items' keys in State.Owned, the set of what the replica owns
 //	access     true if the changes wait for the operator after a lost tail
-//	adoption   the message for an item that the replica owns only once an operator has handed it over
+//	adoption   if set, the replica owns an existing item only once an operator hands it over; the text says how
 //
 // In a setting s, Source or Target is nil if that side lacks the item, and s.Item() is one that exists. The receiver r
 // collects the changes and differences of one call of Reconcile. r.Replica is nil unless the run is a replica.
@@ -40,8 +40,8 @@ func (r *reconciler) users(f observe.Fact[observe.UserComparison]) {
 		r.differs(UserSubject, "they cannot be compared: %v", f.Reason)
 	}
 	isCopy := func(s userSetting) bool { return s.Equal && r.State.Owned[s.Item().Key()] }
-	// Withheld is why the source does not reveal credentials, or "". Users then count as equal whatever their
-	// passwords.
+	// Withheld is why the source does not reveal credentials, or "". Without them, a user that both sides have counts
+	// as equal, although the passwords may differ. So warn if the replica has copied such a user.
 	if r.Replica != nil && c.Withheld != "" && slices.ContainsFunc(c.Settings, isCopy) {
 		r.differs(UserSubject, "the passwords of copied users may be out of date, because the source does not reveal credentials: %s", c.Withheld)
 	}
@@ -65,7 +65,7 @@ func (r *reconciler) holdUser(s userSetting, c observe.UserComparison) string {
 	case s.Source != nil && c.Withheld != "":
 		return fmt.Sprint("set its password on the target, because the source does not reveal credentials: ", c.Withheld)
 	case slices.Contains(r.Replica.SuperUsers, principal) && !slices.Contains(c.SuperUsers, principal):
-		// Whoever may alter the source's users would gain or take away all permissions on the target.
+		// A copy would let anyone who may alter the source's users take over, or lock out, a super user of the target.
 		return "it is a super user only on the target, so it is never changed"
 	}
 	return ""
@@ -82,7 +82,8 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 			}
 			return s.Target.Partitions < s.Source.Partitions // the run adds them
 		},
-		anyRun: func(topicSetting) bool { return true }, // so that every run reports the reason that hold gives
+		// No topic is changed here. But follow asks hold for its explanation only if the run may make the change.
+		anyRun: func(topicSetting) bool { return true },
 		hold: func(s topicSetting) string {
 			if s.Source == nil {
 				return ""
@@ -104,7 +105,8 @@ func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[obse
 	}
 	k := kind[observe.Config]{subject: ConfigSubject, keys: keys}
 	k.hold = func(s configSetting) string {
-		if err := r.Refused[s.Item()]; err != nil && s.Source != nil { // the target's error about this config
+		// r.Refused has the target's error for each config that it does not accept.
+		if err := r.Refused[s.Item()]; err != nil && s.Source != nil {
 			return "it is refused: " + err.Error()
 		}
 		if keepsLonger(s) {
@@ -114,9 +116,9 @@ func (r *reconciler) configs(keys string, f observe.Fact[observe.Comparison[obse
 	}
 	if keys == observe.ConfigKeys { // those of mirrors
 		k.anyRun = func(configSetting) bool { return true }
-		// Until a mirror has the note ConfigsOwned, the state does not list which of its configs were copied. All of
-		// them count as copied then, because either a run has just created the mirror, or a run of release 0.6.0 has
-		// removed every config that the source lacks.
+		// The note ConfigsOwned says that State.Owned lists the copied configs of a mirror. Without that note, all its
+		// configs count as copied. That is right in both cases in which it is missing: a run has just created the
+		// mirror, or the mirror comes from release 0.6.0, which removed every config that the source lacks.
 		k.copied = func(c observe.Config) bool { return r.State.Topics[c.Topic].Notes[state.ConfigsOwned] == "" }
 	}
 	r.Configs = append(r.Configs, follow(r, k, f.Presence, f.Value)...)
@@ -127,20 +129,20 @@ func (r *reconciler) raisedOnTarget(s configSetting) bool {
 	if s.Source == nil || s.Target == nil {
 		return false
 	}
-	// r.changed: the target has another value than the one that was copied.
+	// r.changed reports whether the target's value is no longer the one that was copied.
 	return observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.changed(*s.Target)
 }
 
-// topicConfigs finds the changes of the mirrors' configs. It must be called after the topic defaults and before the
-// group configs, because it takes whatever is in r.Configs for changes of the defaults.
+// topicConfigs finds the changes of the mirrors' configs, and appends them to r.Configs. When it is called, r.Configs
+// must hold the changes of the topic defaults and nothing else.
 func (r *reconciler) topicConfigs(s observe.Settings) {
 	changedDefaults := len(r.Configs)
 	hasOwnRetention := slices.ContainsFunc(s.Defaults.Value.Settings, func(d configSetting) bool {
 		return !d.Equal && d.Target != nil && observe.IsRetention(d.Target.Name)
 	})
-	// A longer retention on the target is the operator's choice if it comes from a default that differs from the
-	// source's, or from an override that the run has not copied, or that was changed since. An override is a
-	// topic-level config. On the item of either side, Longer says that the target's limit keeps more than the source's.
+	// Longer, on the item of either side, says that the target's limit keeps more records than the source's. That
+	// counts as the operator's choice in two cases. Either the mirror inherits the limit, and the target has retention
+	// defaults of its own. Or the mirror has a topic-level config that no run has copied, or that was edited since.
 	keepsLonger := func(c configSetting) bool {
 		if c.Target == nil { // the mirror uses the target's default
 			return c.Source.Longer && hasOwnRetention
@@ -148,12 +150,14 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 		return c.Target.Longer && (!r.State.Owned[c.Target.Key()] || r.changed(*c.Target))
 	}
 	r.configs(observe.ConfigKeys, s.TopicConfigs, keepsLonger)
-	// Which overrides a mirror needs depends on the target's defaults. So if those are about to change, drop the
-	// mirrors' changes. The next call of Reconcile finds the right ones.
+	// Which topic-level configs a mirror needs depends on the target's defaults. So if those are about to change, drop
+	// the mirrors' changes. The next call of Reconcile finds the right ones.
 	if changedDefaults > 0 {
 		r.Configs = r.Configs[:changedDefaults]
 	}
-	if s.TopicConfigs.Present() { // from now on, the state lists the copied configs of these mirrors
+	// The call above has listed the copied configs in State.Owned. Give each mirror that it covered the note that says
+	// so.
+	if s.TopicConfigs.Present() {
 		for _, t := range s.Topics.Value.Settings {
 			if t.Source != nil && t.Source.Configured { // its configs were compared
 				// Renote returns the entry that stores the note, or none if it has that value already.
@@ -171,16 +175,17 @@ func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetti
 	removals = follow(r, kind[observe.Commit]{
 		subject: GroupsSubject, access: true,
 		elsewhere: func(c commitSetting) bool {
-			// Target.Copy says that a run has committed the target's offset, and not the group itself. At is the
-			// offset.
+			// Target.Copy is true if the group is not in use on the target, so that its offset there comes from a run.
+			// At is the committed offset.
 			if c.Source == nil {
 				return !c.Target.Copy && !removes // in a migration, groups switch one by one and then commit on the target
 			}
-			// Package commits copies the source's commit as usual, so follow can ignore it. The exception is a commit
-			// that would move the group back after the source has lost a tail, which waits for the operator.
+			// The source has a commit, which package commits copies, so follow can ignore it. But if that would move
+			// the group back after the source has lost a tail, it waits for the operator, and follow must report that.
 			rewinds := c.Target != nil && c.Target.Copy && c.Source.At < c.Target.At
 			return !rewinds || s.State.Notes[state.LostTail] == ""
 		},
+		// A commit that the source has gets here only after a lost tail. Every run then reports that it waits.
 		anyRun: func(c commitSetting) bool { return removes || c.Source != nil },
 		copied: func(c observe.Commit) bool { return c.Copy },
 	}, s.Commits.Presence, s.Commits.Value)

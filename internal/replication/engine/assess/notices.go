@@ -10,9 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
-// This file words the findings that are not about the state of one copy: about the selection of topics, ACLs and
-// quotas, and applications that need special care. Assess calls the check methods. Runs and commands call the Report
-// functions themselves, to add to their own Findings.
+// This file creates the findings that are not about the state of one copy. They are about the selection of topics, ACLs
+// and quotas, and applications that need special care. Assess calls the check methods. Runs and commands call the
+// Report functions themselves, to add to their own Findings.
 
 // The subjects of findings about a kind of object.
 const (
@@ -28,13 +28,15 @@ const (
 // checkSelection adds a problem if no topic is selected, for each of the operator's patterns that matches no topic, and
 // for each copy whose topic the source has deleted.
 func (a *assessor) checkSelection() {
-	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics)) // the copies of deleted topics, and the selected topics
+	// names are the topics that a pattern can match: the selected ones, and those that the source has deleted since
+	// they were copied (a.Vanished).
+	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics))
 	switch {
-	case a.Hidden != nil: // the source lists no topic, and has denied a request for one with this error
+	case a.Hidden != nil: // an authorization error: the source shows no topic, but may be hiding some
 		a.problems = append(a.problems, a.unknown(TopicsSubject, "the source shows none", observe.Certainty{Reason: a.Hidden}))
 	case a.Approving && len(a.Topics) == 0: // the verdict is to approve a switch, which an empty selection must not pass
 		a.notice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
-	case len(names)+len(a.Scope.Topics) == 0: // if there are patterns, each gets its own warning below
+	case len(names)+len(a.Scope.Topics) == 0: // no topic and no pattern; a pattern would get its own warning below
 		a.notice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
 	}
 	for _, pattern := range pair.Unmatched(a.Scope.Topics, names) {
@@ -64,17 +66,19 @@ func Abandoned(topics []string) (findings []Finding) {
 	return findings
 }
 
-// checkAccess reports the ACLs that differ. Missing ones are a warning, or an error if a run has stored that it failed
-// to copy them. Such a stored failure is ignored once the target is known to lack none. a.ACLs is the comparison of
-// both sides: Missing are the ACLs that only the source has, and Extra those that only the target has.
+// checkAccess reports the ACLs that differ, and then calls checkQuotas. a.ACLs is the comparison of both sides: Missing
+// are the ACLs that only the source has, and ExtraNames describes those that only the target has.
+//
+// Missing ACLs are a warning. They are an error if the last run has failed to copy them.
 func (a *assessor) checkAccess() {
-	if a.Same {
+	if a.Same { // the target of mirrors is meant to equal the source; any other may well have ACLs of its own
 		a.extraACLs(a.ACLs.Value.ExtraNames())
 	}
-	p, failed := a.stored(ACLSubject) // failed is true only in a command; reported words p
+	// In a command, failed is true if the last run has stored a problem p about ACLs. In a run, it is always false.
+	p, failed := a.stored(ACLSubject)
 	switch {
 	case failed && (len(a.ACLs.Value.Missing) > 0 || a.ACLs.Reason != nil):
-		a.notice(Error, ACLSubject, "%s", reported(p))
+		a.notice(Error, ACLSubject, "%s", reported(p)) // the stored problem as a message
 	case len(a.ACLs.Value.Missing) > 0:
 		a.notice(Warning, ACLSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(a.ACLs.Value.Missing))
 	case a.ACLs.Reason != nil: // only a warning, because the operator may use --skip-acls for that very reason
@@ -90,12 +94,13 @@ func (a *assessor) checkQuotas() {
 	if !failed || !mayLack {
 		return
 	}
-	// Some quotas are set only when all topics are finished. A temporary entry marks those, and until then they are not
-	// overdue.
+	// Quotas that could throttle the copy are set only after the last topic is finished. As a reminder, the finish
+	// command stores a problem with the flag Temporary. That reminder is no error while a topic is unfinished.
 	if p.Temporary && a.anyUnfinished() {
 		return
 	}
-	p.Temporary = false // or else the message would say that a run is retrying
+	// Otherwise the flag means that a run is still retrying, and the message would say so. Clear it, because none is.
+	p.Temporary = false
 	a.notice(Error, QuotaSubject, "%s", reported(p))
 }
 
@@ -122,7 +127,8 @@ func (a *assessor) extraACLs(names []string) {
 }
 
 // ReportACLs adds a finding if the ACLs cannot be copied, or if the target has ACLs that the source lacks. It is for a
-// run that only adds ACLs. If the copies are mirrors (same), it names each extra ACL. Otherwise it only counts them.
+// run that only adds ACLs. The parameter same is true if the copies are mirrors. The findings then name each extra ACL,
+// and otherwise only count them.
 func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings) {
 	d := acls.Value
 	switch {
@@ -139,7 +145,7 @@ func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings
 	}
 }
 
-// ReportQuotas is ReportACLs for quotas.
+// ReportQuotas adds a finding if the quotas cannot be copied, or if the target has quotas that the source lacks.
 func ReportQuotas(quotas observe.Fact[observe.QuotaDifference], f *Findings) {
 	if !quotas.Known() {
 		f.Add(Error, QuotaSubject, "they cannot be copied: %v; --skip-quotas leaves them out", quotas.Reason)
@@ -159,9 +165,9 @@ func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.F
 	}
 }
 
-// ReplicaDifferences picks from a replica's status the problems that a command cannot find by itself, such as different
-// passwords, so that the command can show them too. A change that waits for the operator after a lost tail is an error,
-// and the others are warnings. status may be nil.
+// ReplicaDifferences picks from a replica's status the problems that a command should show beside its own, such as
+// different passwords, which only the replica can compare. A change that waits for the operator after a lost tail is an
+// error, and the others are warnings. status may be nil.
 func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	if status == nil {
 		return nil
@@ -169,12 +175,12 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	for _, p := range status.Problems {
 		onlyReplica := p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject == BrokerSubject
 		commandsFind := p.Subject == ACLSubject || p.Subject == GroupsSubject
-		// Sensitive marks a message that may name ACLs, quotas, users or configs, and Difference one about anything that
-		// the two sides do not have alike.
+		// The message of a change that waits ends with AwaitsAccept. Sensitive is set for ACLs, quotas, users and
+		// configs. Requiring it leaves out the commits that wait, which a command finds by itself.
 		waitsForOperator := p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept)
 		if waitsForOperator {
 			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
-		} else if onlyReplica || (p.Difference && !commandsFind) {
+		} else if onlyReplica || (p.Difference && !commandsFind) { // Difference: the two sides differ in something
 			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))
 		}
 	}

@@ -14,8 +14,9 @@ import (
 // checkStart adds a problem if a mirror keeps records from before the source's log start offset, because the source has
 // lost them or may have. New records are still copied, so the problem does not make the topic unsafe.
 func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
-	// The fact LostStart is present if the source reports that it has lost those records, and absent if it has deleted
-	// them on purpose. The kind Kept says that the mirror keeps them. SaveCopy is the advice to save the copy.
+	// The fact p.LostStart is present if the source reports that it has lost those records. It is absent if the source
+	// has deleted them on purpose, and unknown if it cannot be asked. In the first and the last case the mirror keeps
+	// them, which is a problem of the kind Kept. observe.SaveCopy is the text that advises saving the copy.
 	switch {
 	case p.LostStart.Present():
 		v.add(Kept, Error, p.Name, "the source has lost its first records, so the target keeps those before offset %d; %s; "+
@@ -23,14 +24,16 @@ func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
 	case p.LostStart.Reason != nil:
 		unknown := a.unknown(p.Name.String(), "the target keeps its first records, because the source does not say whether it has deleted or lost them", p.LostStart)
 		unknown.Kind = Kept
-		if unknown.Temporary && a.Run == nil { // a command cannot tell whether it lasts
+		// A command does not retry, so it cannot tell whether a temporary failure will last. It only warns of one.
+		if unknown.Temporary && a.Run == nil {
 			unknown.Severity = Warning
 		}
 		v.addProblem(unknown)
 	}
 }
 
-// MayBeOnlyCopy reports whether the target may have records of the topic that the source has lost.
+// MayBeOnlyCopy reports whether the target may have records of the topic that the source has lost. Every problem that
+// means this either has the kind Kept, or advises saving the copy.
 func (t *Topic) MayBeOnlyCopy() bool {
 	return slices.ContainsFunc(t.Problems, func(p Problem) bool { return p.Kind == Kept || strings.Contains(p.Message, observe.SaveCopy) })
 }

@@ -30,11 +30,12 @@ type (
 type aclFacts struct {
 	// allowIfNoACL is true if the target allows everyone to access a resource that has no ACL.
 	allowIfNoACL bool
-	// narrowing are the ACLs that differ, and whose change would narrow access, even if the replica may not make it.
+	// narrowing are the ACLs whose change would narrow access. They include changes that the replica may not make, such
+	// as removing an ACL that it does not own.
 	narrowing []observe.ACL
 	// missing are those that the target lacks.
 	missing []observe.ACL
-	// lasting has the resource patterns for which both sides have an equal ACL, so that they never are without one.
+	// lasting has the resource patterns for which both sides have the same ACL. No change leaves those without any ACL.
 	lasting map[observe.ACL]bool
 }
 
@@ -67,11 +68,13 @@ func (r *reconciler) order(acls []aclSetting) {
 	f := r.aclFacts(acls)
 	mustWait := func(s aclSetting) bool {
 		a := s.Item()
-		// A resource's last ACL must stay until the source's ACLs for that resource have been added.
+		// Removing a resource's last ACL may open it to everyone. So the removal waits until the target has the
+		// source's ACLs for that resource.
 		mayOpen := s.Source == nil && f.affectsAll(s)
 		opens := mayOpen && slices.ContainsFunc(f.missing, func(b observe.ACL) bool { return shareResources(a, b) })
-		// A new ALLOW waits until the target has the source's DENYs. The removal of a DENY also waits until the ALLOWs
-		// that the source lacks are removed, because only the DENY keeps those from taking effect.
+		// A change that widens access waits for those that narrow it for the same resource and principal, if either is
+		// about a DENY. So a new ALLOW waits for the source's DENYs. And a DENY stays until the ALLOWs that the source
+		// lacks are removed, because only the DENY keeps those from taking effect.
 		overtakes := widens(s) && slices.ContainsFunc(f.narrowing, func(b observe.ACL) bool {
 			return (a.Denies() || b.Denies()) && shareResources(a, b) && sharePrincipals(a.Principal, b.Principal)
 		})
@@ -83,14 +86,16 @@ func (r *reconciler) order(acls []aclSetting) {
 		})
 		return opens || overtakes || oldPassword
 	}
-	due := slices.Clone(r.ACLs)
+	due := slices.Clone(r.ACLs) // all pending changes, including those that must wait
 	r.ACLs = slices.DeleteFunc(r.ACLs, mustWait)
 	r.Users = f.orderUsers(r.Users, due)
 }
 
 // orderUsers returns the changes of users that can be made now. due are the changes of ACLs that have yet to be made.
-// If one of them takes permissions from a user, the user's new password must wait, or it would have those permissions
-// for a while. The change then becomes a removal of the user, or is dropped if the target lacks the user.
+//
+// If one of those takes permissions from a user, the user's new password must wait. Otherwise it would come with the
+// old permissions for a while. The old password must not stay valid either, so the user is removed from the target, and
+// a later round adds it again.
 func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []userSetting) {
 	for _, u := range users {
 		restricts := func(s aclSetting) bool {
@@ -98,9 +103,9 @@ func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []u
 			return closes || (!widens(s) && covers(s.Item(), u))
 		}
 		if slices.ContainsFunc(due, restricts) {
-			u.Source = nil // the new password waits, but the old one ends now
+			u.Source = nil // this turns the change into a removal
 		}
-		if u.Source != nil || u.Target != nil {
+		if u.Source != nil || u.Target != nil { // if both are nil, there is no user to remove
 			allowed = append(allowed, u)
 		}
 	}

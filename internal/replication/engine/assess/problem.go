@@ -51,8 +51,9 @@ const (
 	Notice   Kind = "notice"   // anything else
 )
 
-// Acceptable are the kinds despite which finish goes on if the operator names them in --accept. While a topic has any
-// other of the kinds in byPriority, only the promote command can finish it.
+// Acceptable are the kinds of problems that an operator can override with finish --accept. The other kinds in
+// byPriority make the finish command refuse the topic. Only the promote command, which is for a lost source, ignores
+// them.
 var Acceptable = []string{string(Stale), string(Retention)}
 
 // Problem is one reason why something is not safe, or deserves attention.
@@ -117,10 +118,11 @@ func (a *assessor) notice(severity Severity, subject, format string, args ...any
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknown returns the problem for a fact that cannot be read, of which c says why and since when. The message is "text:
-// reason", or only the reason if text is empty. The problem is an error, unless the reason is temporary and a run is
-// retrying. Then it has no severity at first, becomes a warning after grace, and an error after the run's
-// UnknownTimeout.
+// unknown returns the problem for a fact that cannot be read. c holds the reason, and the time since which the fact is
+// unknown. The message is "text: reason", or only the reason if text is empty.
+//
+// The problem is an error, unless the reason is temporary and a run is retrying. Then it has no severity at first,
+// becomes a warning after grace, and an error after the run's UnknownTimeout.
 func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
 	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Reason), ": ")
 	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Temporary: cluster.Temporary(c.Reason)}
@@ -143,7 +145,8 @@ func (a *assessor) stored(subject string) (p state.Problem, exists bool) {
 	return p, exists && a.Run == nil
 }
 
-// kindOf returns Retrying if the run that has stored p is still retrying, and otherwise the kind final.
+// kindOf returns the kind for a stored problem p. That is Retrying if p.Temporary says that the run which stored it had
+// not given up. Otherwise it is the caller's choice, final.
 func kindOf(p state.Problem, final Kind) Kind {
 	if p.Temporary {
 		return Retrying
@@ -151,7 +154,7 @@ func kindOf(p state.Problem, final Kind) Kind {
 	return final
 }
 
-// reported describes a stored problem.
+// reported returns the message with which a command shows a problem that a run has stored.
 func reported(p state.Problem) string {
 	if p.Temporary {
 		return "the run is retrying: " + p.Message

@@ -16,8 +16,8 @@ import (
 // The second half is about the gate. Package commits calls Holders and Outdated to decide when a run may copy the
 // commits that it has read, and checkHeldCommits warns if they have to wait for long.
 
-// mark is the log end offsets that one source topic had at a time, by partition. observe.Mark is the same for all
-// topics.
+// mark has the log end offsets that one source topic had at a time, by partition. The gate uses observe.Mark instead,
+// which covers all topics.
 type mark struct {
 	at   time.Time
 	ends []int64
@@ -34,8 +34,8 @@ func (k *mark) reachedBy(t *state.Topic) bool {
 	return true
 }
 
-// storedMark returns the last mark that an earlier run has stored as reached, or nil if there is none. The state has
-// its time in t.Complete, and its offsets in each partition's Reached.
+// storedMark returns the last mark that the copy has reached according to the state, or nil if there is none. The state
+// has the mark's time in t.Complete, and its offsets in each partition's field Reached.
 func storedMark(t *state.Topic) *mark {
 	if t.Complete == 0 {
 		return nil
@@ -59,19 +59,22 @@ func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 	if t.State == nil || v.mismatch { // there is no copy, or its records differ from the source's
 		return
 	}
-	// last is the previous verdict on the topic. Its copy is the t.State that it saw, which is replaced when a topic is
-	// copied anew.
+	// last is the previous verdict on the topic, and last.copy is the t.State that it saw. If that pointer has changed,
+	// the topic is being copied again from the start, and the old marks no longer apply.
 	last := a.previous[t.Name]
 	if last == nil || last.copy != t.State { // the first verdict on this copy
 		v.next = storedMark(t.State)
 	} else {
 		v.next = last.next
 		reached := &mark{at: last.Complete, ends: last.Ends}
-		if reached.reachedBy(t.State) { // it no longer holds if the target has lost records
+		// Keep the previous verdict's Complete, unless the target has lost records and fallen below that mark.
+		if reached.reachedBy(t.State) {
 			v.reach(reached)
 		}
 	}
-	if v.Has(faulty...) { // such a copy may lack records below its position, so its time must not advance
+	// With a faulty copy, such as a stopped or stale one, the position does not prove that all earlier records are
+	// there. So its time must not advance.
+	if v.Has(faulty...) {
 		return
 	}
 	now := &mark{at: a.Began}
@@ -93,8 +96,9 @@ func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 // reach records that the copy has reached the mark k.
 func (t *Topic) reach(k *mark) { t.Complete, t.Ends = k.at, k.ends }
 
-// commitsAsOf returns the time up to which the target has all of the source's commits. That is when the groups
-// were read, unless a commit is unknown or not copied yet. Such a commit limits it to an earlier time.
+// commitsAsOf returns the time up to which the target has all of the source's commits. At best, that is when the groups
+// were read. Each commit that is unknown or not copied yet limits it to an earlier time, usually that of the previous
+// verdict. The zero time means that it is unknown.
 func (a *assessor) commitsAsOf() time.Time {
 	previous := a.Previous.Commits
 	wasRecreated := having(a.Previous.Topics, Recreated)
@@ -104,7 +108,7 @@ func (a *assessor) commitsAsOf() time.Time {
 			asOf = to
 		}
 	}
-	limit(a.Began) // the groups are read later, but only for the topics that existed then
+	limit(a.Began) // only commits for the topics that existed then were read
 	// leftovers are commits that the source has deleted, and the target still has.
 	if !a.AllGroupsKnown() || len(a.leftovers) > 0 {
 		limit(previous) // a commit may be missing, or has yet to be removed
@@ -125,9 +129,9 @@ func (a *assessor) commitsAsOf() time.Time {
 			switch {
 			case o.Regressed && !g.Active(): // the target has lost a commit, so the previous time no longer holds
 				return time.Time{}
-			case wasRecreated[o.Partition.Topic]: // the previous time did not cover that topic
+			case wasRecreated[o.Partition.Topic]: // the previous time ignored that topic's commits
 				return time.Time{}
-			case o.AsOf.After(previous): // the target has an earlier commit, which was current at AsOf
+			case o.AsOf.After(previous): // the target has an older commit, which was the source's latest at the time AsOf
 				limit(o.AsOf)
 			default:
 				limit(previous)
@@ -142,10 +146,12 @@ func (a *assessor) commitsAsOf() time.Time {
 // that fails over thus finds every record that the source had when it committed; see package commits.
 //
 // A copy that can never reach the mark is no holder: one that is promoted, or whose source is deleted, recreated or has
-// lost its tail. Nor is a partition whose records say how far an application has come, as in the offsets topic of Kafka
-// Connect, because those records wait for the mark themselves, like commits.
+// lost its tail.
+//
+// Some partitions store an application's progress, as the offsets topic of Kafka Connect does. Their records wait at
+// the gate like commits, so they are no holders either: they would wait for themselves.
 func Holders(s *observe.Snapshot, k *observe.Mark) []string {
-	holders := slices.Clone(k.Unknown) // those whose ends could not be read for the mark
+	holders := slices.Clone(k.Unknown) // those whose log end offsets could not be read when the mark was taken
 	for name, end := range k.Ends {
 		if end != 0 && holdsBack(s, k, name) {
 			holders = append(holders, name.String())
@@ -160,7 +166,9 @@ func Holders(s *observe.Snapshot, k *observe.Mark) []string {
 func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) bool {
 	t := s.Topic(name.Topic)
 	if t == nil {
-		deleted := s.Began.After(k.At) // otherwise the topic is newer than the snapshot
+		// The snapshot lacks the topic. If the snapshot is newer than the mark, the topic was deleted. Otherwise it was
+		// created after the snapshot, and has yet to be copied.
+		deleted := s.Began.After(k.At)
 		return !deleted
 	}
 	if t.Promoted() || t.Recreated() {
@@ -171,12 +179,12 @@ func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) boo
 	if copied == nil {
 		return true
 	}
-	if copied.Stopped != "" || p.Positions { // it is stopped for good, or has an application's progress
+	if copied.Stopped != "" || p.Positions { // a run has given it up, or it stores an application's progress
 		return false
 	}
-	sameTopic := t.Source.Value.ID == k.IDs[t.Name]
+	sameTopic := t.Source.Value.ID == k.IDs[t.Name] // false if it was recreated since the mark
 	reached := sameTopic && copied.Next >= k.Ends[name]
-	provenFaultless := p.Fault.Presence == observe.Absent
+	provenFaultless := p.Fault.Presence == observe.Absent // a check has found no lost or foreign records
 	return !reached || !provenFaultless
 }
 
@@ -185,7 +193,7 @@ func holdsBack(s *observe.Snapshot, k *observe.Mark, name cluster.Partition) boo
 func Outdated(s *observe.Snapshot, k *observe.Mark) bool {
 	for name, end := range k.Ends {
 		t := s.Topic(name.Topic)
-		if !s.Began.After(k.At) || t == nil || !t.Source.Present() { // the snapshot knows nothing newer
+		if !s.Began.After(k.At) || t == nil || !t.Source.Present() { // the snapshot has no newer facts about the topic
 			continue
 		}
 		p := s.Partition(name)
@@ -196,7 +204,7 @@ func Outdated(s *observe.Snapshot, k *observe.Mark) bool {
 			return true
 		}
 	}
-	return len(k.Unknown) > 0
+	return len(k.Unknown) > 0 // a mark with unread log end offsets is never reached
 }
 
 // checkHeldCommits warns that the commits are waiting at the gate. A short wait is normal, so at first it names only
@@ -214,7 +222,8 @@ func (a *assessor) checkHeldCommits() {
 	}
 }
 
-// failing reports whether a reported problem keeps a topic, or the topic of a partition, from being copied.
+// failing reports whether a warning or an error keeps a topic from being copied. subject is the topic or one of its
+// partitions.
 func (a *assessor) failing(subject string) bool {
 	name, _, _ := strings.Cut(subject, "/") // a partition's subject is "topic/index"
 	t := a.topics[name]

@@ -23,8 +23,8 @@ import (
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
-	// Replica is nil for a run outside the target, such as migrate run. Such a run adds the missing ACLs and quotas by
-	// itself, so Reconcile reports only those that the target has and the source lacks.
+	// Replica is nil for a run outside the target, such as migrate run. Such a run adds the missing ACLs and quotas
+	// without Reconcile, which then reports only those that the target has and the source lacks.
 	Replica *pair.Replica
 	// State says what the replica owns, and whether the source has lost a tail.
 	State *state.State
@@ -32,15 +32,15 @@ type SettingRules struct {
 	Refused map[observe.Config]error
 }
 
-// Changes are the next steps that make the target's settings like the source's. Each Setting in it is to be given its
-// Source's value, or to be removed if it has no Source. The run may make any of them, in any order. Changes that must
-// wait for these are returned by a later call.
+// Changes are the next steps that make the target's settings like the source's. Each Setting pairs the source's item
+// (Source) with the target's (Target), and either may be nil. The run copies Source, or removes Target if Source is
+// nil. It may make the changes in any order. Those that must wait for these are returned by a later call.
 type Changes struct {
-	// Own are the keys of the items that the replica begins to own, and Notes has the hashes of the copied values. The
-	// run must store both in the state before it makes any change.
+	// Own are the keys of the items that the replica begins to own. A key is a string that identifies an item in the
+	// state. Notes has the hashes of the copied values. The run must store both before it makes any change.
 	Own   []string
 	Notes []state.Entry
-	// Disown are the owned keys of items that neither side has.
+	// Disown are the keys that the replica gives up, because neither side has their items any more.
 	Disown  []string
 	ACLs    []observe.Setting[observe.ACL]
 	Quotas  []observe.Setting[observe.Quota]
@@ -50,7 +50,8 @@ type Changes struct {
 	Differences []Problem
 }
 
-// MaxPasses is the most calls of Reconcile that it can take until no change has to wait for another.
+// MaxPasses bounds how often a run calls Reconcile and makes its changes. Some changes wait for others, such as new
+// permissions for a new password. If none fails, this many passes are enough for the longest such chain.
 const MaxPasses = 6
 
 // reconciler holds one call of Reconcile.
@@ -63,9 +64,9 @@ type reconciler struct {
 func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	r := &reconciler{SettingRules: rules}
 	if n := s.ACLs.Value.Unenforced; n > 0 { // the source has n ACLs, and the target no authorizer
-		r.differs(ACLSubject, unenforced, n)
+		r.differs(ACLSubject, unenforced, n) // unenforced is a message format
 	}
-	// If the ACLs or the quotas cannot be read, nothing is reported here, because the run calls ReportUnreadable.
+	// This function says nothing of ACLs or quotas that cannot be read. The run reports those with ReportUnreadable.
 	r.ACLs = follow(r, accessKind[observe.ACL](r, ACLSubject, observe.ACLKeys), s.ACLs.Presence, s.ACLs.Value.Comparison)
 	r.Quotas = follow(r, accessKind[observe.Quota](r, QuotaSubject, observe.QuotaKeys), s.Quotas.Presence, s.Quotas.Value.Comparison)
 	r.users(s.Users)
@@ -73,7 +74,7 @@ func Reconcile(s observe.Settings, rules SettingRules) Changes {
 	// Ignore the topic defaults that an operator has set on the target to match the source's static configs.
 	s.Defaults.Value.Settings = r.withoutRemedies(s)
 	r.brokers(s) // only reports
-	// A retention limit that an operator has raised on the target (raisedOnTarget) is left alone.
+	// Each of the next three calls leaves a retention limit alone if an operator has raised it on the target.
 	r.configs(observe.DefaultKeys, s.Defaults, r.raisedOnTarget)
 	r.topicConfigs(s)
 	r.configs(observe.GroupKeys, s.GroupConfigs, r.raisedOnTarget)
@@ -96,8 +97,8 @@ type kind[T observe.Item] struct {
 	// access is true if its changes must wait for the operator after a lost tail. The source may then be a restored
 	// backup, whose old settings would undo newer ones.
 	access bool
-	// adoption, unless empty, tells the operator how to make the replica own an item. The replica then does not
-	// own one merely because it equals the source's.
+	// adoption is set if the replica must not own an item merely because it equals the source's. It is the message that
+	// tells the operator how to hand the item over.
 	adoption string
 	// elsewhere reports whether another part of a run repairs and reports a difference.
 	elsewhere func(observe.Setting[T]) bool
@@ -118,9 +119,9 @@ func accessKind[T observe.Item](r *reconciler, subject, keys string) kind[T] {
 // AwaitsAccept ends the message of a change that waits after a lost tail.
 const AwaitsAccept = "it waits, because the source has lost records and may be a restored backup: promote the replica if it is the better copy, or else run migrate accept"
 
-// follow goes through the comparison of one kind of item. It returns the settings that the run has to change, and adds
-// every difference to r.Differences. It also updates which keys the replica owns. It does nothing unless p says that
-// the comparison has succeeded.
+// follow applies the rules k to the comparison c of one kind of item. It returns the settings that the run has to
+// change, and adds every difference to r.Differences. It also updates which keys the replica owns. It does nothing
+// unless p is Present, which means that the comparison has succeeded.
 func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c observe.Comparison[T]) (changes []observe.Setting[T]) {
 	if p != observe.Present {
 		return nil
@@ -139,7 +140,8 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 			f.resolve(s, key)
 		}
 	}
-	// Give up the keys of items that neither side has any more. That takes a list from the source (Listed).
+	// Give up the keys of items that neither side has any more. If the source cannot list its items (c.Listed is
+	// false), it may still have them, so the keys stay.
 	mayOwn := r.Replica != nil || k.anyRun != nil
 	if k.keys != "" && c.Listed && mayOwn {
 		for key := range r.State.Owned {
@@ -175,8 +177,8 @@ func (f *kindReconciler[T]) owns(s observe.Setting[T], key string) bool {
 	return f.knownCopy(s) || (f.kind.keys != "" && f.State.Owned[key])
 }
 
-// edited reports whether somebody has changed the target's item since it was copied. It returns false for a knownCopy
-// without asking the state, which may still have the values of a deleted mirror of the same name.
+// edited reports whether somebody has changed the target's item since it was copied. A knownCopy never counts as
+// edited. The state has no values for it yet, or only those of an earlier, deleted mirror of the same name.
 func (f *kindReconciler[T]) edited(s observe.Setting[T]) bool {
 	return !f.knownCopy(s) && f.changed(*s.Target)
 }
@@ -236,8 +238,8 @@ func (f *kindReconciler[T]) obstacle(s observe.Setting[T], owned bool) (why stri
 	return "", Warning
 }
 
-// copiedValues returns the fingerprints to store for a setting that is about to be changed. Later runs take a value on
-// the target for a copy if it has one of these, and otherwise for an operator's edit.
+// copiedValues returns the fingerprints, or hashes, to store for a setting that is about to be changed. If a later run
+// finds a value with one of these on the target, it is a copy. Any other value is an operator's edit.
 func (f *kindReconciler[T]) copiedValues(s observe.Setting[T]) string {
 	switch {
 	case s.Source == nil:
@@ -259,14 +261,14 @@ func fingerprint(item observe.Item) string {
 	return strconv.FormatUint(xxh3.HashString(item.Content()), 36) + ";"
 }
 
-// own adds the state entries that say that the replica owns the item key, and has copied the values with these
-// fingerprints. keys is kind.keys, and is empty if the state does not track the kind.
+// own adds to r.Own and r.Notes that the replica owns the item with this key, and has copied the values with these
+// fingerprints. It does nothing if keys, the prefix in kind.keys, is empty, because the state does not track that kind.
 func (r *reconciler) own(keys, key, fingerprints string) {
 	if keys == "" {
 		return
 	}
-	// CopyKey names the note with an item's fingerprints, which belongs to no topic (""). Renote returns the entry that
-	// stores it, or none if it has that value already.
+	// The fingerprints are stored in a note, whose name CopyKey gives. The first argument is empty because the note
+	// belongs to no topic. Renote returns the state entry that sets the note, or none if it is unchanged.
 	r.Notes = append(r.Notes, r.State.Renote("", state.CopyKey(key), fingerprints)...)
 	if !r.State.Owned[key] {
 		r.Own = append(r.Own, key)

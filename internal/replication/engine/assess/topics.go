@@ -55,6 +55,7 @@ type Topic struct {
 	activity activity
 }
 
+// add adds a problem. Its subject is the name of a partition, or t itself if it is about the whole topic.
 func (t *Topic) add(kind Kind, severity Severity, subject fmt.Stringer, format string, args ...any) {
 	t.Problems = append(t.Problems, problem(kind, severity, subject.String(), format, args...))
 }
@@ -113,9 +114,11 @@ const (
 	keysUnknown   = "the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides"
 )
 
-// Obstacle says why a topic cannot be copied until an operator acts, or is empty. t.Mirror is the value of the config
-// mirror.source that would mark a target topic as the mirror of t, or "" if offsets are translated. t.MirrorOf is the
-// value that the target's topic has. A topic is Identified if that is known, and also whether each side has the topic.
+// Obstacle says why a topic cannot be copied until an operator acts, or is empty.
+//
+// A mirror carries the config mirror.source, which names its source topic. t.Mirror is the value that the mirror of t
+// must have, or "" if offsets are translated. t.MirrorOf is the value that the target's topic has. A topic is
+// Identified if t.MirrorOf is known, and so is whether each side has the topic.
 func Obstacle(t *observe.Topic) string {
 	switch {
 	case t.Recreated() && t.Promoted():
@@ -128,7 +131,9 @@ func Obstacle(t *observe.Topic) string {
 		return fmt.Sprintf("the target topic already holds data (%d offsets); delete it there, or exclude it", t.Occupied)
 	case t.Mirror != "" && !t.MirrorOf.Present():
 		return "the target topic exists, and is not a mirror; delete it there, or exclude it"
-	case t.Mirror != t.MirrorOf.Value: // if they are equal, a run was killed just after it had created the topic
+	// If the two are equal, this is the right mirror, although the state lacks it: a run was killed just after creating
+	// it.
+	case t.Mirror != t.MirrorOf.Value:
 		return fmt.Sprintf("the target topic is a mirror of %s, not of %s; delete it there, or exclude it", t.MirrorOf.Value, t.Mirror)
 	}
 	return ""
@@ -192,11 +197,13 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 	case !t.Configs.Known() && !t.Finished():
 		v.addProblem(a.unknown(t.Name, "its configs cannot be read", t.Configs.Certainty))
 	}
-	// A stored problem counts only while its effect lasts, because it may have been repaired since.
+	// A command also shows the problem that the last run has stored about the topic. It may have been repaired since,
+	// so it counts only while records are left to copy (the topic is not Complete), and no other fault explains that.
 	stored, failed := a.stored(t.Name)
-	if failed && !t.Complete() && !v.Has(faulty...) { // Complete: the copy has reached the source's log end offsets
-		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored)) // the kind is Retrying while the run has not given up
+	if failed && !t.Complete() && !v.Has(faulty...) {
+		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored)) // Retrying, or Blocked if that run has given up
 	}
+	// A run's own errors about the topic block it too. They are findings already, so these problems get no severity.
 	for _, f := range a.run.Findings {
 		if f.Severity == Error && f.Subject == t.Name {
 			v.add(Blocked, "", v, "%s", f.Message)
@@ -207,27 +214,30 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 // checkContents adds the problems that runs have stored about the records of one partition: offsets that the source
 // deleted before they were copied, records or keys that differ, and a comparison that has failed.
 func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *Topic) {
-	// Purged counts the deleted offsets that a run has found to be no loss.
+	// p.Deleted counts the offsets that the source deleted before they were copied. Purged counts those of them that
+	// are no loss, because an application deleted them after all groups had read them, as Kafka Streams does.
 	if lost := p.Deleted - v.copy.Purged(name.Index); lost > 0 {
 		v.Deleted += lost
 		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", lost)
 	}
 	mismatch := v.copy.Notes[state.MismatchKey(name.Index)] // how a comparison has found the records to differ, or ""
+	// p.Stale says that the copy may have keys that the source has deleted, and p.KeysUnknown that this has yet to be
+	// checked. Such problems are only warnings once the topic is finished, because it cannot be copied again then.
 	switch {
 	case mismatch != "" && v.Finished:
 		v.add(Notice, Warning, name, "%s", mismatch)
 	case mismatch != "":
-		remedy := observe.SaveAndStartOver
-		if observe.OnlyTargetLacks(mismatch) {
+		remedy := observe.SaveAndStartOver     // the advice to save the copy, delete it and copy the topic again
+		if observe.OnlyTargetLacks(mismatch) { // the copy has nothing that the source lacks, so it need not be saved
 			remedy = observe.StartOver
 		}
 		v.add(Stale, Error, name, "%s; %s", mismatch, remedy)
 		v.mismatch = true
-	case p.Stale && v.Finished: // no run can repair it, and it may have records that exist nowhere else
+	case p.Stale && v.Finished:
 		v.add(Stale, Warning, name, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case p.Stale:
 		v.add(Stale, Error, name, "%s; %s", staleKeys, observe.SaveAndStartOver)
-	case p.KeysUnknown() && (v.Finished || a.TargetOnly): // the copy may have missed a tombstone, and no run will check
+	case p.KeysUnknown() && (v.Finished || a.TargetOnly): // no run will check the keys any more
 		v.add(Stale, Warning, name, "the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
 	case p.KeysUnknown():
 		v.add(Unknown, Warning, name, keysUnknown)
@@ -236,6 +246,7 @@ func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *
 	if reason == "" {
 		return
 	}
+	// The failure is only a warning if no run will try again, or if the operator has accepted a stale copy.
 	if v.Finished || a.TargetOnly || slices.Contains(a.Options.Accept, string(Stale)) {
 		v.add(Notice, Warning, name, "its records could not be compared with the source's: %s", reason)
 	} else {
@@ -244,14 +255,15 @@ func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *
 	}
 }
 
-// checkFault adds a problem if a partition cannot be copied any further, or if it is unknown whether it can. p.Fault is
-// the result of a check for lost or foreign records. copied.Stopped is a fault that a run has stored, which is final.
+// checkFault adds a problem if a partition cannot be copied any further, or if it is unknown whether it can. A fault is
+// a reason to stop, such as a lost tail, or records that another producer has written to the copy. p.Fault is the
+// result of checking for one now. copied.Stopped describes one that a run has found and stored, which is final.
 func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
 	copied := p.Copy()
 	subject := p.Name.String()
 	switch {
 	case copied != nil && copied.Stopped != "":
-		// Cautious adds the advice to save the copy before deleting it, which an earlier release did not store.
+		// A text from an earlier release may advise deleting the copy. Cautious adds the advice to save it first.
 		v.add(Stopped, Error, p.Name, stoppedPrefix+"%s", observe.Cautious(copied.Stopped))
 	case !p.Source.Known():
 		v.addProblem(a.unknown(subject, "its offsets cannot be listed", p.Source.Certainty))
@@ -306,6 +318,7 @@ func (a *assessor) checkPosition(p *observe.Partition, v *Topic) {
 		}
 		return
 	}
+	// A mirror whose log start offset is above the source's lacks records that the source still has.
 	start := p.Target.Value.Start
 	if a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
 		v.add(Notice, Warning, p.Name, "the target has deleted the offsets %d to %d, which the source has; trim them there, or %s", from.Start, start-1, observe.StartOver)
@@ -392,8 +405,8 @@ func (a *assessor) setState(t *observe.Topic, v *Topic) {
 		}
 		return
 	}
-	connect := slices.Contains(a.ConnectTopics, t.Name) // it is an internal topic of Kafka Connect or a schema registry
-	workers := a.Listing.Value.ConnectWorkers           // a group of them with members on the source, or ""
+	connect := slices.Contains(a.ConnectTopics, t.Name) // an internal topic of Connect or a schema registry
+	workers := a.Listing.Value.ConnectWorkers           // a group of Connect workers active on the source, or ""
 	switch {
 	case t.State == nil:
 		v.State = "not started"
