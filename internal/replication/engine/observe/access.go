@@ -36,7 +36,7 @@ func (a ACL) String() string {
 	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.Permission, a.Principal, a.Host, a.Operation, a.Pattern, a.Resource, a.Name)
 }
 
-// Key implements Item.
+// Key implements Item. The prefix ACLKeys keeps it apart from the keys of other kinds of items.
 func (a ACL) Key() string {
 	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeys, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
 }
@@ -76,7 +76,7 @@ func factOf[T any](ctx context.Context, value T, err error) (Fact[T], error) {
 	return Found(value, time.Now()), nil
 }
 
-// ACLs compares the ACLs, unless the options leave them out.
+// ACLs compares the ACLs. The fact is absent if the operator has chosen not to copy them.
 func (o *Observer) ACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifference], error) {
 	if o.pair.Options.SkipACLs {
 		return Fact[ACLDifference]{Certainty: absent(time.Now())}, nil
@@ -104,18 +104,21 @@ func (a ACL) outOfScope(scope pair.Scope) bool {
 // authorizer, which is not an error here.
 func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
 	excluded := func(a ACL) bool { return a.outOfScope(scope) }
-	// A replica must not take another cluster's list for the source's, so its client checks the cluster ID.
+	// A replica removes the ACLs that the source's list omits. checkingClusterID therefore makes it reject a list from
+	// another cluster that has taken over the source's address.
 	wanted, err := describeACLs(ctx, o.checkingClusterID(o.pair.Source))
 	listed := !errors.Is(err, kerr.SecurityDisabled) // the source has an authorizer
 	if listed && err != nil {
 		return d, err
 	}
-	if !listed && o.pair.Options.Replica == nil { // only a replica goes on, to report the ACLs that it has copied earlier
+	// A source without an authorizer has no ACLs to copy. A replica still goes on, to report the ACLs that it has
+	// copied earlier and that the target still has.
+	if !listed && o.pair.Options.Replica == nil {
 		return d, nil
 	}
 	wanted = slices.DeleteFunc(wanted, excluded)
-	// Same says that the copies are mirrors. Only then are the target's extra ACLs reported even if there is nothing to
-	// copy. err is nil if this returns, because only a replica gets here with an error, and it makes only mirrors.
+	// If there is no ACL to copy, a migration with translated offsets is done, and err is nil. With mirrors (Same), the
+	// comparison goes on, to report the ACLs that only the target has.
 	if len(wanted) == 0 && !o.pair.Same() {
 		return d, err
 	}
@@ -124,6 +127,8 @@ func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDiff
 		return ACLDifference{Unenforced: len(wanted)}, nil
 	}
 	present = slices.DeleteFunc(present, excluded)
+	// Without a list from the source, it is unknown whether an ACL of the target is extra. So the result of Compare
+	// records whether there was one. Identical compares two ACLs with ==.
 	d.Comparison = Compare(wanted, present, listed, Identical)
 	for _, s := range d.Settings {
 		if s.Target == nil {
@@ -132,7 +137,7 @@ func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDiff
 			d.Extra = append(d.Extra, *s.Target)
 		}
 	}
-	return d, err // that of listing the target's ACLs
+	return d, err // err is set if the target's ACLs could not be listed
 }
 
 // describeACLs returns all ACLs of a cluster. A cluster without that API is treated like one without an authorizer.
@@ -200,7 +205,7 @@ type QuotaDifference struct {
 	Extra int
 }
 
-// Quotas compares the quotas, unless the options leave them out.
+// Quotas compares the quotas. The fact is absent if the operator has chosen not to copy them.
 func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
 	if o.pair.Options.SkipQuotas {
 		return Fact[QuotaDifference]{Certainty: absent(time.Now())}, nil
@@ -209,7 +214,8 @@ func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
 	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster"))
 }
 
-// compareQuotas lists and pairs the quotas of both sides. A source without that API counts as having listed none.
+// compareQuotas lists and pairs the quotas of both sides. It is not an error if the source lacks that API, but no quota
+// of the target then counts as extra.
 func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
 	wanted, err := DescribeQuotas(ctx, o.checkingClusterID(o.pair.Source))
 	listed := !cluster.Unsupported(err)

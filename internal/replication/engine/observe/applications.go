@@ -23,7 +23,8 @@ func IsStreamsTopic(name string) bool {
 	return strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition")
 }
 
-// isStreams recognizes Kafka Streams by its internal topics, its group type, or its commit metadata.
+// isStreams reports whether the group g is a Kafka Streams application, judging by its internal topics, its group type,
+// or the metadata of its commits. listed is the group's entry in the source's response to ListGroups.
 func isStreams(s *Snapshot, listed kadm.ListedGroup, g *Group) bool {
 	for name := range s.Source.Topics {
 		if strings.HasPrefix(name, g.Name+"-") && IsStreamsTopic(name) {
@@ -33,8 +34,8 @@ func isStreams(s *Snapshot, listed kadm.ListedGroup, g *Group) bool {
 	return strings.EqualFold(listed.GroupType, "streams") || slices.ContainsFunc(g.Offsets, hasStreamsMetadata)
 }
 
-// hasStreamsMetadata recognizes the metadata that Kafka Streams commits: a version byte and the stream time, which
-// version 2 follows with a list.
+// hasStreamsMetadata reports whether the source's commit has the metadata of Kafka Streams. That is Base64 of a version
+// byte and an 8-byte stream time. Version 1 ends there, and version 2 has more data.
 func hasStreamsMetadata(o Offset) bool {
 	const headerSize = 1 + 8
 	metadata, err := base64.StdEncoding.DecodeString(o.Source.Metadata)

@@ -10,10 +10,10 @@ import (
 // This file tracks which offsets compaction may have touched. The two sides compact at different times, so a record
 // that only one side has at such an offset is no sign of a loss.
 //
-// The gaps that compaction leaves remain after cleanup.policy has changed to delete. So a run stores the result of
-// Compaction in the topic's note state.Compacted, which is empty for a topic that was never compacted. For example, if
-// compaction is turned off when a log ends at 500, CompactedBelow returns 500 from then on, and only the records from
-// 500 on must be identical on both sides.
+// The gaps that compaction leaves remain after cleanup.policy has changed to delete, so the state must remember it.
+// Each topic has a note for that, named state.Compacted. Comparer.Compaction computes its value, and a run stores it.
+// The note is empty for a topic that was never compacted. If compaction is turned off when a log ends at 500,
+// CompactedBelow returns 500 from then on, and only the records from 500 on must be identical on both sides.
 
 // CompactedBelow returns the source offset below which either side may have compacted the partition, under
 // its present cleanup.policy or an earlier one. The topic must have a copy.
@@ -35,7 +35,8 @@ func (c Comparer) Compaction(ctx context.Context, t *Topic) string {
 	if noted != state.StillCompacted || !t.Configs.Known() {
 		return noted
 	}
-	// The source has stopped compacting since the note was stored. A mirror goes on until it has the new policy too.
+	// The source has stopped compacting since the note was stored. But the target keeps compacting until its own
+	// cleanup.policy has changed too.
 	target, err := c.Target.DescribeTopic(ctx, t.Name)
 	if err != nil || target.Configs.Compacts() {
 		return noted

@@ -18,8 +18,9 @@ type Item interface {
 	Content() string
 }
 
-// A replica owns the items that it has copied, and may change or remove only those. The key of such an item begins with
-// the prefix of its kind. The last three are for topic defaults, group configs and the configs of mirrors.
+// These prefixes begin the keys of each kind of item, because the state keeps the keys of all copied items in one set.
+// A replica changes or removes only the items in that set. DefaultKeys is for the cluster's topic defaults, GroupKeys
+// for group configs, and ConfigKeys for the topic configs of mirrors.
 const (
 	ACLKeys     = "acl "
 	QuotaKeys   = "quota "

@@ -4,8 +4,9 @@
 // # Terms
 //
 //	side       the source cluster, or the target cluster
-//	run        a process that copies; a command, such as status, only observes
-//	replica    a run inside the target's gateway, which also follows the changes and removals of settings
+//	run        a process that copies from the source to the target; a command such as status only observes
+//	setting    what is copied beside the records: a topic, a config, a commit, an ACL, a quota or a user
+//	replica    a run inside the target's gateway, which also repeats the source's changes and removals of settings
 //	bounds     a partition's log start offset, last stable offset, log end offset and leader epoch
 //	state      what the runs have stored in the state topic on the target; see package state
 //	note       a named value in the state
@@ -14,8 +15,9 @@
 //	position   of a copy: the next source offset to copy
 //	announce   to store a batch or a commit in the state, before a run sends it to the target
 //	mirror     a copy that keeps the source's offsets; in any other copy they are translated
-//	finished   a copy that is open to producers; it is applied once it also has the source's configs
-//	promoted   a mirror that is finished
+//	finished   said of a copy that is open to producers
+//	applied    said of a finished copy that also has the source's configs, such as its retention
+//	promoted   said of a mirror that is finished
 //	commit     a group's committed offset
 //	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
 //	fault      the reason why nothing more can be copied to a partition; unlike an error, it is a result
@@ -25,15 +27,18 @@
 //
 // # Common names
 //
-//	o.pair     the clients of both sides (Source, Target), the state topic (Log) and the operator's Options, in
-//	           which Replica is nil unless the run is one
-//	o.source   like o.target, a side's client that retries only for a short time
+//	o.pair     the clients of both sides (Source, Target), the state topic (Log) and the operator's Options
+//	Replica    the field of those Options that is set only if the process is a replica
+//	CopyOf     returns what the state has about a topic of the target, or nil if that topic is not a copy
+//	o.source   the source's client, limited to a short time of retries; o.target is the same for the target
 //	s          a snapshot of both sides, begun at s.Began; s.Same says that the copies are mirrors
-//	t, p       a topic and a partition in it; their Source and Target are facts, which for p hold the bounds
+//	t, p       a topic and a partition of the snapshot; t.Source and t.Target are facts with the topic's metadata,
+//	           p.Source and p.Target are facts with the bounds, and t.Configs has the source's topic configs
 //	t.State    what the state has about a topic's copy, or nil if there is none; p.Copy() is the same for a partition
 //	Next, End  in the state of a partition's copy: its position, and the target offset after its last record
 //	Ref, Read  a partition with its topic's ID, and such a Ref with the offset to read from
 //	Scan       calls a function for each record up to an offset, until the function returns false
+//	Comparer   a client for each side (Source, Target), whose methods compare a copy's records with the source's
 //
 // # Invariants
 //
@@ -43,9 +48,9 @@
 //     asked for by name.
 //  3. A failure that concerns one topic, partition, group or broker makes only the facts unknown that
 //     depend on it. An error is returned only if a whole side or the state is unavailable.
-//  4. The target's bounds are older than the state, so the state announces every record of a run
-//     that is within them. The source's bounds are newer than the state, so a copy that is beyond
-//     them proves that the source has lost records.
+//  4. A snapshot reads the target's bounds first, then the state, and then the source's bounds. So if a
+//     run has written a record within the target's bounds, the state has its announcement. And if a
+//     copy's position is beyond the source's log end offset, the source has lost records.
 package observe
 
 import "time"

@@ -21,13 +21,13 @@ const (
 
 // Gaps returns the longest gap in each source topic that is not promoted yet, judged by the records' timestamps.
 //
-// It examines a window of time that ends now or, if the topic has no record in that window, at its last record. It
+// It examines a window of time. The window ends now, or at the topic's last record if the topic has no recent one. Gaps
 // walks backwards through the window in equal steps, and asks ListOffsets for the first record from each time on. So
 // its cost does not depend on the number of records. A topic is omitted if the window has only one burst of records,
 // because its gap is then unknown.
 func (o *Observer) Gaps(ctx context.Context, s *Snapshot, window time.Duration) map[string]time.Duration {
 	step := max(1, window.Milliseconds()/gapProbes)
-	probeAt := o.windowEnds(ctx, s, window)
+	probeAt := o.windowEnds(ctx, s, window) // begins at the end of each topic's window, and moves back
 	walks := map[*Topic]*gapWalk{}
 	began := time.Now()
 	for probe := 0; probe < gapProbes && time.Since(began) < gapBudget; probe++ {
@@ -64,7 +64,8 @@ func (o *Observer) windowEnds(ctx context.Context, s *Snapshot, window time.Dura
 	ends := map[*Topic]int64{}
 	idle := map[*Topic]int64{}
 	for t := range starts {
-		// If the producer's clock is ahead, the records after the window's start can all lie beyond its end.
+		// The window ends now only if it then holds a record. If the producer's clock is ahead, all the records that
+		// were found may be later than now.
 		if len(recent[t]) > 0 && slices.Min(recent[t]) <= now {
 			ends[t] = now
 		} else {
@@ -79,8 +80,8 @@ func (o *Observer) windowEnds(ctx context.Context, s *Snapshot, window time.Dura
 
 // gapWalk follows a topic's timestamps backwards. Times are Unix milliseconds.
 type gapWalk struct {
-	latest, earliest int64 // the timestamps of the records that were found
-	empty            int64 // how long before earliest the topic is known to have no record
+	latest, earliest int64 // the highest and the lowest timestamp of the records found so far
+	empty            int64 // the length of the stretch just before earliest that is known to have no record
 	longest          int64 // the longest gap so far
 }
 

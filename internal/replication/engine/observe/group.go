@@ -54,12 +54,12 @@ type Offset struct {
 	Translated int64
 	BeyondEnd  bool // the source's offset is beyond the end of the source's log
 	Begun      bool // the partition is being copied
-	Given      bool // a run has committed an offset for the group here
+	Given      bool // a run has committed an offset for the group in this partition of the target
 	Regressed  bool // the target's offset is below the last one that a run has committed
 	Promoted   bool // the topic is promoted, so no run commits this offset
-	Late       bool // the topic was promoted before any run had seen the source's offset, so the target lacks it
-	// AsOf is a time at which the offset that the target now has was the group's current one on the source. It is zero
-	// unless a run knows such a time.
+	Late       bool // the source has a commit that no run had seen by the promotion, so the target lacks it
+	// AsOf tells how recent the target's offset is: at that time, the source had the same commit. It is zero unless a
+	// run knows such a time.
 	AsOf time.Time
 }
 
@@ -97,7 +97,7 @@ const GroupPrefix = "group "
 // Subject names the group in warnings and errors.
 func (g *Group) Subject() string { return GroupPrefix + g.Name }
 
-// Active reports whether the group is in use on the target, so that its offsets there are its own.
+// Active reports whether the group is in use on the target. Its offsets there then do not count as copied by a run.
 func (g *Group) Active() bool { return g.OnTarget || g.Moved }
 
 // Reads reports whether the group has an offset for a topic.

@@ -28,13 +28,14 @@ type groupReader struct {
 	pair           *pair.Pair
 	source, target *lister
 	ages           ages // since when each unknown fact has been unknown
-	// last are the sorted names of the source's groups that mattered in the last read. The next read asks for them by
-	// name, even if the source no longer lists them.
+	// last are the sorted names of the source's groups that had, or may have had, offsets for a selected topic in the
+	// last read. The next read asks for them by name, even if the source no longer lists them.
 	last []string
 	// translations caches the target offsets of the last read, because most commits stay the same until the next.
 	translations map[sourceOffset]int64
-	// copiedIn has, by group and partition, the target's leader epoch at the last read that found a run's own commit
-	// there. isCopy uses it to tell whether the target may have restarted since.
+	// copiedIn has a leader epoch of the target for each group and partition. It is the epoch in which the group's
+	// offset there was last seen to be one that a run has committed. If the epoch has changed since, the target may
+	// have restarted, which isCopy needs to know.
 	copiedIn map[string]map[cluster.Partition]int32
 }
 
@@ -80,16 +81,16 @@ func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets
 	return read, err
 }
 
-// fetchSource reads the offsets of the source's selected groups. It also sets s.Listing, and sets r.last to the groups
-// for which matters returns true.
+// fetchSource reads the offsets of the source's selected groups. It also sets s.Listing and r.last.
 func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
-	// Also ask for the groups of the last read, and for those whose commits a run has copied (GroupNames).
+	// Beside the groups that the source lists, ask for those of the last read, and for those whose commits a run has
+	// copied (GroupNames).
 	expected := slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))
 	listing, err := r.source.all(ctx, s.Source, expected...)
 	if err != nil {
 		return nil, err
 	}
-	// Literals are the operator's patterns that name exactly one group. It may exist although no list has it.
+	// Literals are the operator's patterns that name exactly one group. Such a group may exist although no list has it.
 	names := selectedGroups(s, union(listing.Names, pair.Literals(s.Scope.Groups)))
 	for _, name := range names {
 		if r.source.listed[name].ProtocolType == "connect" && r.source.hasMembers(name) { // listed is the response to ListGroups
@@ -113,12 +114,14 @@ func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]
 // that the source does not describe, for example because the client lacks the permission.
 func (r *groupReader) matters(s *Snapshot, hidden []*Topic, group string, offsets cluster.GroupOffsets) bool {
 	switch {
-	case slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(group) }): // a run has copied such offsets
-		return true // the source omits those offsets, and the group may have no others
+	// The source omits the offsets for a hidden topic. If a run has copied the group's offsets for such a topic, assume
+	// that the group still has them.
+	case slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(group) }):
+		return true
 	case offsets.Err != nil:
 		return true
 	case len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listed[group]):
-		return true // the configs of such a share group decide where it starts
+		return true // a share group without offsets may read any topic; its configs decide where it starts
 	}
 	return slices.ContainsFunc(offsets.Partitions().Topics(), func(topic string) bool { return s.Topic(topic) != nil })
 }
@@ -135,6 +138,7 @@ func (r *groupReader) fetchTarget(ctx context.Context, s *Snapshot) (map[string]
 		}
 		names = selectedGroups(s, listing.Names)
 	} else if len(names) > 0 {
+		// The list is still needed, because it shows which groups have members on the target.
 		if err := r.target.list(ctx, s.Target); err != nil {
 			return nil, err
 		}
@@ -156,7 +160,8 @@ func selectedGroups(s *Snapshot, names []string) []string {
 // add sets s.Groups from the offsets that fetch has read. It also sets s.Commits, which pairs the commits that both
 // sides have for mirrors.
 func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) error {
-	// Read the state again, because a run may just have made those commits. Log is nil until the state topic exists.
+	// Read the state again, because a run may have committed some of the target's offsets since it was last read. They
+	// would otherwise look like the group's own. Log is nil until the state topic exists.
 	if r.pair.Log != nil && len(read.to) > 0 {
 		if err := r.pair.Log.Refresh(ctx); err != nil {
 			return err
@@ -164,9 +169,10 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 	}
 	var source, target []Commit
 	before := r.copiedIn
-	r.copiedIn = map[string]map[cluster.Partition]int32{} // drops the groups that have gone
+	// The loop carries over the epochs of the groups that still exist, and so forgets the others.
+	r.copiedIn = map[string]map[cluster.Partition]int32{}
 	s.Groups = nil
-	for _, name := range slices.Sorted(maps.Keys(read.to)) {
+	for _, name := range slices.Sorted(maps.Keys(read.to)) { // read.to also has an entry for each group in r.last
 		_, onSource := slices.BinarySearch(r.last, name)
 		if !onSource && len(read.to[name].OffsetResponses) == 0 {
 			continue
@@ -189,7 +195,8 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 			target = append(target, commitsOf(s, g, read.to[name])...)
 		}
 	}
-	// The comparison is as certain as the list of groups. true says that the source has listed its commits.
+	// The comparison is unknown if the source's list of groups is. The argument true says that a commit which the
+	// source has not returned does not exist there.
 	s.Commits = Fact[Comparison[Commit]]{s.Listing.Certainty, Compare(source, target, true, Identical)}
 	return r.translate(ctx, s)
 }
@@ -253,7 +260,7 @@ func (r *groupReader) group(ctx context.Context, s *Snapshot, name string, from,
 	}
 	g.addOffsets(s, from.OffsetResponses, to.OffsetResponses)
 	if g.Share != nil && g.promoted(s) {
-		g.Share.Missing = nil // no configs are left to copy
+		g.Share.Missing = nil // once the group's topics are promoted, no run copies its configs
 	}
 	// The group has Moved to the target if it has an offset there that no run has committed.
 	to.Each(func(o kadm.OffsetResponse) {
@@ -272,6 +279,7 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 		name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
 		t := s.Topic(o.Topic)
 		if t == nil { // the topic is not selected
+			// Others omits a topic that the source has certainly deleted.
 			if s.Source.MayHave(o.Topic) && !slices.Contains(g.Others, o.Topic) {
 				g.Others = append(g.Others, o.Topic)
 			}
@@ -320,18 +328,19 @@ func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *
 	return o
 }
 
-// isCopy reports whether a group's offset on the target was committed by a run, and not by the group itself.
+// isCopy reports whether a group's offset on the target was committed by a run, and not by the group or an operator.
 //
 // Usually the state has that very offset. But it keeps only the latest ones, and a power failure of the target can
-// bring back an older one: a run commits 10 and then 20, and the restarted target has 10. Like all of a run's commits,
-// that one has no leader epoch. An operator's reset to 10 looks the same. So an older offset counts as a run's only if
-// the target may have restarted since it was last seen with a known one, which a change of the partition's leader epoch
-// shows.
+// bring back an older one. Say that a run commits 10 and then 20, and the target now has 10. Either the target has
+// restarted and lost the 20, or an operator has reset the group to 10. The two look the same, because neither a run nor
+// a reset puts a leader epoch into the commit. But a restart changes the partition's leader epoch. So the 10 counts as
+// a run's unless that epoch is still the one in which the 20 was seen.
 func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o kadm.Offset) bool {
 	name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
 	t := s.Topic(o.Topic)
-	// Partition.Copy would be nil for a recreated topic. But its offsets must still count as copies, or else
-	// the group would look active on the target, and be left alone in its other topics too.
+	// This reads t.State directly, because Partition.Copy returns nil if the source has recreated the topic. A run's
+	// commits for such a topic must still be recognized. Otherwise the group would seem to be in use on the target, and
+	// runs would stop copying its offsets for its other topics too.
 	if t.State == nil || t.State.Partitions[o.Partition] == nil {
 		return false
 	}
@@ -342,7 +351,8 @@ func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o k
 		}
 		return true
 	}
-	// Only a mirror allows for an older offset. LeftAlone are the groups that a run has already found in use there.
+	// An older offset can count as a run's only in a mirror that is not promoted. It never does for the groups in
+	// LeftAlone, which a run has already found in use on the target.
 	if !s.Same || t.Promoted() || slices.Contains(t.State.Groups.LeftAlone, group) {
 		return false
 	}
@@ -355,7 +365,8 @@ func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o k
 	if !seen { // this process has no epoch to compare with, so the target may have restarted
 		return true
 	}
-	now, _ := r.target.Bounds(ctx, []cluster.Partition{name}) // the snapshot's may be older than the restart
+	// Read the epoch again, because the snapshot's may date from before the restart.
+	now, _ := r.target.Bounds(ctx, []cluster.Partition{name})
 	b, known := now[name]
 	return !known || b.Epoch != epoch
 }
@@ -371,7 +382,8 @@ func (r *groupReader) translate(ctx context.Context, s *Snapshot) error {
 				continue
 			}
 			translated, ok := r.translations[key]
-			if !ok || s.Same { // a mirror can lose its tail, so its last result may no longer hold
+			// The cache is not used for a mirror, whose position moves back if the target loses records.
+			if !ok || s.Same {
 				var err error
 				translated, ok, err = r.pair.Log.Translate(ctx, o.Partition, o.Source.At)
 				if err != nil {
@@ -382,7 +394,8 @@ func (r *groupReader) translate(ctx context.Context, s *Snapshot) error {
 				continue
 			}
 			o.Translated = translated
-			// At the end of the copy, the result can still change, because the next record may follow a gap.
+			// Do not cache a result at the end of the copy. It can still change, because the target may skip offsets
+			// before it stores the next record.
 			if translated < key.partition.End {
 				known[key] = translated
 			}
@@ -400,7 +413,9 @@ func (r *groupReader) shareGroup(ctx context.Context, name string) (*ShareGroup,
 	}
 	wanted, err := overrides(r.source)
 	g := &ShareGroup{Missing: wanted, FromEarliest: wanted["share.auto.offset.reset"] == "earliest"}
-	if r.pair.Options.Replica != nil { // a replica copies them with its other settings instead, and so comes to own them
+	// A replica copies group configs together with its other settings, so that it can also change or remove them later.
+	// Nothing is then left to copy along with the offsets.
+	if r.pair.Options.Replica != nil {
 		g.Missing = nil
 	}
 	if len(g.Missing) == 0 {
@@ -425,7 +440,8 @@ func (g *Group) promoted(s *Snapshot) bool {
 // TargetGroups returns all groups of the target, selected or not, with their offsets there.
 func (o *Observer) TargetGroups(ctx context.Context, s *Snapshot) (groups []*Group, _ Fact[Listing], _ error) {
 	r := &o.groups
-	if s.TargetOnly { // a snapshot without the source, for which fetch has not begun a round
+	// A snapshot that was taken without the source has not been through fetch, which would begin the round in r.ages.
+	if s.TargetOnly {
 		r.ages.beginRound(s.Began)
 	}
 	listing, err := r.target.all(ctx, s.Target, slices.Collect(maps.Keys(s.State.GroupNames()))...)
@@ -446,7 +462,7 @@ func (o *Observer) TargetGroups(ctx context.Context, s *Snapshot) (groups []*Gro
 			partition := cluster.Partition{Topic: o.Topic, Index: o.Partition}
 			copied := s.State.Partition(partition)
 			g.Offsets = append(g.Offsets, offsetIn(partition, name, o.Offset, copied))
-			if copied != nil && !copied.Wrote(name, o.At) {
+			if copied != nil && !copied.Wrote(name, o.At) { // no run has committed that offset
 				g.Moved = true
 			}
 		}

@@ -47,12 +47,14 @@ func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error)
 	case copied.Stopped != "": // a fault that a run has stored
 		return errors.New(copied.Stopped), nil
 	case p.Topic.Promoted():
-		return Truncated(p.Source.Value.End, copied), nil // only checks that the source's log does not end below the position
+		// Producers may have written to the target since the promotion, so only check that the source's log does not
+		// end below the position.
+		return Truncated(p.Source.Value.End, copied), nil
 	}
-	isMirror := p.Topic.Mirror != ""
+	isMirror := p.Topic.Mirror != "" // Mirror is empty if offsets are translated
 	c := Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: isMirror, CompactedBelow: p.CompactedBelow()}
 	fault, err = o.sourceFault(ctx, c, p)
-	if fault != nil || err != nil || c.Mirror {
+	if fault != nil || err != nil || c.Mirror { // nothing but a run can write to a mirror
 		return fault, err
 	}
 	return o.targetFault(ctx, p)
@@ -66,7 +68,9 @@ func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err er
 		return fault, nil
 	}
 	end := p.Target.Value.End
-	if end < copied.End { // a run may have gone on since the snapshot's bounds
+	// The state is newer than the snapshot's bounds, so a run may have copied more in between, and the bounds must be
+	// read again. Records beyond copied.End are then ignored, because they may be newer than the state.
+	if end < copied.End {
 		bounds, err := o.target.Bounds(ctx, []cluster.Partition{p.Name})
 		if err != nil {
 			return nil, err
@@ -85,8 +89,8 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 	if found.Fault != nil || err != nil || !found.Unsure { // Unsure: compaction has removed the records to compare
 		return found.Fault, err
 	}
-	// The keys can differ although the source has lost nothing if the copy was ever finished (Released), or is known to
-	// have missed a tombstone (Stale).
+	// Skip the keys if they can differ without a loss on the source. That is so if the copy was ever open to producers
+	// (Released), or if it is known to have missed a tombstone (Stale).
 	if c.State.Released || c.State.Stale {
 		return nil, nil
 	}
@@ -95,7 +99,8 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 		return nil, err
 	}
 	// Changed counts the keys that the target lacks, or has with another value. kept counts those that only the target
-	// has, unless its retention is going to delete them anyway.
+	// has, unless the target is going to delete them as old records anyway. A mirror always deletes the old records
+	// that the source has deleted. Another copy does so only if cleanup.policy includes delete.
 	hasRetention := c.Mirror || p.Topic.Configs.Value.Configs.Deletes()
 	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, hasRetention)
 	if kept+keys.Changed > 0 {
@@ -113,8 +118,8 @@ func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
 		return nil
 	}
 	translated := p.Topic.Mirror == ""
-	// First is the target offset of the first copied record.
-	if translated && (copied.Records == 0 || start <= copied.First()) { // it has deleted no copied record
+	// A translated copy has lost nothing if it is empty, or if its log still has the first copied record (First).
+	if translated && (copied.Records == 0 || start <= copied.First()) {
 		return nil
 	}
 	// first is the target offset of the source's first record. reached is false if the copy has not come that far.

@@ -31,9 +31,8 @@ type KeyDifference struct {
 	Deleted, LastDeleted int64
 	// Changed counts the keys that the target lacks, or has with another value.
 	Changed int64
-	// Behind counts those of the deleted and changed keys for which the source has a later record than the target. For
-	// the other keys, the target has the latest record. This compares offsets of both sides, so it has a meaning only
-	// for a mirror.
+	// Behind counts the keys, among both Deleted and Changed, for which the source has a later record than the target.
+	// It comes from comparing the offsets of both sides, so it has a meaning only for a mirror.
 	Behind int64
 	// SourceStart is the source's log start offset after the comparison.
 	SourceStart int64
@@ -62,9 +61,9 @@ func (d KeyDifference) keptFrom(start int64) int64 {
 	return d.Deleted
 }
 
-// Keys reads a partition through the comparer's clients of both sides, and compares the latest value of each key, which
-// is what an application would load from it. It ignores a key that has another record beyond the range, because the
-// copy gets that later.
+// Keys reads a partition on both sides, and compares the latest value of each key, which is what an application would
+// load from it. It ignores a key that has a newer record beyond the range on either side, because compaction may then
+// have removed the key's records within the range.
 func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err error) {
 	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
 	for range 2 {
@@ -142,6 +141,7 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 		return c.someKeys(ctx, r, high, d)
 	}
 	maps.DeleteFunc(t.keys, func(_ uint64, entry latest) bool { return entry.source == entry.target })
+	// Only the keys that differ are left. Excuse those that have a newer record beyond the range, on either side.
 	start, err := t.dropRewritten(ctx, c.Source, cluster.Read{Ref: r.Source, Offset: r.Next})
 	d.SourceStart = max(d.SourceStart, start)
 	if err != nil {
@@ -158,6 +158,7 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 
 // fill reads the latest values of both sides into a table. It stops early if the table overflows.
 func (c Comparer) fill(ctx context.Context, t keyTable, copied KeyRange) error {
+	// scanTarget is a Scan of the target. A Read without an offset begins at the start of the log.
 	err := c.scanTarget(ctx, cluster.Read{Ref: copied.Target}, copied.End, func(r *cluster.Record) bool {
 		return t.put(r, func(entry *latest, value uint64) {
 			entry.target = value
@@ -188,9 +189,11 @@ func (d *KeyDifference) add(entry latest) {
 	d.LastDeleted = max(d.LastDeleted, entry.targetOffset)
 }
 
-// dropRewritten removes from the table the keys that one side has written again at or after the offset from. It returns
-// that side's log start offset. While it reads, compaction can remove a record in favor of a newer one beyond the end
-// that it reads to. So it continues up to the new end a few times, if the log keeps growing.
+// dropRewritten removes from the table the keys that the side c has written again at or after from. It returns that
+// side's log start offset.
+//
+// One scan may miss such a key: during the scan, the key is written yet again, and compaction removes the record that
+// the scan was about to reach. So if the log has grown, the scan continues to the new end, up to a few times.
 func (t keyTable) dropRewritten(ctx context.Context, c Side, from cluster.Read) (start int64, _ error) {
 	const rounds = 5
 	for round := 0; round < rounds && len(t.keys) > 0; round++ {

@@ -41,8 +41,8 @@ type lister struct {
 
 func newLister(c *cluster.Cluster) *lister { return &lister{Cluster: c, scanned: map[string]bool{}} }
 
-// list calls ListGroups, and stores the response in l.listed. It returns only a fatal error. Any other, such as that of
-// one unreachable broker, goes to l.incomplete.
+// list calls ListGroups on the brokers in the side's metadata m, and stores the response in l.listed. It returns only a
+// fatal error. Any other, such as that of one unreachable broker, goes to l.incomplete.
 func (l *lister) list(ctx context.Context, m cluster.Metadata) error {
 	l.listed, l.incomplete = l.ListGroups(ctx, m)
 	if cluster.Fatal(ctx, l.incomplete) {
@@ -128,7 +128,7 @@ func groupOfCommit(recordKey []byte) (group string, ok bool) {
 	return key.Group, true
 }
 
-// errNoState is about a group that ListGroups returns without its state, such as Stable or Empty.
+// errNoState is the error for a group that ListGroups returns without saying whether it is Stable, Empty and so on.
 var errNoState = errors.New("it may not be described, so its members are unknown")
 
 // offsets fetches the offsets of the named groups. kinds tells which of them are share groups.

@@ -8,9 +8,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file takes marks, with which a run keeps the commits on the target from getting ahead of the records. The run
-// reads the source's commits, then takes a Mark, and copies those commits only when every mirror has reached the mark.
-// assess.Holders names the partitions that have not.
+// This file takes marks, with which a run keeps the commits on the target from getting ahead of the records. If an
+// application's commit were copied before the records that it has written, a failover would lose those for good. So the
+// run reads the source's commits, then takes a Mark, and copies those commits only when every mirror has reached the
+// mark. assess.Holders names the partitions that have not.
 
 // Mark is the log end offsets that the source's partitions had at the time At. A copy has reached the mark when it has
 // all records below those offsets.
@@ -56,7 +57,7 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 			o.uncopied[name] = true // makes the next snapshot ask for it by name, even if the metadata omits it
 		}
 	}
-	bounds, failed, err := o.source.EachBounds(ctx, partitions)
+	bounds, failed, err := o.source.EachBounds(ctx, partitions) // failed has the error of each partition without bounds
 	for name, b := range bounds {
 		k.Ends[name] = b.End
 	}

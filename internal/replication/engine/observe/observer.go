@@ -25,7 +25,8 @@ const CommandRetries = 10 * time.Second
 type Observer struct {
 	// ConfigsEvery is how long a topic's configs on the source are reused before they are read again.
 	ConfigsEvery time.Duration
-	// Await calls work, which reads all groups and can take long. A run replaces it to copy records meanwhile.
+	// Await must call work, which reads all groups and can take long. By default it does nothing else. A run sets its
+	// own function, which keeps copying records until work returns.
 	Await func(ctx context.Context, s *Snapshot, work func(context.Context) error) error
 
 	pair *pair.Pair
@@ -59,7 +60,8 @@ func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot,
 	if err != nil {
 		return nil, err
 	}
-	steps := []func(context.Context, *Snapshot) error{ // invariant 4 depends on this order
+	// The target's bounds must be read before the state, and the source's after it; see invariant 4.
+	steps := []func(context.Context, *Snapshot) error{
 		o.readTopics, o.readTargetBounds, o.readState, o.readSourceBounds, o.readMirrors, o.readLostStarts, o.readConfigs,
 	}
 	for _, read := range steps {
@@ -127,7 +129,8 @@ func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 		s.Topics = append(s.Topics, t)
 	}
 	s.Vanished = slices.DeleteFunc(copies, s.Source.MayHave)
-	if len(s.Topics)+len(s.Scope.Topics) > 0 { // the source shows topics, or the operator has given patterns
+	// Hidden topics are suspected only if the source shows no topic at all, and the operator has named none.
+	if len(s.Topics)+len(s.Scope.Topics) > 0 {
 		return nil
 	}
 	return o.probeHidden(ctx, s)
@@ -171,7 +174,8 @@ func (o *Observer) boundsOn(ctx context.Context, c *cluster.Cluster, partitions 
 	}, err
 }
 
-// readTargetBounds sets the Target of every partition, and each topic's Occupied, the number of offsets on the target.
+// readTargetBounds sets the Target of every partition. It also sets each topic's Occupied, the number of offsets that
+// the target's topic holds, which shows whether a topic that is not a copy has data.
 func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 	var partitions []cluster.Partition
 	for _, t := range s.Topics {
@@ -188,8 +192,8 @@ func (o *Observer) readTargetBounds(ctx context.Context, s *Snapshot) error {
 		for _, name := range t.Target.Value.Partitions() {
 			b := boundsOf(name)
 			t.Occupied += b.Value.End - b.Value.Start
-			// If the target's topic is not a copy, it may hold somebody else's data in the partition that cannot be
-			// read. The whole topic then counts as unknown, so that no run copies into it.
+			// A target topic that is not a copy may hold somebody else's data. If one of its partitions cannot be read,
+			// that cannot be ruled out. The whole topic then counts as unknown, so that no run copies into it.
 			if !b.Known() && o.pair.CopyOf(t.Target.Value) == nil {
 				t.Target = Fact[cluster.Topic]{Certainty: b.Certainty}
 			}
@@ -207,7 +211,8 @@ func (o *Observer) readState(ctx context.Context, s *Snapshot) error {
 	s.Same = o.pair.Same()
 	for _, t := range s.Topics {
 		t.State = o.pair.CopyOf(t.Target.Value)
-		if s.Target.Unknown[t.Name] != nil { // the target may still have the copy
+		// If the target does not say whether it has the topic, assume that the copy is still there.
+		if s.Target.Unknown[t.Name] != nil {
 			t.State = s.State.Topics[t.Name]
 		}
 		if s.Same {
@@ -241,7 +246,7 @@ func (o *Observer) readSourceBounds(ctx context.Context, s *Snapshot) error {
 func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 	var unpromoted []string
 	for _, t := range s.Topics {
-		t.MirrorOf.Certainty = absent(s.Began)
+		t.MirrorOf.Certainty = absent(s.Began) // the default, for the topics that need not be asked about
 		if s.Same && t.Target.Present() && !t.Promoted() {
 			unpromoted = append(unpromoted, t.Name)
 		}
@@ -260,7 +265,7 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 					copied.Reach(p.Target.Value.Start, p.Target.Value.End) // sets the copy's progress, in memory only
 				}
 			}
-		case Absent:
+		case Absent: // the state says that it is a mirror, but the target has promoted it
 			if err := o.notePromotion(ctx, t); err != nil {
 				return err
 			}

@@ -42,7 +42,8 @@ type copiedRecord struct {
 // errDamaged is about a batch on the target that no consumer can read.
 var errDamaged = errors.New("the copy is damaged")
 
-// errPolicyChanged ends a step whose result could be due to compaction that the caller did not know of.
+// errPolicyChanged discards the comparison of a window, because compaction, which the source has just turned on, may
+// have caused the difference.
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
 // scanTarget reads the copy. It wraps the error of an unreadable batch in errDamaged, so that callers can tell damage
@@ -85,8 +86,8 @@ func (w window) match(r *cluster.Record) bool {
 }
 
 // Lacking calls visit for each committed record of the source that the mirror cannot serve at the same offset, because
-// the mirror's record is missing, different or unreadable. It reads from the offset from up to r.End, or until visit
-// returns false. source is the bounds of the source's log.
+// the mirror's record is missing, different or unreadable. r names the partition on both sides, and source is the
+// bounds of the source's log. Lacking begins at the offset from, and stops at r.End, or when visit returns false.
 func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cluster.Bounds, visit func(*cluster.Record) bool) error {
 	more := true
 	for more && from < r.End {
@@ -130,10 +131,10 @@ type Step struct {
 
 // Advance takes the next step of a pass, which is one comparison of a whole mirror with its source.
 //
-// It compares the offsets that were never compacted one window at a time. Each side compacts at its own time, so for
-// the other offsets only the last record of each key must agree. That is the last step, which reads the whole
-// partition. The pass goes on at the offset pass.Next, and ends at pass.End. pass.Gaps says that an earlier window had
-// records which the source lacks, so that the keys must be compared too.
+// A pass has two phases. First it compares the offsets that were never compacted, one window in each step, from
+// pass.Next up to pass.End. Then one last step reads the whole partition, and compares only the last record of each
+// key, because each side compacts at its own time. That step is needed only if some offsets may be compacted, or if a
+// window had records that the source lacks (pass.Gaps).
 func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step Step, err error) {
 	from := max(pass.Next, m.Start, m.CompactedBelow)
 	switch {
@@ -163,7 +164,8 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 	if err != nil {
 		return step, err
 	}
-	start, err := c.commonStart(ctx, m.Source.Partition) // what a side has deleted meanwhile does not count
+	// Either side may have deleted old records during the reads, so differences below start do not count.
+	start, err := c.commonStart(ctx, m.Source.Partition)
 	if err != nil {
 		return step, err
 	}
@@ -172,14 +174,18 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 	if err != nil {
 		return step, err
 	}
-	if surplus >= 0 { // if the topic has just become compacted, that may have removed records without a key too
+	// Before reporting a surplus, check that the source has not just turned compaction on. Compaction can also remove
+	// the records without a key that were written before.
+	if surplus >= 0 {
 		now, err := c.Source.DescribeTopic(ctx, m.Source.Topic)
 		if err != nil || now.Configs.Compacts() {
 			return step, cmp.Or(err, errPolicyChanged)
 		}
 	}
-	// If the source lacks records, compareLatest must check that compaction explains it.
+	// What is left in unmatched are records that the source lacks. Compaction may explain them, which compareLatest
+	// checks at the end of the pass.
 	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0
+	// start is never negative, so these cases also exclude -1.
 	switch {
 	case surplus >= start:
 		step.Mismatch = fmt.Sprintf("the source lacks records that the target has, as at offset %d", surplus)
@@ -249,17 +255,17 @@ func (c Comparer) lastSurplus(ctx context.Context, source cluster.Ref, records m
 	return last, err
 }
 
-// compareLatest is the last step of a pass over a compacted partition. It compares the last record of each key, and
-// words the mismatch by which side is behind.
+// compareLatest is the last step of a pass over a compacted partition. It compares the last record of each key. The
+// text of a mismatch says which side lacks the later records.
 func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) (Step, error) {
 	d, err := c.Keys(ctx, m.KeyRange)
 	if err != nil {
 		return Step{Pass: pass}, err
 	}
-	// Changed counts the keys that the target lacks, or has with another value. keptFrom counts those that only the
-	// target has, unless all lie below the source's log start offset. Behind counts the keys of either sort for which
-	// the source has the later record.
+	// keys is the number of keys that differ. Changed counts those that the target lacks, or has with another value.
+	// keptFrom counts those that only the target has, unless all lie below the source's log start offset.
 	keys := d.Changed + d.keptFrom(d.SourceStart)
+	// For d.Behind of the keys, the source has the later record. For the rest, only the target has it.
 	onlyOnTarget := keys - d.Behind
 	switch {
 	case keys == 0:

@@ -9,7 +9,8 @@ import "strings"
 // StartOver is the remedy for a faulty copy whose records the source still has.
 const StartOver = "delete the topic on the target to copy it again"
 
-// SaveCopy comes before any advice to delete a copy that may have records which the source lacks.
+// SaveCopy comes before any advice to delete a copy that may have records which the source lacks. consume is the
+// gateway's command that prints a topic's records.
 const SaveCopy = "the target may have the only copy, so save it by running consume TOPIC -o :end --json against the target"
 
 // SaveAndStartOver is the remedy for a faulty copy that may have records which the source lacks.

@@ -24,8 +24,9 @@ import (
 // which have a Key to pair them by and a Content that can differ, and is told whether the source could list them at
 // all.
 
-// Settings is the comparison of everything but records and commits. A field that nobody has filled in is unknown.
-// [Observer.CompareTopics] fills in Topics and TopicConfigs.
+// Settings is the comparison of everything but records and commits. [Observer.Settings] fills in the users, ACLs,
+// quotas, defaults and group configs, and [Observer.CompareTopics] fills in Topics and TopicConfigs. A fact that
+// neither has filled in is unknown.
 type Settings struct {
 	ACLs                                 Fact[ACLDifference]
 	Quotas                               Fact[QuotaDifference]
@@ -36,7 +37,8 @@ type Settings struct {
 	Brokers Brokers
 }
 
-// Settings compares the ACLs and quotas and, if all is set, also the users and the configs.
+// Settings compares the ACLs and quotas. If all is true, it also compares the users, the topic defaults and the group
+// configs.
 func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s Settings, err error) {
 	s.ACLs, err = o.ACLs(ctx, scope)
 	if err != nil {
@@ -68,7 +70,7 @@ func (o *Observer) checkingClusterID(source *cluster.Cluster) *cluster.Cluster {
 	if o.pair.Options.Replica == nil {
 		return source
 	}
-	return source.Identified(o.pair.State().Claim.Source)
+	return source.Identified(o.pair.State().Claim.Source) // Claim.Source is the source's cluster ID
 }
 
 // User is a SCRAM user. Its credentials are empty unless its side has revealed them.
@@ -91,6 +93,7 @@ func (u User) Content() (content string) {
 
 // InFile reports whether the user comes from a gateway's sasl.users_file, and so can only be changed in that file.
 func (u User) InFile() bool {
+	// Fixed marks a credential from that file.
 	return slices.ContainsFunc(security.ScramMechanisms, func(m int8) bool { return u.Credentials[m].Fixed })
 }
 
@@ -104,16 +107,17 @@ type UserComparison struct {
 	SuperUsers []string
 }
 
-// compareUsers lists and pairs the users of both sides. It compares credentials only in a replica that can copy them,
-// which takes direct access to its gateway's store of users (replica.Users).
+// compareUsers lists and pairs the users of both sides. It asks for credentials only if it could copy them. That takes
+// a replica with direct access to its gateway's store of users (replica.Users).
 func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	replica := o.pair.Options.Replica
 	copies := replica != nil && replica.Users != nil
+	// source and target each hold a side's users. If their credentials are missing, Refusal says why.
 	source, listed, err := DescribeUsers(ctx, o.checkingClusterID(o.source), copies)
 	if err != nil {
 		return UserComparison{}, err
 	}
-	var target mirror.Export // a side's users, with their credentials or the reason (Refusal) why those are missing
+	var target mirror.Export
 	if copies {
 		target.Users, err = mirror.ReadUsers(ctx, replica.Users)
 	} else {
@@ -157,7 +161,8 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
 	}
-	// This reason stands if the caller has not asked for credentials. Otherwise the response replaces it.
+	// This reason applies if the caller has not asked for credentials. If it has asked, ExportOf
+	// replaces all of e with the credentials in the response, or with the cluster's reason for withholding them.
 	e.Refusal = "only a replica inside a gateway with a user store asks for them"
 	if err == nil && credentials {
 		e, err = mirror.ExportOf(resp)
@@ -248,7 +253,8 @@ func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all [
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeBroker, []string{""}) // the empty name stands for all brokers
 	for name, value := range described[""].Configs {
 		_, isTopicDefault := catalog.LookupBroker(name)
-		// The number of replicas belongs to one cluster, and Kafka stores this default by itself.
+		// min.insync.replicas is not copied. It depends on how many replicas a cluster's partitions have, and Kafka
+		// stores a default for it even if no operator has set one.
 		if isTopicDefault && name != "min.insync.replicas" {
 			all = append(all, Config{Name: name, Value: value})
 		}

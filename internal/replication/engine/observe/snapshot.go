@@ -29,8 +29,8 @@ type Snapshot struct {
 	Topics []*Topic
 	// Vanished are the copies whose topic the source is proven to have deleted.
 	Vanished []string
-	// Hidden is the source's authorization error if it shows no topic at all, and the client may not describe all
-	// topics. The source may then have topics that the client cannot see.
+	// Hidden is set if the source shows no topic at all, and also denies the client the permission to describe topics.
+	// It is that denial. The source may then have topics that the client cannot see.
 	Hidden error
 
 	// Groups are the source's groups that have offsets for the selected topics, or whose offsets cannot be read. They
@@ -96,12 +96,13 @@ type Topic struct {
 	Partitions []*Partition
 	// Configs are the source's.
 	Configs Fact[cluster.Description]
-	// Mirror is the value of the config mirror.source that marks a target topic as the mirror of this source topic. It
-	// is empty if offsets are translated.
+	// A mirror has the topic config mirror.source, which names the source's cluster and topic. Mirror is the value
+	// that a mirror of this topic must have. It is empty if offsets are translated.
 	Mirror string
-	// MirrorOf is the value of mirror.source that the target topic actually has. It is absent unless that is a mirror.
+	// MirrorOf is the value that the target's topic actually has. It is absent unless that topic is a mirror.
 	MirrorOf Fact[string]
-	// Occupied is the number of offsets in a target topic that is not a copy.
+	// Occupied is the number of offsets that the target's topic holds. It shows whether one that is not a copy has
+	// data.
 	Occupied int64
 	// Usage is the size and the age of the copy. It is absent if no retention limit could delete anything.
 	Usage Fact[Usage]
@@ -113,7 +114,7 @@ func (t *Topic) Identified() bool { return t.Source.Known() && t.Target.Known() 
 // Finished reports whether the copy is open to producers.
 func (t *Topic) Finished() bool { return t.State != nil && t.State.Finished }
 
-// Promoted reports whether the copy was a mirror, and is finished. t.Mirror stays set after that.
+// Promoted reports whether the copy was made as a mirror, and is finished.
 func (t *Topic) Promoted() bool { return t.Mirror != "" && t.Finished() }
 
 // Recreated reports whether the source's topic has another ID than the one that was copied, so that it must have been
@@ -171,8 +172,9 @@ type Partition struct {
 	LostStart Certainty
 	// HeldUp is true if the run cannot copy further, because it has reached a transaction that stays open.
 	HeldUp bool
-	// Positions is true if the records say how far an application has come, as in the offsets topic of Kafka Connect.
-	// Like commits, they must not get ahead of the other topics, so the run delays them in the same way.
+	// Positions is true if the partition's records say how far an application has come, as in the offsets topic of
+	// Kafka Connect. The run copies them only after the records that the application had written by then, as it does
+	// commits. Otherwise the application could skip data after a failover.
 	Positions bool
 	// Expired is the target's log start offset if it has deleted records that the source still has, or 0.
 	Expired int64

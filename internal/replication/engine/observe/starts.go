@@ -12,12 +12,11 @@ import (
 // source has deleted its first records on purpose, the mirror deletes them too. If the source has lost them, the mirror
 // may have the only copy, and must keep them.
 //
-// A source that is a gateway reports such a loss in a list of its partitions' problems. But that list has no offsets,
-// so it may not be about the log start offset that the snapshot has. Say that a gateway has lost a partition's first
-// file, and a snapshot reads the start 1000 from it. The gateway is then restarted with that file restored, or hands
-// the partition to another gateway. Its list now has no problem, and the mirror would delete 1000 records. So the start
-// is read again after the list. The records count as deleted only if the leader epoch is still the same, and the start
-// has not moved back.
+// A source that is a gateway reports such a loss in a list of its partitions' problems. That list has no offsets, and
+// is read after the snapshot's bounds, so the two can disagree. Say that a gateway has lost a partition's first file,
+// and a snapshot reads the log start offset 1000 from it. The gateway is then restarted with that file restored. Its
+// list now has no problem, so the mirror would delete 1000 records. To prevent that, the bounds are read again after
+// the list. The records count as deleted only if the leader epoch is still the same, and the start has not moved back.
 
 // startSide is the methods of [cluster.Cluster] that tell why a start has moved.
 type startSide interface {
@@ -54,16 +53,17 @@ func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
 }
 
 // keepsMore reports whether the partition is a mirror that begins before the source's log start offset. The source has
-// then removed records that the mirror may have, or had yet to copy.
+// then removed records that the mirror either has, or has not copied yet.
 func (p *Partition) keepsMore() bool {
-	// MirrorOf is present if the target's topic is a mirror. Recreated says that the source's topic is another by now.
+	// MirrorOf is present if the target's topic is a mirror. Recreated says that the source has deleted the copied
+	// topic, and created another of its name.
 	if !p.Topic.MirrorOf.Present() || p.Topic.Recreated() || !p.Source.Present() || !p.Target.Present() {
 		return false
 	}
 	first := p.Target.Value.Start
 	if copied := p.Copy(); copied != nil {
-		first = max(first, copied.FirstRecord()) // the mirror is known to have no records below that offset
-	} else if first == p.Target.Value.End { // it is empty, and its copy is about to begin
+		first = max(first, copied.FirstRecord()) // a mirror's first record can lie above its log start offset
+	} else if first == p.Target.Value.End { // the mirror is empty, and no run has begun to copy to it
 		return false
 	}
 	return first < p.Source.Value.Start
@@ -78,8 +78,8 @@ func judgeStarts(ctx context.Context, source startSide, partitions []*Partition)
 		refs[i] = p.SourceRef()
 	}
 	reports := source.ReportStarts(ctx, refs)
-	// A partition is cleared if its leader has a list of problems (Listed), and that shows no loss. Kafka has no such
-	// list, so its records count as deleted without a second read.
+	// Listed says that the partition's leader keeps a list of problems. The partition is cleared if that list shows no
+	// loss, and only then are its bounds read again. Kafka has no such list, so its records always count as deleted.
 	cleared := func(r cluster.StartReport) bool { return r.Listed && !r.Lost && r.Err == nil }
 	if !slices.ContainsFunc(reports, cleared) {
 		return reports, ctx.Err()

@@ -12,7 +12,7 @@ import (
 
 // This file checks the target's side of a copy with translated offsets. A run announces each batch in the state, sends
 // it, and then confirms it there. A batch that is announced but not confirmed is pending: after a crash or a lost
-// response, the target may or may not have it.
+// response, the target may or may not have it. Several can be pending, because each new attempt announces its own.
 //
 // Say that the state has the copy's end at 100, and a pending batch of 5 records. If the target's log ends at 105, and
 // those records have the batch's hash, the batch was stored and must not be sent again. Any other records there are
@@ -38,10 +38,10 @@ func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partit
 		t.Problem = fmt.Errorf("the target has lost records: its log ends at offset %d, not %d; %s", end, p.End, StartOver)
 		return t, nil
 	}
-	// The log end offset alone does not prove that the target has lost nothing, because a target can skip offsets, and
-	// so reach its former end again. So the scan begins one record earlier, and checks that the last copied record is
-	// there. It does not check that if no record was copied, or if the topic was ever finished (Released), because
-	// retention may then have deleted the record.
+	// The log end offset alone does not prove that the target has lost nothing, because a target can lose records and
+	// then skip their offsets. So the scan begins one record earlier, to check that the last copied record is still
+	// there. That check is left out if no record was copied. It is also left out if the topic was ever finished
+	// (Released), because retention may then have deleted the record.
 	from := p.End
 	lastIsMissing := p.Records > 0 && !p.Released // until the scan finds it
 	if lastIsMissing {
@@ -64,7 +64,7 @@ func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partit
 	case m.ambiguous():
 		t.Problem = fmt.Errorf("the records at target offset %d match several batches of the source; %s", m.base, StartOver)
 		return t, nil
-	case len(m.matches) > 0:
+	case len(m.matches) > 0: // all have the same records and timestamps, so take the one that was announced last
 		t.Copied = &state.Copied{Partition: ref.Partition, Batch: m.matches[len(m.matches)-1], Base: m.base}
 	}
 	if m.foreign >= 0 {
@@ -85,7 +85,7 @@ type tailMatcher struct {
 	base, count int64
 	hash, times state.Hash
 
-	matches []state.Batch // the longest pending batches that match so far; a batch's Hash and Times are like hash and times
+	matches []state.Batch // the longest pending batches that match so far
 	foreign int64         // the offset of the first record that no batch explains, or -1
 }
 
@@ -104,7 +104,7 @@ func (m *tailMatcher) add(r *cluster.Record) (more bool) {
 		m.base = r.Offset
 	}
 	if m.foreign < 0 {
-		m.foreign = r.Offset // unless this record or a later one completes a batch
+		m.foreign = r.Offset // provisional: it is reset below once a batch is complete
 	}
 	if r.Offset != m.base+m.count { // a batch has no gaps
 		return false
@@ -116,7 +116,7 @@ func (m *tailMatcher) add(r *cluster.Record) (more bool) {
 		m.matches = found
 		m.foreign = -1
 	}
-	return m.count <= m.longest
+	return m.count <= m.longest // one record beyond the longest batch is needed, to see whether foreign ones follow
 }
 
 // ambiguous reports whether the records match several batches that differ in their timestamps. It is then unknown which
@@ -125,9 +125,9 @@ func (m *tailMatcher) ambiguous() bool {
 	return slices.ContainsFunc(m.matches, func(b state.Batch) bool { return b.Times != m.matches[0].Times })
 }
 
-// matching returns the pending batches that have the given number of records, hash of their content, and hash of their
-// timestamps. A target that stores its records in Iggy replaces missing timestamps. So if no batch matches in all
-// three, matching ignores the timestamps.
+// matching returns the pending batches with count records whose content has the given hash (Hash). Of those, it prefers
+// the ones whose timestamps match too (Times). It cannot insist on that, because a target that stores its records in
+// Iggy replaces missing timestamps.
 func matching(pending []state.Batch, counts []int64, count int64, hash, times state.Hash) []state.Batch {
 	var exact, sameContent []state.Batch
 	for i, b := range pending {

@@ -15,7 +15,8 @@ import (
 
 // tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
-	// Match has the outcome: a Fault, or Unsure if compaction has removed the records that would show one.
+	// Match has the outcome. Its Fault is set if the source has lost records. Its Unsure is true if compaction has
+	// removed the records that could show that.
 	Match
 	// missing are the copied records for which the source has shown neither the same record, nor a later one that may
 	// have replaced it in a compaction.
@@ -46,8 +47,8 @@ func (rules tailRules) judge(v tailVerdict, source fingerprint) tailVerdict {
 	case copied && v.missing[i].hash == source.hash:
 		v.matched = source.offset
 	case !copied && rules.mirror && source.offset < rules.compactedBelow:
-		// The mirror may have compacted this record before the source did. If the mirror has no later record,
-		// nothing is left that could confirm the source's tail.
+		// The mirror lacks this record, but may have compacted it before the source did, so it is no fault. If it lies
+		// beyond the mirror's last record, no copied record is left to compare from here on, and the result is unsure.
 		v.Unsure = source.offset > rules.last
 	default:
 		v.Fault = replaced(source.offset) // the source has another record here than the copy, or one that the copy lacks

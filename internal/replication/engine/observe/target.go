@@ -14,7 +14,7 @@ import (
 )
 
 // This file takes a snapshot from the target and the state alone. The promote command uses it, because it must work
-// when the source is lost.
+// when the source is lost. Only mirrors can be promoted, so the snapshot's Same is always true.
 
 // Copies is like [Observer.Snapshot], but sends no request to the source. The snapshot's topics are the copies on the
 // target. The caller then calls [Observer.Positions] to add their bounds and the groups.
@@ -42,8 +42,9 @@ func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pa
 		if notInState && !mirrorsSource {
 			continue
 		}
-		t.Mirror = t.MirrorOf.Value // the value that it should have, which only the source could contradict
-		if t.MirrorOf.Present() {   // a mirror has its source's configs
+		// Mirror is the value that mirror.source should have. Without the source, the actual one stands in for it.
+		t.Mirror = t.MirrorOf.Value
+		if t.MirrorOf.Present() { // a mirror's configs stand in for those of its source
 			t.Configs = Found(described[name], s.Began)
 		}
 		for range t.Target.Value.Leaders { // one for each partition
@@ -54,7 +55,8 @@ func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pa
 	return s, err
 }
 
-// Positions adds the state, the bounds of the mirrors and the groups of the target to a snapshot of [Observer.Copies].
+// Positions completes a snapshot of [Observer.Copies]. It adds the bounds and the state of each mirror, and the
+// target's groups with their offsets.
 func (o *Observer) Positions(ctx context.Context, s *Snapshot) error {
 	if err := o.readTargetBounds(ctx, s); err != nil {
 		return err

@@ -35,8 +35,9 @@ func (t TopicShape) Content() string { return strconv.Itoa(t.Partitions) }
 
 func (t TopicShape) String() string { return "the topic " + t.Name }
 
-// Mirrored reports whether the topic is known to be a mirror of what the source has now. MirrorOf is present if the
-// target's topic is a mirror. t may be nil.
+// Mirrored reports whether the target's topic is known to be a mirror of the source's topic. That is no longer so once
+// it is promoted, or the source has deleted or recreated the topic. MirrorOf is present if the target's topic is a
+// mirror of any topic. t may be nil.
 func (t *Topic) Mirrored() bool {
 	return t != nil && t.Source.Present() && t.MirrorOf.Present() && t.State != nil && !t.Recreated() && !t.Promoted()
 }
@@ -50,9 +51,9 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 	)
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Topics)) {
 		own, t := s.Target.Topics[name], s.Topic(name)
-		// Only mirrors and the target's own topics are compared. A topic is the target's own if the scope selects it,
-		// the snapshot has no source topic for it, and it is not a copy. Package assess reports any other topic by
-		// itself.
+		// own is the target's topic, and t the snapshot's, or nil. Two kinds of topics are compared: mirrors, and
+		// selected topics that only the target has and that no run has copied. Package assess has other checks for the
+		// rest.
 		onlyOnTarget := t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil
 		if t.Mirrored() || onlyOnTarget {
 			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)}) // one leader for each partition
@@ -95,10 +96,12 @@ func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) 
 		_, setOnTarget := target.Overrides[name]
 		value, known := target.Configs[name]
 		defaultDiffers := known && !setOnTarget && value != source[name]
-		// If the mirror has an override, the target's default cannot be seen. An override with the source's value may
-		// be needed, so it stays. Any other is removed, and the next comparison then sees the default.
+		// An override on the mirror hides the target's default, so it is unknown whether the defaults differ. If the
+		// override has the source's value, it may be needed, and so counts as wanted. One with another value is
+		// removed, unless the source sets that config too. The next comparison then sees the default.
 		alreadyPinned := known && setOnTarget && value == source[name]
-		// A local config makes sense only in its own cluster, and is never copied.
+		// A local config, such as mirror.source or a list of throttled replicas, is about one cluster, and is never
+		// copied.
 		if !cluster.LocalConfig(name) && (setOnSource || defaultDiffers || alreadyPinned) {
 			wanted = append(wanted, item(name, source[name]))
 		}
@@ -129,7 +132,7 @@ func KeepsLonger(name, value, other string) bool {
 // Commit is a group's offset in a mirror's partition, as an Item.
 type Commit struct {
 	GroupPartition
-	At int64
+	At int64 // the committed offset
 	// Copy is true if the group is not in use on the target, so that its offset there comes from a run. Share is true
 	// for a share group.
 	Copy, Share bool

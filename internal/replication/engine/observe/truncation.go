@@ -19,8 +19,8 @@ import (
 // because it knows in which epoch it has read. Comparer.Ends compares the last copied records with the source's, and so
 // works for a new run and for commands too.
 
-// Copy is a partition that is being copied. State.Records is the number of its copied records, or for a mirror the
-// number of offsets that it holds.
+// Copy is a partition that is being copied, with its state. State.Records is the number of its copied records. For a
+// mirror it counts offsets instead, so State.End-State.Records is the mirror's first offset.
 type Copy struct {
 	Source, Target cluster.Ref
 	State          *state.Partition
@@ -43,8 +43,8 @@ type Side interface {
 // Comparer compares copies with their sources. One goroutine at a time may use its clients.
 type Comparer struct{ Source, Target Side }
 
-// Truncated returns a fault if end, the source's log end offset, is below the position of the copy p. SaveAndStartOver
-// is the advice to save the copy, and then to delete it.
+// Truncated returns a fault if end, the source's log end offset, is below the position of the copy p. The message ends
+// with SaveAndStartOver, the advice to save the copy before deleting it.
 func Truncated(end int64, p *state.Partition) error {
 	if end >= p.Next {
 		return nil
@@ -57,15 +57,16 @@ func replaced(offset int64) error {
 	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, SaveAndStartOver)
 }
 
-// Epochs finds a truncation as a Kafka follower does. The caller has read the source up to the offset read, in the
-// given leader epoch, and now is the source's present bounds. If the caller has read up to 100 in epoch 4, and the
-// source says that epoch 4 has ended at 90, the source has lost the records from 90 on.
+// Epochs finds a truncation as a Kafka follower does. read is the offset up to which the caller has read the source,
+// epoch is the leader epoch in which it did so, and now is the source's present bounds. If the caller has read up to
+// 100 in epoch 4, and the source says that epoch 4 has ended at 90, the source has lost the records from 90 on.
 func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, read int64, now cluster.Bounds) (fault, err error) {
 	// There is nothing to check without an epoch, within the same one, or if the source has deleted all that was read.
 	if epoch < 0 || epoch == now.Epoch || read <= now.Start {
 		return nil, nil
 	}
-	// A leader responds with its log start offset if it has no record of the epoch left, which proves nothing.
+	// An end at the log start offset proves nothing, because a leader also responds so if it has no record of the epoch
+	// left.
 	end, err := c.Source.EpochEnd(ctx, source, epoch)
 	if err != nil || end <= now.Start || end >= read {
 		return nil, err
@@ -87,8 +88,8 @@ type fingerprint struct {
 	key    []byte // nil unless the record is from a mirror
 }
 
-// lastRecords is the number of a mirror's records that Ends compares. It is more than one, because a
-// source that loses only a commit marker can abort records that are not the last.
+// lastRecords is the number of a mirror's records that Ends compares. The last record alone is not enough. If the
+// source loses only a commit marker, it can abort that transaction, whose records need not be the last ones.
 const lastRecords = 16
 
 // Ends checks that the source still has the last records that were copied, and no others between them and the copy's
@@ -109,14 +110,15 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	if fault != nil || p.State.Records == 0 {
 		return Match{Fault: fault}, nil
 	}
-	copied := []fingerprint{{offset: p.State.LastOffset, hash: p.State.Last}}
+	copied := []fingerprint{{offset: p.State.LastOffset, hash: p.State.Last}} // of the last copied record
 	if p.Mirror {
 		copied, err = c.lastOfMirror(ctx, p, source.Start)
 		if err != nil {
 			return Match{}, err
 		}
 	}
-	// If a mirror has no record left to compare, read the source from the first offset that both should hold.
+	// The source is read from the first of those records on. If a mirror has none left, it is read from the first
+	// offset that both sides should hold.
 	from := max(source.Start, p.State.End-p.State.Records)
 	last := int64(-1)
 	if len(copied) > 0 {
@@ -125,8 +127,9 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	}
 	end := min(p.State.Next, source.Stable)
 	copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
-	// judge (tailverdict.go) removes from verdict.missing each copied record that the source has, or may have compacted
-	// in favor of a later one. The verdict is decided once it has a fault, or is Unsure.
+	// The scan gives each record of the source to judge (tailverdict.go). That removes a copied record from
+	// verdict.missing if the source has it too, or has a later one that may have replaced it in a compaction. The
+	// verdict is decided once it has a fault, or is Unsure.
 	verdict := tailVerdict{missing: copied, matched: -1}
 	rules := tailRules{last: last, mirror: p.Mirror, compactedBelow: p.CompactedBelow}
 	err = c.Source.Scan(ctx, cluster.Read{Ref: p.Source, Offset: from}, end, cluster.Committed, func(r *cluster.Record) bool {
@@ -156,14 +159,15 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 	if err != nil || topic.Configs.Compacts() {
 		return Match{Unsure: true}, err
 	}
-	// The source has a later copied record, so it has not lost its tail. It may have been compacted for a while,
-	// without a run seeing that policy. So only a record that compaction cannot explain is a fault.
+	// If both sides agree on a record after the missing ones, the source has not lost its tail. It may instead have had
+	// compaction turned on and off again, without a run seeing that. So a missing record is then a fault only if
+	// compaction cannot explain it, for example because it has no key.
 	if last < matched {
 		records := map[int64]copiedRecord{}
 		for _, f := range missing {
 			records[f.offset] = copiedRecord{keyed: f.key != nil}
 		}
-		surplus, err := c.lastSurplus(ctx, p.Source, records) // the offset of such a record, or -1
+		surplus, err := c.lastSurplus(ctx, p.Source, records) // the offset of such a fault, or -1
 		if err != nil || surplus < 0 {
 			return Match{Unsure: true}, err
 		}

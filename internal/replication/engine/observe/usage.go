@@ -21,13 +21,15 @@ type Usage struct {
 	// OnIggy is true if the target stores the topic in Iggy, one of the gateway's stores, where retention deletes
 	// single records, not whole segments.
 	OnIggy bool
-	// UnreadAge is an upper limit on how long Iggy has held the oldest record that a group has yet to read.
+	// UnreadAge is the age of the oldest record that a group has yet to read, counted from the earliest time at which
+	// it can have been copied. It is measured only on Iggy, and shows whether retention.ms would delete that record.
 	UnreadAge time.Duration
 }
 
 var errNoSize = errors.New("the target does not report the topic's size")
 
-// Usage measures the unfinished topics that a retention limit could affect. The snapshot must have its groups already.
+// Usage measures each copy from which the source's retention limits could delete records once they are applied to it.
+// The snapshot must have its groups already.
 func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	var partitions kadm.TopicsSet
 	for _, t := range s.Topics {
@@ -88,8 +90,8 @@ func mayHaveExpired(s *Snapshot, p *Partition) bool {
 	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.copyBegan() > limit
 }
 
-// copyBegan returns the Unix milliseconds that count as the time at which the partition's copy began. The state sets
-// CaughtUp to that time, and changes it only for a compacted partition.
+// copyBegan returns when the partition's copy began, in Unix milliseconds. The state keeps that time in CaughtUp. For a
+// compacted partition the result is inexact, because the search for missed tombstones overwrites that field.
 func (p *Partition) copyBegan() int64 { return p.Copy().CaughtUp }
 
 // addUsage measures one partition, and raises the figures in its topic's Usage if the partition's are higher. storage
@@ -126,8 +128,10 @@ func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, stor
 		return nil
 	}
 	firstUnread := cluster.Read{Ref: p.TargetRef(), Offset: max(commit, first)}
-	return o.target.Sample(ctx, firstUnread, target.End, func(r *cluster.Record) bool { // reads just that record
-		earliestStored := time.UnixMilli(max(r.Timestamp, p.copyBegan())) // it was not copied before either time
+	// Sample is a Scan that fetches little. The function stops it after the first record.
+	return o.target.Sample(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
+		// The record was not copied before it was produced, nor before the copy began.
+		earliestStored := time.UnixMilli(max(r.Timestamp, p.copyBegan()))
 		u.UnreadAge = max(u.UnreadAge, s.Began.Sub(earliestStored))
 		return false
 	})
