@@ -20,8 +20,8 @@ import (
 )
 
 // This file is the caller's half of an append, which package partition starts with Append. In the caller's goroutine,
-// enqueue encodes each batch as Iggy messages, reserves memory for it, and puts it into its partition's queue as a
-// pending. The caller then waits until the writer's goroutine (writer.go) has called resolve on each of its batches.
+// enqueue encodes each batch as Iggy messages, reserves memory for it, and puts it into its partition's queue. The
+// caller then waits until the writer's goroutine (writer.go) has given each batch its result, with pending.resolve.
 
 // appendCall is one call of Append that waits for its batches.
 type appendCall struct {
@@ -42,13 +42,13 @@ type pending struct {
 	batch     record.Batch
 	buffer    *batchcache.Buffer // holds batch.Bytes
 	run       *driver.Run        // the batch in Iggy's wire format
-	envelopes int                // how many of its messages are envelopes; see Envelopes
+	envelopes int                // its records that needed a wrapper; see Envelopes
 	reserved  int64              // bytes of the queue's capacity
-	stamped   bool               // it has its log append time
+	stamped   bool               // its log append time is final; see stamp
 	created   int64              // its largest timestamp, as its producer set it
-	verdict   verdict            // of the latest attempt
-	guard     backend.Guard      // the permission that a transactional batch needs
-	follows   bool               // an earlier batch of its producer was still in progress
+	verdict   verdict            // why the latest attempt has left it out of the send, if it has
+	guard     backend.Guard      // shows that a transactional batch belongs to an ongoing transaction
+	follows   bool               // it arrived while an earlier batch of its producer was still in flight
 	marker    *backend.Marker    // set if the batch is a transaction marker
 	imported  *importing         // set if it is copied from another cluster with its offsets; see import.go
 	displaced int                // how many of its sends lost their position to a native client
@@ -77,7 +77,7 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 		if err != nil {
 			return err
 		}
-		// The marker stays as requested, unless lost records have left its transaction's outcome in doubt.
+		// Resolve turns the marker into an abort if lost records have left its transaction's outcome in doubt.
 		m := w.Txns.Resolve(markers[b.index])
 		b.marker = &m
 		marker := record.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit}
@@ -85,8 +85,9 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 	})
 }
 
-// Fill appends a filler, which is a message of at least size bytes that has no records and takes no offset. The rewrite
-// of a compacted partition uses it. The partition must have the batch format.
+// Fill appends a filler, which is a message of at least size bytes that has no records and takes no offset. A rewrite
+// uses fillers to make Iggy start a new segment, so that the older ones can be deleted. The partition must have the
+// batch format.
 func (w *Writer) Fill(ctx context.Context, size int) error {
 	results := appendAll(ctx, 1, func(b *pending) error {
 		return w.enqueue(ctx, b, &backend.Append{Batch: message.NewFiller(size)})
@@ -94,8 +95,8 @@ func (w *Writer) Fill(ctx context.Context, size int) error {
 	return results[0].Err
 }
 
-// appendAll creates n pending batches, and waits until all have their results or ctx ends. It calls enqueue for each,
-// which must fill in the batch with the number b.index, and queue it.
+// appendAll creates n pending batches, and waits until all have their results or ctx ends. It calls enqueue for each.
+// That function must put the caller's batch number b.index into b, and queue it.
 func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backend.Appended {
 	if n == 0 {
 		return nil
@@ -111,7 +112,7 @@ func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backe
 			b.fail(err)
 		}
 	}
-	backend.Queued(ctx) // the order is fixed now, so the client's connection may begin its next append
+	backend.Queued(ctx) // tells the caller that all batches are queued in order, so it may begin its next append
 	select {
 	case <-c.done:
 	case <-ctx.Done():
@@ -134,7 +135,7 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 	b.created = a.Batch.MaxTimestamp
 	b.guard, b.follows = a.Guard, a.Follows
 	cfg := &topic.Info.Config
-	verbatim := b.imported != nil || message.IsFiller(&b.batch) // the topic's settings do not change it
+	verbatim := b.imported != nil || message.IsFiller(&b.batch) // the topic's compression and timestamp type do not apply
 	if cfg.Recompress && !verbatim {
 		if err := w.recompress(ctx, b, cfg); err != nil {
 			return err
@@ -276,8 +277,8 @@ func abandon(batches []pending, cause error) {
 	}
 }
 
-// stamp sets a batch's log append time when it is first sent, so that times follow the order of the log. It replaces
-// the provisional time from enqueue, and leaves a batch with its producer's timestamps alone.
+// stamp sets a batch's log append time at its first send, so that the times follow the order of the log. That replaces
+// the provisional time from enqueue. stamp does nothing if the batch keeps its producer's timestamps (CreateTime).
 func (b *pending) stamp(ms int64) {
 	if !b.batch.LogAppendTime() || b.stamped {
 		return
@@ -311,7 +312,8 @@ func (e *Envelopes) add(p *part.Identity, running *tasks.Group, n int) {
 		return
 	}
 	running.Go(func(ctx context.Context) {
-		// Amend calls the function just before its commit, so a deleted topic gets no entry.
+		// Amend commits the changes that the function returns. It calls that at the last moment, so a topic that was
+		// deleted meanwhile gets no entry.
 		err := p.Meta.Amend(ctx, func() []journal.Change {
 			if p.Deleted() {
 				return nil

@@ -9,8 +9,9 @@ import (
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
-// This file has the append that succeeds only if the log still ends where the caller expects. AppendAt only queues the
-// batch with that offset, and appendState.judge (producers.go) compares the two.
+// This file has the append that succeeds only if the log still ends where the caller expects. AppendAt queues the batch
+// together with the expected offset. When the writer plans the send, appendState.judge (producers.go) compares that
+// offset with the log's end.
 
 // AppendAt appends a batch at the offset a.End, and fails if the log ends anywhere else. It implements
 // storage.ConditionalAppender. Each attempt to send the batch checks the log end offset again.

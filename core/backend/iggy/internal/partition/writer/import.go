@@ -16,19 +16,19 @@ import (
 // importing is what the batches of one import share. After they are queued, it belongs to the
 // writer's goroutine.
 type importing struct {
-	// source names the topic that the batches come from. It must equal the mirror's config mirror.source.
+	// source names the topic that the batches come from. It must equal the mirror's topic config mirror.source.
 	source string
-	// stored is the number of leading batches that are in the log.
+	// stored is how many of the import's batches are in the log so far, and thus the index of the next one.
 	stored int
 }
 
-// Import appends batches that already have their offsets. It does not move the log start offset to in.LogStart. The
-// partition must have the batch format. Each attempt to send checks again that the topic is a mirror of in.Source, and
-// that its log ends where the batches begin.
+// Import appends batches that already have their offsets. The partition must have the batch format. Each attempt to
+// send checks again that the topic is a mirror of in.Source, and that its log ends where the batches begin. Import
+// ignores in.LogStart: moving the log start offset is left to the caller.
 //
-// An import without batches waits for the send in flight, and then makes the same checks against in.ExpectedEnd. If the
-// result is nil, backend.ErrNotMirror or backend.ErrOffsetOutOfRange, the caller knows that no earlier send can still
-// add records.
+// A caller that is unsure whether an earlier import was stored can pass no batches. Import then waits for the send in
+// flight, and checks only that the topic is that mirror, and that its log ends at in.ExpectedEnd. If the result is nil,
+// backend.ErrNotMirror or backend.ErrOffsetOutOfRange, no earlier send can still add records.
 func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported {
 	var err error
 	switch {
@@ -67,8 +67,7 @@ func (w *Writer) importBatches(ctx context.Context, in *backend.Import) error {
 	return nil
 }
 
-// checkImport returns an error unless the topic is a mirror of source, and its log end offset, end, is the expected
-// one.
+// checkImport returns an error unless the topic is a mirror of source, and the log end offset is the expected one.
 func (w *Writer) checkImport(source string, expected, end int64) error {
 	switch t := w.Partition.Topic(); {
 	case t == nil:
@@ -87,7 +86,7 @@ var errImportBroken = fmt.Errorf("%w: an earlier batch of the import was not sto
 
 // admitImported returns nil if the imported batch b can be added to the request r, which is being planned.
 func (w *Writer) admitImported(r *request, b *pending) error {
-	// The import continues after its stored batches, or after its last batch in this request.
+	// expected is the index of the import's next batch: the one after those stored, or after its last one in r.
 	expected := b.imported.stored
 	if n := len(r.batches); n > 0 && r.batches[n-1].imported == b.imported {
 		expected = r.batches[n-1].index + 1

@@ -37,13 +37,13 @@ var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a 
 // appendState is the writer's view of the log: where the next batch goes, and what each producer has stored. Only the
 // writer's goroutine uses it.
 //
-// Invariant: table reflects every batch before the position recovered, except the older ones that tail has not read
-// yet. The writer judges a batch only when those unread batches cannot change the result.
+// Invariant: the producer table reflects the log up to the position s.recovered, except for the older batches that
+// s.tail has not read yet. The writer judges a batch only when those unread batches cannot change the result.
 type appendState struct {
 	*Shared
 	bounds      Bounds
 	history     *bounds.History // the leader epoch of each offset
-	skew        *bounds.Skew
+	skew        *bounds.Skew    // how far record timestamps have been ahead of the server's clock
 	txns        *txn.Index
 	scanner     *stored.Scanner
 	format      format.Format
@@ -53,13 +53,14 @@ type appendState struct {
 	// admitImported is Writer.admitImported (import.go), which judge calls for an imported batch.
 	admitImported func(*request, *pending) error
 
-	// next is where the writer expects the log to end. synced is false if a fault may have made that wrong, and the
-	// next attempt must then read the end again.
+	// next is where the writer expects the log to end. The field synced is false at first, and after a fault that may
+	// have made next wrong. The following attempt must then read the end again.
 	next   message.Mark
 	synced bool
-	// everSynced stays true after Resync and Reset.
+	// everSynced is true once synced has been true, and stays so.
 	everSynced bool
 	// foreign is true if a native client has written since the writer last found its own messages at the log's end.
+	// recovery.Sender then does not assume that a send got its planned position.
 	foreign bool
 
 	// table has each producer's epoch and last batches. tail reads older batches into it on demand (rebuild.go), and
@@ -77,35 +78,39 @@ type appendState struct {
 	inherited bool
 }
 
-// sync sets next to end, which is the end of the log as the caller has just found it. truncations is how often the log
-// had been truncated before that. sync forgets the producers if their state may no longer match the log.
+// sync sets s.next to end, which is the end of the log as the caller has just found it. The argument truncations is how
+// often the log had been truncated by then. If the table may no longer match the log, sync empties it.
 func (s *appendState) sync(end message.Mark, truncations int) {
 	// Lost records take their producers' state with them, even if native clients have refilled the log.
 	if end.Position < s.recovered || truncations != s.truncations {
 		s.forgetProducers()
 		s.truncations = truncations
 	}
-	// The table may have been rebuilt around a hole, without the batches in it.
+	// If the table was rebuilt around a hole, it lacks the batches in there. It has to be rebuilt once the hole is
+	// readable again, and so no longer exists, or once its loss is accepted.
 	if s.tail.metHole() {
 		hole, exists := s.scanner.Hidden.Holes.At(s.tail.hole.First)
-		if !exists || hole.Accepted { // its records are back or given up, so the tail has to be read again
+		if !exists || hole.Accepted {
 			s.forgetProducers()
 		}
 	}
 	if end.Position > s.next.Position {
 		s.foreign = true // the log is longer than the writer has left it
 	}
-	// In the batch format, native messages take no offsets. So a new offset means a batch that table lacks.
+	// If the log has grown only by native messages, the table stays complete, because they have no producer state. But
+	// after a fault, it may have gained batches that the table lacks. The same is true if the end offset has moved in
+	// the batch format, where native messages take no offsets. recoverProducers then has to read those batches,
+	// starting at s.recovered.
 	unknownBatches := s.format.Conditional() && end.Offset != s.next.Offset
 	if !s.synced || unknownBatches {
 		s.synced, s.everSynced = true, true
-		s.next = end // recovered stays behind, and recoverProducers reads what lies between them
+		s.next = end // unlike advance, this leaves s.recovered where it is
 	}
-	s.advance(end) // anything between next and end is from native clients, which have no producer state
+	s.advance(end) // passes over native messages; it changes nothing if s.next was just set
 }
 
-// advance moves next to end, over messages that table need not read: either it has them already, or they are a native
-// client's. So if table was up to date before, it still is.
+// advance moves s.next to end. The messages between them must be in the table already, or be a native client's. So if
+// the table reached the old end, it also reaches the new one, and s.recovered moves along.
 func (s *appendState) advance(end message.Mark) {
 	if s.recovered == s.next.Position {
 		s.recovered = end.Position
@@ -123,7 +128,7 @@ func (s *appendState) Reset() {
 }
 
 // forgetProducers empties the producer state, so that it is rebuilt from the log when a batch needs it. The new table
-// keeps the producers that have an open transaction, and reports its changes to s.unsaved.
+// never expires a producer with an open transaction (Pinned), and reports its changes to s.unsaved (Changed, Forgot).
 func (s *appendState) forgetProducers() {
 	s.table = producerstate.Table{Pinned: s.txns.InTransaction, Changed: s.noteUnsaved, Forgot: s.unsaved.forget}
 	s.recovered = -1
@@ -197,7 +202,8 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdi
 	if b.idempotent() && b.marker == nil {
 		v, producerKnown = s.checkSequence(r, b, now, expiration)
 	}
-	// Admit adds the rules for transactions and their markers. Its error, or nil, replaces that of the sequence check.
+	// Admit checks the rules for transactions and their markers; b.guard shows which transaction b belongs to. It
+	// passes the sequence error on, unless the producer is fenced by a newer epoch, which takes precedence.
 	fenced, err := s.txns.Admit(&b.batch, b.marker, b.guard, producerKnown, v.duplicate, v.err, now)
 	if fenced { // the epoch is outdated whether or not the earlier batches get stored
 		return verdict{err: err}
@@ -208,16 +214,18 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) verdi
 
 // checkSequence judges a batch of an idempotent producer by its sequence number.
 func (s *appendState) checkSequence(r *request, b *pending, now, expiration int64) (v verdict, producerKnown bool) {
-	// The draft is the table with the request's earlier batches, and dependent means that one of those is from this
-	// producer. The batch may leave out Skipped sequence numbers, which were rejected in earlier transactions.
+	// The draft is the table plus the request's earlier batches, and v.dependent is set if one of those is from this
+	// producer. A gap of b.guard.Skipped sequence numbers before b is allowed: the gateway rejected those in earlier
+	// transactions, and the producer has not used them again.
 	v.offset, v.duplicate, v.dependent, v.err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
 	producerKnown = v.dependent || s.table.Knows(b.batch.ProducerID, now, expiration)
-	// If b follows a batch that was still in progress, and its producer is unknown even so, that batch has failed.
+	// b.follows means that b arrived while an earlier batch of its producer was in flight. If the producer is still
+	// unknown, that earlier batch has failed.
 	if b.follows && !producerKnown {
 		v.err = backend.ErrOutOfOrderSequence // b would overtake it
 	}
-	// If the producer is unknown or its sequence has a gap, its batches may be in a hole of the log. This batch could
-	// then be a retry of one of them, or their successor, so it gets the hole's error.
+	// If the producer is unknown or its sequence has a gap, its batches may be in a hole of the log. There is then no
+	// telling whether b is a retry of one of them, so b is rejected with the error that describes the hole.
 	unexplained := !producerKnown || errors.Is(v.err, backend.ErrOutOfOrderSequence)
 	if !v.duplicate && unexplained && s.mayBeInHole(b) {
 		v.err = s.scanner.Stored.HoleError(s.tail.hole)
@@ -238,7 +246,7 @@ func (s *appendState) storedPart(b *pending) (messages []message.Message, base m
 	}
 	sent := producer.Sent() // its last batches, each with its First and Last sequence number
 	last := sent[len(sent)-1]
-	first := sequenceDistance(b.batch.BaseSequence, last.First)
+	first := sequenceDistance(b.batch.BaseSequence, last.First) // the index in b at which the stored batch would begin
 	count := sequenceDistance(last.First, last.Last) + 1
 	total := int64(len(b.run.Entries))
 	if first+count > total || count == total { // the stored batch is not within b, or is all of b
@@ -285,8 +293,8 @@ type verdict struct {
 	dependent bool // the verdict holds only if the request's earlier batches get stored
 }
 
-// shifted corrects a duplicate's offset after its request was stored at the offset base instead of expected. That
-// matters only if the duplicate's original is in the same request.
+// shifted corrects the offset of a duplicate's original. The request was planned at the offset expected, but stored at
+// the offset base. An original that is in this request has moved with it, and an older one has not.
 func (v verdict) shifted(expected, base int64) verdict {
 	if v.offset >= expected {
 		v.offset += base - expected
@@ -303,8 +311,9 @@ func (v verdict) result(logStart int64) backend.Appended {
 }
 
 // independent returns how many of the leading batches can go into one request. The transaction index judges each batch
-// without regard to the others in the request. That is wrong if a batch changes the rules for its producer's next one,
-// as a marker, a new epoch or the start of a transaction does. So the request ends before such a next batch.
+// as if the others in the request did not exist. But a marker, a new epoch or the start of a transaction changes the
+// rules for the same producer's other batches. So the request ends before the first batch that would put such a change
+// together with another batch of its producer.
 func independent(batches []*pending) int {
 	if len(batches) == 1 || !slices.ContainsFunc(batches, (*pending).transactional) {
 		return len(batches)

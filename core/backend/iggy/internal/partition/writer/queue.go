@@ -13,21 +13,21 @@ import (
 
 // This file is the queue between the callers of Append and a partition's writer. A caller reserves memory for its batch
 // and calls push, which starts the writer's goroutine (Writer.run) unless that is running. The goroutine calls take for
-// each send, release for each finished batch, and gather before the next send. recovery.Sender calls Reject and Accept
-// around the time in which it finds out what became of a send.
+// each send, release for each finished batch, and gather before the next send. While the outcome of a send is unknown,
+// no batch may overtake it, so recovery.Sender calls Reject, and later Accept.
 
 const (
-	// MaxQueuedBytes limits the queues of all partitions together. One queue holds at most the batches of
-	// queuedSends sends of the largest size.
+	// MaxQueuedBytes limits the queues of all partitions together. The limit of a single queue is the data for
+	// queuedSends full sends.
 	MaxQueuedBytes = 256 << 20
 	queuedSends    = 4
 	// maxSendMessages and maxSendBatches limit one request, whatever its size.
 	maxSendMessages = 20_000
 	maxSendBatches  = 1_000
-	// These constants tune gather; see "Gathering a producer's requests" in the package's comment. After a send that
-	// took at least minGatherSend, the writer waits for more batches for 1/gatherShare of that send's duration. It
-	// waits for at most maxGather, and only until gatherBytes are queued. If the send had several batches, and one of
-	// at least bulkBytes, its producer has a backlog, and the writer waits for the whole duration instead of a share.
+	// These constants tune gather, which explains why the writer waits for more batches. It waits only after a send
+	// that took at least minGatherSend, for at most maxGather, and until gatherBytes are queued. Normally the wait is
+	// that send's duration divided by gatherShare. It is the whole duration if the producer seems to have a backlog,
+	// which is when the send had several batches, and one of at least bulkBytes.
 	minGatherSend = time.Millisecond
 	gatherShare   = 4
 	maxGather     = 10 * time.Millisecond
@@ -40,13 +40,13 @@ const (
 type queue struct {
 	start     func() bool         // starts the goroutine, unless the store is closed
 	sendBytes int64               // the largest size of a send
-	capacity  int64               // the size of own, in bytes
-	own, all  *semaphore.Weighted // bytes of this queue, and of all queues
+	capacity  int64               // the most bytes that this queue may hold
+	own, all  *semaphore.Weighted // the limits in bytes: of this queue, and of all queues
 
 	mu      sync.Mutex
 	batches []*pending
 	queries []*query
-	taken   int64         // batches that have ever left the queue for a request
+	taken   int64         // batches that take has returned so far; only tests read it
 	running bool          // the writer's goroutine exists, and will call take again
 	pushed  chan struct{} // signals a new batch to gather; it has capacity 1
 	// rejecting is set while the outcome of a request is unknown. Nothing can be decided
@@ -102,8 +102,8 @@ func (q *queue) reserve(ctx context.Context, b *pending, n int64) error {
 	return nil
 }
 
-// release gives back the capacity that a finished batch has reserved, and frees its messages (dropRun). It does not
-// free the batch's Kafka bytes, because the readers' cache may have them now, and only drops its reference to them.
+// release gives back the capacity that a finished batch has reserved, and frees its Iggy messages (dropRun). Its Kafka
+// bytes are not freed here, because the readers' cache may still use them.
 func (q *queue) release(b *pending) {
 	if b.reserved > 0 {
 		q.own.Release(min(b.reserved, q.capacity))
@@ -222,7 +222,7 @@ func (q *queue) take() (batches []*pending, queries []*query) {
 	q.queries = nil
 	n := q.nextSendLen()
 	if n == 0 {
-		q.running = len(queries) > 0
+		q.running = len(queries) > 0 // with queries to answer, the goroutine will call take again
 		q.batches = nil
 		return nil, queries
 	}

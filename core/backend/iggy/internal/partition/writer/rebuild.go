@@ -26,24 +26,26 @@ import (
 // therefore served after one poll, however long the log is. A later batch that needs more continues the read. When the
 // tail is used up, addSaved (saved.go) adds the producers that the log no longer has, from the journal and the base.
 //
-// The reader skips holes. If it finds a producer only before a hole, that producer is stale, because the hole may have
-// its later batches. Until the hole is readable or its loss is accepted, the writer rejects a batch that may be the
-// retry of one in the hole. A batch that was created after the hole's messages were appended cannot be such a retry,
-// and is accepted.
+// The reader skips holes, so the table may lack the batches in them. A producer that is found only before a hole is
+// therefore marked as stale. And until the hole is readable or its loss is accepted, the writer rejects any batch that
+// may be the retry of one in the hole. Timestamps decide that (mayBeInHole): a batch that is newer than everything in
+// the hole is no such retry.
 
 const (
-	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
-	// its producers. The batch at the limit is read to its start, but only up to twice these limits.
+	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover its producers. If a limit
+	// falls within a batch, the read goes on to that batch's start, but never beyond twice the limit.
 	RebuildBytes    = 32 << 20
 	rebuildMessages = 200_000
 	// MaxRebuilds is how many partitions may read their tails at the same time.
 	MaxRebuilds = 4
-	// A chunk is the messages of one read. A tail's first chunk is that of a normal scan, divided by this.
+	// A chunk is the messages of one read. The first chunk of a tail is this many times smaller than a normal scan's,
+	// because the last few messages often suffice.
 	firstChunkDivisor = 16
 )
 
 // recoverProducers brings the producer state up to the log's end. It then reads the tail backwards, chunk by chunk, for
-// as long as needed reports that older batches could matter. After an error, the next call continues from there.
+// as long as the function needed reports that older batches could matter. After an error, the next call continues where
+// this one has stopped.
 func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) error {
 	if err := s.coverEnd(ctx); err != nil {
 		return err
@@ -54,8 +56,8 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 			return part.NotSent(err) // translates the error for producers whose batches were not sent
 		}
 		for _, b := range batches {
-			// Stop at the cut of a compacted partition. addSaved takes the earlier producers from the base, which also
-			// has those whose batches are no longer in the log.
+			// In a compacted partition, the read stops at the cut. The producers of earlier offsets are stored with the
+			// base, from which addSaved takes them.
 			cut := s.scanner.Hidden.Compacted.Load().Base().Cut
 			if b.batch.BaseOffset < cut {
 				s.tail.done = true
@@ -89,8 +91,8 @@ func (s *appendState) mayBeInHole(b *pending) bool {
 	if !s.tail.metHole() {
 		return false
 	}
-	// The skew is the most that the partition's timestamps were ever ahead of the server's clock. b.created is the
-	// largest timestamp that the producer has set in b.
+	// A retry has the timestamps of its original, and b.created is the largest of them. The hole's messages were
+	// appended before holeBefore, by the server's clock. Their timestamps were ahead of that by at most the skew.
 	latestTimestamp := s.tail.holeBefore + s.skew.Get() // that a record in the hole can have
 	return b.created <= latestTimestamp && !s.isNew(b.batch.ProducerID)
 }
@@ -99,10 +101,9 @@ func (s *appendState) mayBeInHole(b *pending) bool {
 // The tail then has no batch of that producer.
 func (s *appendState) isNew(id int64) bool { return s.tail.inherited && s.producerIDs.Issued(id) }
 
-// coverEnd makes the table reach the end of the log. s.recovered is the position that it reaches so far, or -1 if it is
-// empty. In that case coverEnd only sets up s.tail for later reads. Otherwise it reads and adds the batches between
-// s.recovered and the end, which the log has gained without the writer's knowledge, as through a send whose outcome was
-// unknown.
+// coverEnd makes the table reach the end of the log. So far it reaches the position s.recovered, which is -1 for an
+// empty table. For an empty table, coverEnd only sets up s.tail, which is read later on demand. Otherwise it adds the
+// batches from s.recovered to the end. The log can gain such batches through a send of unknown outcome.
 func (s *appendState) coverEnd(ctx context.Context) error {
 	end := s.next.Position
 	if s.recovered == end {
@@ -110,7 +111,8 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 	}
 	from := max(s.bounds.Stored().Start, s.recovered)
 	if end > from {
-		// If Iggy cannot find the last message, a retry must not be acknowledged as a duplicate of it.
+		// The table will learn of the log's last batch, and a retry of it would be acknowledged as a duplicate. That
+		// must not happen if consumers cannot get the batch, so checkLast fails if Iggy cannot find the last message.
 		if err := s.checkLast(ctx, end-1); err != nil {
 			return err
 		}
@@ -145,8 +147,8 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 
 // needsTail reports whether the unread part of the tail could change a batch's verdict.
 func (s *appendState) needsTail(batches []*pending) bool {
-	// A full table evicts producers. If the tail were read after that, it would bring them back with
-	// outdated sequence numbers.
+	// A full table evicts producers. If the tail were read after that, it would bring them back with outdated sequence
+	// numbers. So the tail is read before these batches can fill the table.
 	if s.table.Len()+len(batches) > producerstate.Max {
 		return true
 	}
@@ -197,7 +199,7 @@ type tailReader struct {
 	count   int64        // messages read so far
 	expired bool         // it has reached a message from before oldest
 	done    bool
-	// savedAdded is true once the table has the producers of the journal too.
+	// savedAdded is true once addSaved has added the producers of the journal and the base to the table.
 	savedAdded bool
 	// hole is the last hole in the log whose loss is not accepted. All its messages were appended before holeBefore,
 	// which is in ms by the server's clock. holeBefore is 0 until the reader has met a hole.
@@ -209,7 +211,8 @@ func (t *tailReader) metHole() bool { return t.holeBefore > 0 }
 
 // next reads the chunk of messages before those that it has read so far, and returns their batches, newest first. If
 // the oldest batch begins before the chunk, it is kept in t.partial for the next call. The chunks start small, and
-// double up to the size of a scan's. limit bounds the reads of all partitions. After an error, the reader is unchanged.
+// double until they have the size of a normal scan's. The semaphore limit lets only MaxRebuilds partitions read at a
+// time. After an error, the reader is unchanged.
 func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semaphore.Weighted) ([]foundBatch, error) {
 	if err := limit.Acquire(ctx, 1); err != nil {
 		return nil, err
@@ -226,15 +229,16 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 	if err != nil {
 		return nil, err
 	}
-	wasAtLimit := t.atLimit() // this chunk was read only to complete the batch at the limit
+	wasAtLimit := t.atLimit() // if so, this chunk was read only to find the start of the batch in t.partial
 	*t = advanced
 
 	batches = t.joinPartial(batches)
 	t.done = t.to == t.from || t.expired || t.hasReadLimitTimes(2)
-	if !t.done && len(batches) > 0 && !batches[0].hasFirst { // it begins in the next chunk
+	if !t.done && len(batches) > 0 && !batches[0].hasFirst { // its first record is in an older chunk
 		t.partial = []foundBatch{batches[0]}
 		batches = batches[1:]
 	}
+	// At the size limit, the read ends as soon as the batch in which the limit fell is complete.
 	endsBetweenBatches := t.atLimit() && t.partial == nil
 	completedLastBatch := wasAtLimit && len(batches) > 0
 	if endsBetweenBatches || completedLastBatch {
@@ -282,7 +286,8 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 		_, holeFollows := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.First > batches[i].position })
 		batches[i].stale = holeFollows
 	}
-	// Only the log's last hole is noted, and the reader meets that one first.
+	// Only the log's last hole is noted, because a batch that is newer than that hole is newer than all others too.
+	// Reading backwards, the reader meets it first.
 	chunkHasHole := lastHole.Next != 0
 	if err != nil || !chunkHasHole || t.metHole() {
 		return batches, err
@@ -293,8 +298,9 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 // addMessage counts a message against the limits. If it is from an idempotent producer that has not
 // expired, addMessage extends the last of the batches with it, or appends a new one.
 func (t *tailReader) addMessage(batches []foundBatch, m *message.Message) []foundBatch {
-	// A filler is a message without records, which a rewrite appends. Its bytes do not count, because large fillers
-	// would use up the limit, and so hide the producers before them.
+	// The message has the offsets from first up to next. If that range is empty, it is a filler, which a rewrite
+	// appends to fill a segment. Its bytes do not count, because large fillers would use up the limit, and so hide the
+	// producers before them.
 	first, next, ok := t.format.Offsets(m)
 	filler := ok && first >= next
 	if !filler {

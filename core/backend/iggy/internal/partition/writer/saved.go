@@ -19,13 +19,13 @@ import (
 )
 
 // This file saves producers in the journal, and loads them again. Retention can delete a producer's last batches before
-// the producer expires. The next gateway could then not recognize a retry from the log. So the table reports every
-// change to noteUnsaved, and the checkpoint, a periodic task of package partition, calls ProducerChanges to save those
-// that are due. recoverProducers (rebuild.go) calls addSaved to load them.
+// the producer expires, and the next gateway could then not recognize a retry from the log. So the table reports every
+// change to noteUnsaved. The checkpoint, a periodic task of package partition, calls ProducerChanges to save the
+// producers that are due. The next gateway loads them with addSaved.
 //
-// Saving every producer would cost a journal write for each batch of a slow one. So a producer is saved only when its
-// last batch is deleted or about to be, or when the gateway gives up a partition with a short retention. The producer
-// may write again after that, so the next gateway loads it as stale.
+// Saving every change would add up to one journal write for each batch. So a producer is saved only when its last batch
+// is deleted or about to be, or when the gateway gives up a partition with a short retention. The producer may write
+// again after it was saved, so the next gateway loads it as stale.
 
 // unsavedProducers has copies of the producers whose latest state the journal lacks. They are copies behind a lock,
 // because the checkpoint runs in another goroutine than the writer, which owns the table.
@@ -56,9 +56,10 @@ func (u *unsavedProducers) forget(id int64) {
 	delete(u.byID, id)
 }
 
-// ProducerChanges returns the journal changes that save up to limit producers, and that delete the expired ones.
-// leaving is true if the gateway is giving the partition up. The caller commits the changes, and then calls confirm,
-// which marks those producers as saved. The caller must keep the log from being truncated from this call until then.
+// ProducerChanges returns the journal changes that save the producers which are due, at most limit of them, and that
+// delete the expired ones. The flag leaving is true if the gateway is giving the partition up. The caller commits the
+// changes, and then calls confirm to mark those producers as saved. It must prevent truncations until then, because the
+// changes would otherwise bring back batches that the log has lost.
 func (w *Writer) ProducerChanges(leaving bool, limit int) (changes []journal.Change, confirm func()) {
 	topic := w.Partition.Topic()
 	now := w.Now()
@@ -75,8 +76,8 @@ func (w *Writer) ProducerChanges(leaving bool, limit int) (changes []journal.Cha
 		logStart := w.Bounds.Visible().Start
 		idleBefore := w.dueBefore(topic, leaving)
 		for _, p := range u.byID {
-			deleted := lastOffset(&p) < logStart
-			idle := p.Seen < idleBefore // Seen is the time of its last write
+			deleted := lastOffset(&p) < logStart // retention or DeleteRecords has removed its last batch
+			idle := p.Seen < idleBefore          // Seen is the time of its last write
 			if len(due) < limit && (deleted || idle) {
 				due = append(due, p)
 				changes = append(changes, metastore.SetProducer(w.Partition.ID, &p))
@@ -119,10 +120,10 @@ func lastOffset(p *producerstate.Producer) int64 {
 	return sent[len(sent)-1].Offset
 }
 
-// dueBefore returns a time in Unix milliseconds: a producer whose last write is older has to be saved now. If the
-// gateway is leaving, and retention may soon delete batches, that is every producer. Otherwise, if the retention time
-// is shorter than the producer expiration, it is those that have been idle for a quarter of it. The result 0 means
-// none.
+// dueBefore returns a time in Unix milliseconds, or 0 for none: a producer whose last write is older has to be saved
+// now. A gateway that is leaving has no later chance, so it saves all producers if retention may soon delete batches.
+// Otherwise, if the retention time is shorter than the producer expiration, a producer is saved once it has been idle
+// for a quarter of the retention time, which is well before its batches are deleted.
 func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
 	retentionMs := catalog.RetentionMs(t.Retention) // negative without a limit
 	shortRetention := 0 <= retentionMs && retentionMs < w.ProducerExpiration.Milliseconds()
@@ -143,8 +144,8 @@ func (s *appendState) addSaved(ctx context.Context) error {
 	if err != nil || len(saved) == 0 {
 		return err
 	}
-	// Saved batches are used only below logStart. From there on, only the log is trusted: if it has lost records
-	// unnoticed, other records may have got the offsets of saved batches.
+	// Saved batches are used only below logStart, where the log has nothing. Above it, the log may have lost a saved
+	// batch unnoticed, and a retry of that batch must not be taken for a duplicate.
 	logStart, err := s.format.OffsetAt(ctx, s.bounds.Stored().Start)
 	if err != nil {
 		return err
@@ -177,7 +178,7 @@ func (s *appendState) loadSaved(ctx context.Context) (saved []*producerstate.Pro
 	partition := s.scanner.Partition
 	fromJournal := metastore.LoadProducers(partition.Meta, partition.ID)
 	for _, p := range fromJournal {
-		p.Stale = true
+		p.Stale = true // it may have written again after it was saved
 	}
 	state := s.scanner.Hidden.Compacted.Load() // the compaction state, which names the base
 	cut = state.Base().Cut
@@ -188,8 +189,8 @@ func (s *appendState) loadSaved(ctx context.Context) (saved []*producerstate.Pro
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %v", backend.ErrUnavailable, err) // a rewrite may just have replaced the base
 	}
-	// The read of the tail may have stopped at its size limit, or skipped holes. What it has not read may have later
-	// batches of these producers.
+	// The base's producers are stale if the tail was not read completely, because of its size limit or a hole. The
+	// unread part may have later batches of theirs.
 	logUnread := s.tail.atLimit() || len(s.scanner.Hidden.Holes.All()) > 0
 	fromBase := view.Producers()
 	for _, p := range fromBase {

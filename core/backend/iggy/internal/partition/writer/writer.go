@@ -36,13 +36,13 @@ import (
 
 const (
 	// endRefreshAge is how old the known end of the log may be before a send polls for it again. If native clients
-	// write too, the sent batch has to be searched for from that end on, so a recent one keeps the search short.
+	// write too, a sent batch has to be searched for, starting at the known end. A recent end keeps that search short.
 	endRefreshAge = time.Second
 	// MaxDisplacements is how often a batch in the batch format may lose its planned position to a native client's
 	// write before its producer gets an error. Each time leaves a copy in Iggy that readers skip.
 	MaxDisplacements = 4
-	// After promptResends resends, a writer pauses before each further one. A resend may store a fence,
-	// so a server that fails every send would otherwise get a flood of writes to the journal.
+	// The first promptResends resends are immediate, and each further one waits for resendPause. A resend may store a
+	// fence, so a server that fails every send would otherwise get a flood of writes to the journal.
 	promptResends = 10
 	resendPause   = 250 * time.Millisecond
 )
@@ -53,7 +53,7 @@ type Shared struct {
 	Now        func() time.Time
 	buffers    batchcache.Pool
 	queued     *semaphore.Weighted // bytes in all queues
-	converting *semaphore.Weighted // batches whose messages are not counted in queued yet
+	converting *semaphore.Weighted // batches that are being encoded, whose memory queued does not cover yet
 	rebuilding *semaphore.Weighted // logs that are read to recover producer state
 }
 
@@ -122,10 +122,11 @@ func (SharedProducerIDs) Issued(int64) bool { return false }
 // that one is known. Batches therefore reach the log in the order of the queue.
 type Writer struct {
 	Deps
-	// Appends has the positions and times of the writer's sends.
+	// Appends records when the writer has written at which position, by the gateway's own clock. It tells package
+	// partition which records are recent, even if the server's clock is wrong.
 	Appends clock.Appends
-	// SendFailed is true if the latest send has failed. It is false if the error was only that Iggy rejected a poll for
-	// the send's outcome, because the next attempt repeats that poll before it sends anything.
+	// SendFailed is true if the latest send has failed. It and Resends show whether the partition has an outage. A send
+	// does not count as failed if Iggy has only rejected the poll that looks for its outcome.
 	SendFailed atomic.Bool
 	// Resends counts the sends since the last success that ended with recovery.ErrResend, and so were not stored.
 	Resends atomic.Int64
@@ -167,7 +168,7 @@ func (w *Writer) run(ctx context.Context) {
 		for _, b := range batches {
 			w.queue.release(b)
 		}
-		w.sender.FinishFence(ctx) // stores a fence whose commit has failed, if there is one
+		w.sender.FinishFence(ctx) // if the commit of a fence has failed, this repeats it
 		w.queue.gather(len(batches), backlog, time.Since(began))
 	}
 }
@@ -177,8 +178,8 @@ func (w *Writer) storeAll(ctx context.Context, batches []*pending) {
 	groups := [][]*pending{batches} // each group gets an attempt of its own, in this order
 	resends := 0
 	for len(groups) > 0 {
-		// The lock makes a deletion of the topic wait for the attempt. Lock fails only at a shutdown. The attempt is
-		// still made, because it fails the batches.
+		// A deletion of the topic takes the same lock, and so waits for the attempt. Lock fails only at a shutdown. The
+		// attempt is made even then: it sends nothing, but gives each batch its error.
 		lockErr := w.Gate.Attempt.Lock(ctx)
 		retry := w.attempt(ctx, groups[0])
 		if lockErr == nil {
@@ -218,7 +219,8 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	if discarded { // the producer state has to be rebuilt without the discarded messages
 		return [][]*pending{batches}
 	}
-	// Some servers need the first send on a connection to be read back, and such a send has only one batch.
+	// After a crash, some servers acknowledge a send that they cannot read. The sender therefore reads the first send
+	// on each connection back, and needs it to have only one batch.
 	if w.sender.MustVerify() && len(batches) > 1 {
 		return [][]*pending{batches[:1], batches[1:]}
 	}
@@ -243,6 +245,7 @@ func (w *Writer) send(ctx context.Context, r *request) (retry [][]*pending) {
 	switch {
 	case errors.Is(err, recovery.ErrResend): // the send is not stored, and never will be
 		return [][]*pending{r.unresolved()}
+	// Displaced means that a native client took the planned position. The first batch keeps the count for the request.
 	case errors.Is(err, recovery.ErrDisplaced) && r.batches[0].displaced < MaxDisplacements-1:
 		r.batches[0].displaced++
 		return [][]*pending{r.unresolved()}
@@ -333,8 +336,8 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 // may have written since the end was last seen.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 	known := w.Bounds.Snapshot()
-	// A writer is out of sync at first, and after a fault. It then looks for lost records, unless it has never been in
-	// sync and the log is empty.
+	// The writer is not synced at its start, and after a fault. In both cases records may have been lost, except if it
+	// is just starting and the log is empty.
 	mayHaveLost := !w.state.synced && (w.state.everSynced || known.End > 0)
 	// Iggy reports the same end for a log of one message as for an empty one. So RefreshEnd would not show that a
 	// native client has removed the only message. SoleWriter is the operator's promise that no such client writes.
@@ -361,6 +364,7 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	if err := w.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
 		return err
 	}
+	// appendTime is the present time by the gateway's clock, or by the server's if that is behind.
 	appendTime := w.Now().UnixMilli() - w.Clock.BehindMs()
 	var skew int64 // how far the records' timestamps are ahead of the server's clock
 	for _, b := range r.batches {
@@ -374,10 +378,12 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	return w.Partition.Meta.Current(ctx)
 }
 
-// complete finishes a request whose messages are stored at the place at. It updates the producer state and the log's
-// bounds, hands the batches to readers, and only then gives the producers their results.
+// complete finishes a request that was stored. at.Base is the position of its first message, and at.End the end of the
+// log. complete updates the producer state and the log's bounds, hands the batches to readers, and only then gives the
+// producers their results.
 func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement) error {
-	// After a log's first send, a fence is stored, which proves to later gateways that the log is not empty.
+	// After a log's first send, this stores a fence. Iggy can wrongly describe a log as empty, and the fence proves to
+	// later gateways that it is not.
 	if err := w.sender.FenceFirstRecords(ctx, at.End); err != nil {
 		w.state.Reset()
 		return err
@@ -389,7 +395,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	next := moved(r.next, shift)
 
 	r.draft.Commit(first.Offset)
-	w.state.foreign = at.End > next.Position // at.End is the log's end, so a native client has written after this send
+	w.state.foreign = at.End > next.Position // a native client has written after this send
 	w.state.advance(moved(next, at.End-next.Position))
 	w.Bounds.ObserveDurable(at.End) // from now on, a shorter log has lost records
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
@@ -410,12 +416,12 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	}
 	w.Txns.ApplyRequest(batches)
 	w.Bounds.ConfirmEnd(at.End) // before Publish, so that no reader gets a record past the end
-	// The count of truncations lets the callees ignore this send if the log has been truncated since it was planned.
+	// Appended and ObserveMessages get the count of truncations, and ignore this send if there has been another since.
 	w.Format.Appended(w.state.truncations, first, next, sent.Bytes)
 	w.Publish(batches, buffers...)
 	// The IDs of the first and last message let later polls tell whether this is still the same log.
 	earliest, latest := r.Landmarks(at.Base)
-	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false)
+	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false) // false: earliest need not be the log's first
 
 	for i, b := range r.batches {
 		w.acknowledge(b, &batches[i], logStart)
@@ -437,7 +443,7 @@ func (w *Writer) acknowledge(b *pending, published *record.Batch, logStart int64
 		b.imported.stored++ // the import (import.go) may go on with its next batch
 	}
 	w.Envelopes.add(w.Partition, w.Tasks, b.envelopes)
-	b.buffer.Release() // only readers use it from now on
+	b.buffer.Release() // the cache has taken its own reference, if it needs one
 	b.resolve(result)
 }
 
@@ -452,7 +458,7 @@ func moved(m message.Mark, n message.Position) message.Mark {
 // base offsets, and has moved the log end offset past them. The cache takes its own references to the buffers.
 func (w *Writer) Publish(batches []record.Batch, buffers ...*batchcache.Buffer) {
 	w.Cache.AddBatches(batches, buffers)
-	wasSending := w.Bounds.EndSend() // if so, that has woken the readers
+	wasSending := w.Bounds.EndSend() // EndSend wakes the readers itself if a send was in flight
 	if !wasSending {
 		w.Watchers.Wake()
 	}
