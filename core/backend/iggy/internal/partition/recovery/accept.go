@@ -21,7 +21,7 @@ import (
 
 // This file is the only code that gives records up. Its entry point is Loss.Accept, which is called when an operator
 // accepts a loss, or by Loss.Examine if iggy.accept_truncation is set. There is an accept function for each cause of a
-// loss. Each takes a principal, which names whoever has consented, for the log message.
+// loss. Each takes a principal, which names whoever has consented, and which is logged.
 
 // configured is the principal of the losses that iggy.accept_truncation accepts.
 const configured = "iggy.accept_truncation"
@@ -35,10 +35,10 @@ func Outdated(err error) bool {
 }
 
 // Preview returns the offsets that Accept would give up for a finding, and changes nothing. They can be fewer than the
-// finding's, because padding saves the records that the base still has. If Preview cannot find that out, it returns the
-// finding's whole loss.
+// finding's: if a log was truncated below the cut, Accept pads it, so that the base's records are kept. If Preview
+// cannot find out about that, it returns the finding's whole loss.
 func (r *Loss) Preview(ctx context.Context, found loss.Finding) backend.Loss {
-	if to, _ := r.planPadding(ctx, found); to > 0 { // the padding would end there, so the loss would begin there
+	if to, _ := r.planPadding(ctx, found); to > 0 { // only the offsets after the padding would be lost
 		return found.ContinuedAt(message.Mark{Position: to, Offset: int64(to)}, found.To).Loss
 	}
 	return found.Loss
@@ -77,7 +77,8 @@ func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, princip
 	}
 	// pauseAll keeps checkpoints and other truncations out.
 	err := r.pauseAll(ctx, func() (err error) {
-		// If the finding has offsets, an operator has seen them, and has consented to lose only those.
+		// A finding that is not Empty names offsets, and an operator has consented to lose only those. So the loss must
+		// still begin at the same position.
 		if !found.Empty() && r.Bounds.Snapshot().Lineage.From != found.Shortfall.From {
 			return errOutdated
 		}
@@ -91,7 +92,8 @@ func (r *Loss) acceptTruncation(ctx context.Context, found loss.Finding, princip
 	return found, err
 }
 
-// truncate pads the log if that saves records, measures what is still lost, and gives that up in the journal.
+// truncate pads the log if that keeps records of the base. It then finds the offsets that are still lost (measure), and
+// gives them up in the journal.
 func (r *Loss) truncate(ctx context.Context, found loss.Finding, principal string) (_ loss.Finding, err error) {
 	found.Shortfall, err = r.spareBase(ctx, found)
 	if err != nil {
@@ -113,11 +115,11 @@ func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfal
 	if padTo > 0 {
 		left, err = r.pad(ctx, left, padTo)
 	}
-	if left.From > found.Shortfall.From { // padding was added, so the base now reaches to its end
-		base.Cut = int64(left.From) // the log may have no earlier message
+	if left.From > found.Shortfall.From { // padding was added, and the loss now begins after it
+		base.Cut = int64(left.From) // the padding has no records, so the log takes over from the base only here
 		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
-		// Record that the log has reached beyond the padding. Otherwise measure could find that nothing is lost, and
-		// truncate would not commit the new end.
+		// The padding has made the log longer, so measure could conclude that nothing is lost, and truncate would skip
+		// its commit. To prevent that, claim that the log once had a message after the padding.
 		r.Bounds.ObserveDurable(left.From + 1)
 	}
 	return left, err
@@ -132,14 +134,15 @@ func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, princip
 		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss", zap.String("principal", principal))
 	}
 	end := found.Surviving.Position // after the last surviving message
-	// Lower the end that memory has as reached and as stored, so that no later checkpoint brings the old one back.
+	// Memory has the highest end that the log has reached, and the end that the journal has stored. Lower both, so that
+	// no later checkpoint brings the old end back.
 	r.Bounds.Rewind(end)
 	r.Checkpoint.SetSaved(end)
 	meta, id := r.Partition.Meta, r.Partition.ID
 	// New records will get the lost offsets, so nothing that is stored about those offsets may stay.
 	hidden := r.Hidden.Truncate(found.Surviving, found.Shortfall.End) // skipped ranges, holes, fences and compaction
 	transactions := r.Txns.LossChanges(found.Loss)
-	tail := r.Checkpoint.TailChanges(logend.Tail{Mark: found.Surviving})
+	tail := r.Checkpoint.TailChanges(logend.Tail{Mark: found.Surviving}) // the offset at the new end
 	producers := metastore.Deletions(meta, metastore.ProducerPrefix(id))
 	// The journal has a position below which Iggy may delete segments. Lower it, so that the surviving records and the
 	// new ones are kept.
@@ -169,7 +172,7 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 		if err := r.Partition.Meta.Commit(ctx, changes); err != nil {
 			return err
 		}
-		r.Txns.PassLoss() // the transaction index may continue behind the hole
+		r.Txns.PassLoss() // the transaction index was stuck at the hole, and may now continue after it
 		r.Bounds.ConfirmEnd(h.Next)
 		hidden.Gaps.Discard(r.Bounds.Snapshot().Start, skipped)
 		hidden.Holes.Put(h)
@@ -183,7 +186,8 @@ func (r *Loss) acceptHole(ctx context.Context, found loss.Finding, principal str
 // acceptRefusedBase calls acceptBase, unless the finding is no longer the one for which CheckBase refuses the
 // partition.
 func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, principal string) error {
-	// last is CheckBase's latest refusal, and found.State the compaction state in which the loss was found.
+	// The finding is current if CheckBase's latest refusal is for the same offsets, and if the compaction state is
+	// still found.State, in which the loss was found.
 	last := r.base.refusal.Load()
 	if last == nil || last.Finding.Loss != found.Loss || r.Hidden.Compacted.Load() != found.State {
 		return errOutdated
@@ -192,8 +196,8 @@ func (r *Loss) acceptRefusedBase(ctx context.Context, found loss.Finding, princi
 	return part.NotSent(r.acceptBase(ctx, found, principal))
 }
 
-// acceptBase replaces the partition's base with found.Next, which the diagnosis has proposed. If the base is unusable,
-// it first tries to build the replacement from the records that can still be read.
+// acceptBase replaces the partition's base with found.Next, which package loss has proposed as the base to continue
+// with. If the present base is unusable, acceptBase prefers a new one from those of its records that can still be read.
 func (r *Loss) acceptBase(ctx context.Context, found loss.Finding, principal string) error {
 	damaged := found.State.Base()
 	if found.Cause == loss.UnusableBase && damaged.Exists() {

@@ -30,11 +30,12 @@ import (
 // baseCheck is what CheckBase remembers.
 type baseCheck struct {
 	busy part.Mutex // held while the base is diagnosed, repaired or given up
-	// opened is when this gateway got the partition. If the journal has lost the commit of a base, that
-	// base was written before then, so any later list of Iggy's bases has it.
+	// opened is when this gateway got the partition. Any list of Iggy's bases that is newer will do for the check,
+	// because a base whose commit the journal has lost was written before that.
 	opened time.Time
-	// listed is true once the bases that Iggy has were compared with the log. settled is a first offset of the log
-	// before which, as a check has found, no base is needed.
+	// listed is true once a check has listed the bases in Iggy, and has found none that the journal has lost. The field
+	// settled is the offset at the log's head when a check last found that no base is needed for the offsets before it.
+	// While the head stays there, that check is not repeated.
 	listed  atomic.Bool
 	settled atomic.Int64
 	refusal atomic.Pointer[baseRefusal]
@@ -94,8 +95,8 @@ func (r *Loss) mayHaveBase() bool {
 	if topic == nil {
 		return false
 	}
-	// This looks at the topic's own overrides. Its effective config also depends on a cleanup.policy that may have been
-	// lost with the journal, which is one of the faults to find.
+	// This looks only at the configs that are set on the topic itself. Its effective config would not do: that depends
+	// on a cleanup.policy in the journal, which the same power failure may have lost.
 	return topicconfig.Rewrites(topic.Info.Overrides) || r.Hidden.Compacted.Load().Base().Exists()
 }
 
@@ -106,7 +107,8 @@ func (r *Loss) baseKnownSound() bool {
 		return false
 	}
 	facts, _ := r.knownFacts(s)
-	// Reaches is true if all offsets before the log's first are accounted for, as by the base or a deletion.
+	// Listed is r.base.listed. Reaches is true if every offset before the log's head is in the base, or was deleted on
+	// purpose.
 	if !facts.Listed || !facts.Reaches() {
 		return false
 	}
@@ -137,7 +139,8 @@ func (r *Loss) examineBase(ctx context.Context) (none loss.Finding, _ error) {
 			r.base.settled.Store(facts.Head)
 			return none, nil
 		case loss.Report: // records are lost
-			// iggy.accept_truncation covers only a Gap, which is left when Iggy loses the end of the log.
+			// A Gap is offsets that are missing between the base and the log because Iggy has lost the log's end. It is
+			// the only cause here that iggy.accept_truncation covers.
 			if v.Cause != loss.Gap || !r.AcceptTruncation {
 				return v.Finding, nil
 			}
@@ -177,14 +180,16 @@ func (r *Loss) knownFacts(s bounds.Snapshot) (loss.Bases, *cleaner.State) {
 // gatherFacts is like knownFacts, but polls the bounds if necessary, and tries to open the base.
 func (r *Loss) gatherFacts(ctx context.Context) (f loss.Bases, state *cleaner.State, err error) {
 	s := r.Bounds.Snapshot()
-	// Poll unless the offsets of both bounds are known (Numbered). A refused partition is always polled.
+	// Poll unless the offsets at the log's head and end are known. Also poll a refused partition, whose records may be
+	// back.
 	if !s.KnowsHead() || !s.Numbered() || r.base.refusal.Load() != nil {
 		if err := r.pollHead(ctx); err != nil {
 			return f, nil, err
 		}
 	}
 	f, state = r.knownFacts(r.Bounds.Snapshot())
-	// Guessed means that the log continues after an accepted hole at its start, and so only seems to be sound.
+	// A log that has lost all its messages continues after an accepted hole. Its start then proves nothing about what
+	// came before, and Guessed tells package loss so.
 	acceptedBeforeStart := func(h bounds.Hole) bool { return h.Accepted && h.First < f.Log.Start }
 	_, f.Guessed = r.Hidden.Holes.First(acceptedBeforeStart)
 	if !f.Base.Exists() {
@@ -243,8 +248,8 @@ func (r *Loss) repair(ctx context.Context, v loss.Verdict) error {
 
 // adoptBase commits a base that Iggy has, but whose commit the journal has lost.
 func (r *Loss) adoptBase(ctx context.Context, v loss.Verdict) error {
-	// The same failure may have cut the log's end off. These calls force a poll before the next append,
-	// and make it report a loss if the log ends before the cut.
+	// The same power failure may have cut the log's end off. ForgetStart forces a poll before the next append, and
+	// RequireOffset makes that poll report a loss if the log ends before the cut.
 	r.Bounds.RequireOffset(v.Next.Cut)
 	defer r.Bounds.ForgetStart()
 	if err := r.replaceBase(ctx, v.State, v.Next); err != nil {
@@ -255,8 +260,9 @@ func (r *Loss) adoptBase(ctx context.Context, v loss.Verdict) error {
 	return nil
 }
 
-// replaceBase commits a base that does not come from a rewrite, and drops the rest of the compaction state.
-// The transaction index is rebuilt from the log, because it has forgotten the records that this state hid.
+// replaceBase commits a base that does not come from a rewrite, and drops the rest of the compaction state. Records
+// that compaction had removed can then be visible again. The transaction index has forgotten which of them were
+// aborted, so it is rebuilt from the log.
 func (r *Loss) replaceBase(ctx context.Context, state *cleaner.State, next rewrite.Base) error {
 	if err := r.Txns.Restart(ctx); err != nil {
 		return err

@@ -12,8 +12,9 @@ import (
 // would reach a new topic of the same name.
 //
 // A deletion (partition.Logs.Quiesce) normally just locks Attempt, and so waits for the writer. But the writer can hold
-// that lock for long, while it finds out what became of a send. The deletion then calls AddDeleters instead, which
-// blocks further sends. The deletion may proceed only if no send is in flight.
+// that lock for long, while it finds out what became of a send. The deletion then calls AddDeleters instead. That
+// blocks further sends, and reports whether the server has finished with the last one. Only then may the deletion
+// proceed.
 type Gate struct {
 	// Attempt is held by the writer while it plans and makes one send, and by a deletion until that has finished.
 	Attempt part.Mutex

@@ -49,10 +49,10 @@ type LossBounds interface {
 // loss decides from their results; read that package's comment first. tail.go handles a truncated log,
 // bases.go a missing or damaged base, and accept.go an operator's consent to a loss.
 //
-// Only Loss truncates a log, which resets state in the journal, such as the log end offset. If other
-// code read that state before a truncation and stored it afterwards, it would bring the lost offsets
-// back. So such code runs within BetweenTruncations or Checkpoints.Exclusively, or holds the lock of
-// txn.Index.BetweenCheckpoints.
+// Only Loss accepts a truncation, which resets state in the journal, such as the log end offset. If other code read
+// that state before the truncation and stored it afterwards, it would bring the lost offsets back. So such code runs
+// within BetweenTruncations, Checkpoints.Exclusively or txn.Index.BetweenCheckpoints. A truncation holds all three
+// locks.
 //
 // Locks are taken in this order: Measuring or base.busy, recreating, truncating, txn.Index's, Checkpoints'.
 type Loss struct {
@@ -70,7 +70,8 @@ type Loss struct {
 	Checkpoints      *Checkpoints
 	// RaiseEpoch gives the partition a new leader epoch, by which clients detect a truncation.
 	RaiseEpoch func(context.Context) error
-	// Confirm returns an error if the topic was deleted, because a response may then be about a new one of its name.
+	// Confirm returns an error if the topic was deleted. Iggy's responses may then be about a new topic of the same
+	// name.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
 	// SaveState replaces the compaction state old with next, in the journal and in memory.
@@ -83,8 +84,8 @@ type Loss struct {
 	base       baseCheck
 }
 
-// Open must be called before any other method. It passes the stored incarnation to the driver, which
-// then reports if the partition has been recreated.
+// Open must be called before any other method. It passes the incarnation that the journal has to the driver. The driver
+// compares that with the server's, and so notices if the partition has been recreated.
 func (r *Loss) Open() {
 	r.Measuring = part.NewMutex()
 	r.base.busy = part.NewMutex()
@@ -94,8 +95,8 @@ func (r *Loss) Open() {
 	}
 }
 
-// diagnose returns the verdict of package loss on some facts, and makes the requests that it asks for on the way. That
-// changes no record, and nothing that is known about the log's bounds.
+// diagnose returns the verdict of package loss on some facts, and answers that package's questions on the way. It only
+// reads: no record changes, and nothing that is known about the log's bounds.
 func (r *Loss) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
 	return loss.Inquire(f, func(q loss.Question) (loss.Answer, error) { return r.answer(ctx, q) })
 }
@@ -110,16 +111,17 @@ func (r *Loss) answer(ctx context.Context, q loss.Question) (a loss.Answer, err 
 	case loss.ServerTime: // a time that the server's clock had passed at q.Time
 		a.Time = r.Stored.Clock.Before(ctx, q.Time)
 	case loss.BaseNames, loss.NewBaseNames: // the partition's bases in Iggy
-		// ListAfter may reuse a list that was made after the given time.
+		// ListAfter may reuse a list that was made after the given time. BaseNames is content with any list since this
+		// gateway got the partition, while NewBaseNames needs a fresh one.
 		after := r.base.opened
 		if q.About == loss.NewBaseNames {
 			after = time.Now()
 		}
 		a.Names, err = r.Bases.ListAfter(ctx, after)
 		if q.Optional && errors.Is(err, backend.ErrStorage) {
-			return a, nil // a list that Iggy denies counts as empty
+			return a, nil // the diagnosis can do without this list, so a denied one counts as empty
 		}
-	case loss.Trailer: // what the base with that name says about itself
+	case loss.Trailer: // the description that is stored in the base with that name
 		a.Base, err = r.Bases.Describe(ctx, q.Name)
 		if errors.Is(err, base.ErrUnusable) {
 			a.Unusable = err
@@ -158,9 +160,10 @@ func (r *Loss) Known() (found loss.Finding) {
 	}
 	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 { // those that are not accepted
 		found = loss.OfHole(holes[0])
-		// A hole stops the whole partition if it hides the log end offset, or may hide a transaction marker.
-		hidesEnd := !s.Known() || s.Tail.Position < s.End // the end, or the offset there, is unknown
-		found.Refused = hidesEnd || r.Txns.Lags()         // Lags: the transaction index has not reached the end
+		// A hole stops the whole partition if it hides the log end offset, or may hide a transaction marker. s.Tail is
+		// the last position whose offset is known, and s.End the position of the log's end.
+		hidesEnd := !s.Known() || s.Tail.Position < s.End
+		found.Refused = hidesEnd || r.Txns.Lags() // Lags: the transaction index has not reached the end
 		return found
 	}
 	if page, damaged := r.DamagedPage(); damaged { // an unreadable part of the base

@@ -45,10 +45,12 @@ func (r *Loss) planPadding(ctx context.Context, found loss.Finding) (message.Pos
 	return v.PadTo, err
 }
 
-// pad appends padding to a log that ends at s.End, until it reaches the position to. If the log has no message from the
-// first lost position (s.From) on, it gets at least one. pad returns the part of the loss that remains, which begins at
-// to. After a crash, the server may skip positions, and put a send above to. The remaining loss then begins at that
-// send.
+// pad appends padding to a log that ends at s.End, until it reaches the target position, which is the parameter to. It
+// returns the part of the loss that remains, which begins at the target.
+//
+// After a crash, the server may skip positions, which would later look like deleted segments. So a log that ends
+// exactly at its first lost position (s.From) gets one message even if it has reached the target. And if the server
+// puts a send beyond the target, the start of that send becomes the target.
 func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
 	server := r.Stored.Server
 	layout := server.Capabilities().Layout                        // this server's wire format

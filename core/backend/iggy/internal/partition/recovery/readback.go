@@ -14,17 +14,18 @@ import (
 //
 // Usually one poll finds the first message at the planned position. Otherwise a native client has written first, the
 // send was not executed, or the message is torn. A torn message cannot be read, so it is identified by what follows it:
-// if position 7 is unreadable, and 8 has the send's second message, then 7 has its first. The "offsets" in this file
-// are Iggy's, and so are positions.
+// if position 7 is unreadable, and 8 has the send's second message, then 7 has its first. Iggy calls a position an
+// offset, and so do some names in this file.
 
 // readBack is what can be read of the messages of one send.
 type readBack struct {
 	base  message.Position // the position of the first message
 	count int              // of the consecutive messages from base; 0 if the first is not readable
 	end   message.Position // the end of the log
-	// torn are the unreadable offsets, if the first message was not found.
+	// torn has the unreadable positions that the search has met. It is empty if the first message was found.
 	torn []tornRange
-	// omitted is true if the first message was not found, and a poll has left out messages of the log without an error.
+	// omitted is true if the first message was not found, and the server has silently left messages out of a poll. That
+	// suggests a misindexed partition.
 	omitted bool
 }
 
@@ -52,8 +53,8 @@ func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 	return parts
 }
 
-// readBack searches the log for the sent messages, from the position from on. It treats a message as absent if a
-// poll of exactly its position does not return it, even if a longer poll would.
+// readBack searches the log for the sent messages, starting at the given position. A message counts as found only if a
+// poll for just its position returns it, because a consumer may begin there.
 func (s *Sender) readBack(ctx context.Context, from message.Position, messages []message.Message) (r readBack, err error) {
 	first := messages[0].Header.Id
 	found, err := s.hasMessage(ctx, from, first)
@@ -77,7 +78,7 @@ func (s *Sender) readBack(ctx context.Context, from message.Position, messages [
 	return r, err
 }
 
-// hasMessage reports whether a poll of one offset returns exactly the message with an id.
+// hasMessage reports whether a poll for the single message at a position returns the one with the given ID.
 func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id message.ID) (bool, error) {
 	polled, err := s.Stored.PollAt(ctx, offset, 1)
 	if driver.Withheld(err) { // the message exists, but is unreadable or too large to return
@@ -90,8 +91,8 @@ func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id mes
 	return message.PositionOf(m) == offset && s.isLiveCopy(m, id), nil
 }
 
-// isLiveCopy reports whether m has the given ID, and counts. A late write of an earlier send has the same ID, but a
-// fence makes readers skip it.
+// isLiveCopy reports whether m has the given ID, and is not skipped by readers. The ID alone would not do: an earlier
+// send of the same batch may have arrived late, after a fence.
 func (s *Sender) isLiveCopy(m *message.Message, id message.ID) bool {
 	return m.Header.Id == id && !s.Hidden.FenceList().Voids(m) // Voids: a fence makes readers skip it
 }
@@ -158,8 +159,7 @@ func (s *Sender) searchResponse(ctx context.Context, r *readBack, from message.P
 	return message.PositionOf(&messages[len(messages)-1]) + 1, false, nil
 }
 
-// attributeTorn finds out which unreadable offsets belong to the sent messages, and how
-// many of the other messages follow them.
+// attributeTorn calls attribute for each range in r.torn.
 func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []message.Message) error {
 	for i := range r.torn {
 		if err := s.attribute(ctx, &r.torn[i], r.end, messages); err != nil {
@@ -222,8 +222,8 @@ func (s *Sender) countStored(ctx context.Context, base, end message.Position, me
 	return n, err
 }
 
-// hasMessages reports whether the log has these messages from base on. It compares their content. IDs would not do,
-// because they are made of sequence numbers, which another batch may have had too.
+// hasMessages reports whether the log has these messages from the position base on. It compares their content. IDs
+// would not do: they are made of the producer's sequence numbers, which it may have used for other records.
 func (s *Sender) hasMessages(ctx context.Context, base message.Position, messages []message.Message) (bool, error) {
 	n := 0
 	err := s.Scanner.Scan(ctx, base, base+message.Position(len(messages)), func(m *message.Message) bool {

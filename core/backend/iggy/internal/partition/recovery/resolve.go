@@ -26,11 +26,11 @@ import (
 // server was killed after three, those are discarded, and the writer sends all five again.
 
 const (
-	// provenEnd is the shortest log that Iggy's response tells apart from an empty one. It reports the
+	// provenEnd is the length of the shortest log that Iggy's response tells apart from an empty one. Iggy reports the
 	// position of the last message, which is 0 both for no message and for one.
 	provenEnd = 2
-	// MaxDiscarded limits the discarded ranges that producers can cause, because each is kept until the
-	// log start passes it. The ranges that a kill of the server causes may exceed the limit.
+	// MaxDiscarded is the number of discarded ranges at which DiscardPartial refuses to add more. Producers could
+	// otherwise cause any number, and each is kept until the log start passes it. Discard itself has no limit.
 	MaxDiscarded = 1_000
 )
 
@@ -41,8 +41,10 @@ var ErrUnresolved = fmt.Errorf("%w: the outcome of an earlier request is not kno
 var errMovedDuringSend = fmt.Errorf("%w: the gateway gave the partition up during the send", backend.ErrOutcomeUnknown)
 
 // afterError decides what follows from the error of a send. It returns where the messages are if they were stored after
-// all, and otherwise an error for the writer, such as ErrResend. s.verified names a connection whose sends need not be
-// read back. It is cleared whenever the server may have restarted, here and in the rest of this file.
+// all, and otherwise an error for the writer, such as ErrResend.
+//
+// A restarted server can tear its next write. So wherever this file suspects a restart, it sets s.verified to 0, which
+// makes the Sender read its next send back (verify.go).
 func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (Placement, error) {
 	if unanswered := driver.AsUnanswered(sendErr); unanswered != nil {
 		s.verified = 0
@@ -53,8 +55,8 @@ func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (Pla
 		s.state.Resync() // the writer reads the log's end again
 		return Placement{}, ErrResend
 	}
-	// The code is 0 unless the server has rejected the send. A denial, or a topic or partition that is gone, concerns
-	// the whole partition. Any other rejection may be caused by one batch.
+	// The code is 0 unless the server has rejected the send. A lack of permission, or a topic or partition that is
+	// gone, affects all batches alike. Any other rejection may be caused by just one of them.
 	code := driver.Code(sendErr)
 	mayBeOneBatch := code != 0 && code != ierror.UnauthorizedCode && part.GoneError(sendErr) == nil
 	if mayBeOneBatch && len(r.Runs) > 1 {
@@ -119,13 +121,13 @@ func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *dri
 	}
 	kept := gaps.Range{First: at.Base, Next: at.Base + message.Position(count)}
 	switch {
-	case kept.Next == r.endFrom(at.Base): // kept is as long as the request, so all of it is stored
+	case kept.Next == r.endFrom(at.Base): // the stored range has the request's full length
 		return at, nil
 	case count == 0:
 		return at, ErrResend
 	case r.Conditional:
-		// Each of these messages is a whole batch, and may count. Only its producer can tell
-		// whether to send it again.
+		// In the batch format, each stored message is a whole batch, which readers may get. So they are not discarded,
+		// and each producer has to decide whether to retry.
 		return at, backend.ErrOutcomeUnknown
 	}
 	s.Partition.Log.Warn("the Iggy server was killed during a write and kept only the first messages of a request; all are sent again, and consumers skip the first copies",
@@ -155,9 +157,9 @@ func (s *Sender) searchLog(ctx context.Context, r *Request) (at Placement, count
 // resolve calls step until that succeeds, or fails in a way that no retry can change. step is whatever the caller must
 // complete before the next send, such as a search of the log or a commit to the journal.
 //
-// unanswered is the send whose response was lost, or nil. If there is one, resolve first waits until it is settled, and
-// stores a fence if that is due. While resolve waits or retries, the queue rejects all batches, so that none overtakes
-// the send.
+// If a send has lost its response, the caller passes it as unanswered, and otherwise nil. resolve first waits until
+// that send is settled, and stores a fence if it could still arrive late. While resolve waits or retries, the queue
+// rejects all batches, so that none overtakes the send.
 //
 // It returns an error if the partition is gone, diskguard.ErrUnsaved if the log ends with unsaved messages, or
 // backend.ErrOutcomeUnknown after a storage error, a takeover by another gateway, or a shutdown.
@@ -238,8 +240,8 @@ func finalResult(err error) (final bool, result error) {
 }
 
 // checkSaved asks the server whether the log ends with unsaved messages. If so, it suspends the partition, and returns
-// diskguard.ErrUnsaved. If not, it lets the log end offset advance again. known identifies the send that may have left
-// such messages, and is zero if there is none.
+// diskguard.ErrUnsaved. If not, it unfreezes the log end offset, which Sender.send has frozen to hide such messages
+// from readers. The argument known identifies the send that may have left them, and is zero if there is none.
 func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error {
 	from, unsaved, err := s.Suspension.findUnsaved(ctx, known)
 	// An error response of the server is ignored here, because the caller's next poll reports it.
@@ -257,9 +259,8 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 	return diskguard.ErrUnsaved
 }
 
-// FinishFence stores a fence that is still due because its commit has failed, however long that takes. The writer calls
-// it after its sends. The log end offset cannot advance without the fence, and there may be no further batch whose send
-// would store it.
+// FinishFence repeats the failed commit of a fence, however long that takes. The writer calls it after its sends.
+// Readers see no new records until that fence is stored, and the next send, which would store it too, may never come.
 func (s *Sender) FinishFence(ctx context.Context) {
 	// Fencing is true while the log end offset is held back for a fence whose commit has begun.
 	if !s.fenceDue || !s.Bounds.Snapshot().Fencing {
@@ -277,11 +278,12 @@ func (s *Sender) FinishFence(ctx context.Context) {
 // FenceFirstRecords stores a fence behind the first records of a log, which now ends at end. The writer calls it before
 // it acknowledges a send, and it does nothing for later sends. Its errors are those of resolve.
 //
-// A server that has not loaded a partition, or fails to read it, describes it as empty. The next gateway to own the
-// partition would then put its fence at position 0, and so hide every record. A stored fence proves that the log is not
-// empty. A checkpoint proves that too, but only some seconds later.
+// A server that has not loaded a partition, or fails to read it, describes it as empty. A gateway that takes the
+// partition over stores a fence at the log's end. It would then choose position 0, and so hide every record. An earlier
+// fence in the journal proves to it that the log is not empty. A checkpoint proves that too, but comes seconds later.
 func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) error {
-	// Without Stamps, messages do not name their writer, so fences are not used. One fence at provenEnd is enough.
+	// Without Stamps, messages carry no epoch for a fence to check, so none is stored. Once there is a fence at
+	// provenEnd or beyond, that is proof enough for all later sends.
 	if !s.Stamps || s.Hidden.FenceList().Latest().Position >= min(end, provenEnd) {
 		return nil
 	}

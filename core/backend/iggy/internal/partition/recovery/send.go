@@ -129,10 +129,10 @@ type Deps struct {
 	Gate       *Gate // keeps sends apart from a deletion of the topic
 	Cache      *batchcache.Partition
 	// Fence makes sure that this gateway has stored a fence for the partition, so that no late send of an earlier
-	// gateway counts. If another is true, it stores a new one in any case, against an unanswered send of this gateway.
+	// gateway counts. With the flag another, it stores a new fence even if it has one, against its own unanswered send.
 	Fence func(ctx context.Context, another bool) error
-	// Stamps is true if messages carry the epoch of the latest fence, by which readers tell a late write from a
-	// current one. Without that, a fence has no effect.
+	// Stamps is true if each message carries the epoch of the latest fence. Readers skip a message that lies after a
+	// fence, but has an older epoch. So without stamps, a fence cannot stop a late send of this gateway.
 	Stamps bool
 	// Exclusive is true if nothing else can append, not even a late write.
 	Exclusive bool
@@ -167,13 +167,13 @@ type Sender struct {
 	sparse bool // the server may skip positions, as after a crash
 	// servesUnsaved is true if the server can return messages that it has failed to write; see unsaved.go.
 	servesUnsaved bool
-
+	// Prepare has made its first check for unsaved messages
 	started bool // the log has been checked for unsaved messages
-	// fenceDue is true if an unanswered send can still add messages that count.
+	// fenceDue is true if a new fence must be stored, as when an unanswered send can still add messages that count.
 	fenceDue bool
 	// failed identifies the last unanswered send, if the server reported a failed write.
 	failed driver.FailedSend
-	// verified identifies the connection on which a send was read back successfully, or is 0; see verify.go.
+	// verified is the number of the connection on which a send was read back successfully, or 0; see verify.go.
 	verified uint64
 	denied   bool // the server denies writes, and that has been logged
 }
@@ -181,8 +181,8 @@ type Sender struct {
 // Method is the part of sending that depends on the server. It is tornWrites (verify.go) for a server that can
 // acknowledge torn messages, and trusting for any other.
 type Method interface {
-	// Store sends a request and returns where its messages are. Its error is ErrResend,
-	// ErrResendEach, or that of all batches.
+	// Store sends a request and returns where its messages are. Any error but ErrResend and ErrResendEach is the result
+	// for all batches of the request.
 	Store(ctx context.Context, r *Request) (Placement, error)
 	// MustVerify reports whether the next request will be read back, and so may have only one batch.
 	MustVerify() bool
@@ -259,7 +259,7 @@ func (s *Sender) fence(ctx context.Context) error {
 // store sends a request that need not be read back, and returns where it is. transmit makes the actual call to the
 // server, which differs between the Methods.
 func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
-	before := s.Bounds.BeginPoll()
+	before := s.Bounds.BeginPoll() // what is known of the log now, to compare with the receipt
 	receipt, err := s.send(r, r.Base, transmit)
 	if err != nil {
 		return s.afterError(ctx, r, err)
@@ -271,9 +271,9 @@ func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.
 // send calls transmit once, unless the topic is being deleted or is gone. base is the lowest position that the request
 // can get.
 //
-// If the server can show unsaved messages, the log end offset is frozen during the send, so that readers do not see
-// them. If the send is unanswered, the end stays frozen until checkSaved has found none, and the gate treats the send
-// as in flight until resolve has settled it.
+// If the server can return unsaved messages, the log end offset is frozen during the send, so that readers do not see
+// them. An unanswered send leaves two things for resolve (resolve.go) to finish. The end stays frozen until the log is
+// known to have no unsaved messages, and the gate holds deletions back until the send is settled.
 func (s *Sender) send(r *Request, base message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
 	if !s.Gate.beginSend() {
 		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.At.Name)
@@ -286,7 +286,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	s.Bounds.FreezeEnd(s.servesUnsaved)
 	if s.Stamps {
 		for _, run := range r.Runs {
-			run.Stamp(s.Hidden.FenceList().Writer())
+			run.Stamp(s.Hidden.FenceList().Writer()) // the epoch of the latest fence
 		}
 	}
 	receipt, err = transmit()
@@ -300,9 +300,12 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	return receipt, err
 }
 
-// locate returns the position of an acknowledged send. It takes that from the receipt, unless the receipt has none or a
-// lower one than planned. Without one, the planned position is right if nobody else can append and the server skips no
-// positions. In all other cases it polls. before is what was known about the log before the send.
+// locate returns where an acknowledged send is in the log. The argument before is what was known of the log before the
+// send.
+//
+// A position in the receipt is trusted, unless it is lower than planned. If the receipt has none, the planned position
+// is right, provided that nobody else can append and that the server skips no positions. In all other cases locate
+// polls.
 func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
 	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base >= r.Base {
@@ -329,8 +332,9 @@ func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt,
 func (s *Sender) findAcknowledged(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
 	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base < before.Floor {
-		// The server has reused a position, so the log has lost records. A poll would not show that if
-		// this send has filled the log again. ErrTruncatedMeanwhile means that the loss is dealt with already.
+		// The server has reused a position, so the log has lost records. That is reported here, because a poll would
+		// not show it if this send has filled the log again. ErrTruncatedMeanwhile means that the loss is handled
+		// already.
 		err := s.Stored.Loss.Examine(ctx, loss.Reuse{Before: before, First: base, End: r.endFrom(base)})
 		if err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile) {
 			return Placement{}, err
@@ -340,11 +344,11 @@ func (s *Sender) findAcknowledged(ctx context.Context, r *Request, receipt drive
 	if err != nil {
 		return Placement{}, err
 	}
-	// If a native client has written too, its messages may come before or after ours. And if its write has failed, ours
-	// may be unreadable. Either way the log has to be searched.
+	// The send is where it was planned, except in three cases, in which the log has to be searched. The first is that a
+	// native client has written too. Its messages may precede ours or, if its write has failed, make ours unreadable.
 	othersWrote := end > r.End || r.Foreign
-	// The log also has to be searched if the receipt has a position, which here is always lower than planned. The same
-	// goes for a server that skips positions, whose receipt has none if it takes the send for a duplicate.
+	// The second is a receipt with a position, because locate passes one on only if it is lower than planned. The third
+	// is a server that may skip positions (sparse).
 	if !othersWrote && !receipt.HasOffset && !s.sparse {
 		return Placement{r.Base, end}, nil
 	}

@@ -25,9 +25,9 @@ import (
 // lost Kafka offsets, and resume refuses the partition or lets it continue. accept.go uses the same steps when the loss
 // is given up. restore ends a refusal if the records come back.
 
-// Examine handles a response that may show a truncated log. If many responses show the same loss, it
-// acts only once. Unless iggy.accept_truncation is set, it refuses the partition and returns a
-// loss.Refusal. If it returns stored.ErrTruncatedMeanwhile, the caller has to poll again.
+// Examine handles a response that may show a truncated log. If many responses show the same loss, it acts only once.
+// Unless iggy.accept_truncation is set, it refuses the partition and returns a loss.Refusal. Throughout this file, the
+// error stored.ErrTruncatedMeanwhile means that the response is outdated, and that the caller has to poll again.
 func (r *Loss) Examine(ctx context.Context, seen loss.Facts) error {
 	v, err := r.diagnose(ctx, seen)
 	switch {
@@ -67,7 +67,7 @@ func (r *Loss) refuse(ctx context.Context, found loss.Finding) error {
 // the shortfall, extended by any earlier loss. It fails with stored.ErrTruncatedMeanwhile if the log has been truncated
 // or restored since the request that showed the shortfall. The caller holds r.truncating.
 func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
-	// s.Before is what was known about the log when that request began.
+	// s.Before is what was known about the log when that request began, so then and now can be compared.
 	then, now := s.Before.Lineage, r.Bounds.Snapshot()
 	restored := then.Lost && !now.Lineage.Lost
 	if now.Truncations != s.Before.Truncations || restored {
@@ -76,27 +76,28 @@ func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
 		return s, err
 	}
-	r.Bounds.ObserveDurable(s.Before.Floor) // so that KnownEnd, the highest end ever known, includes it
-	if s.From < r.Bounds.KnownEnd() {
+	r.Bounds.ObserveDurable(s.Before.Floor) // the log had reached that position, so KnownEnd must be at least as high
+	if s.From < r.Bounds.KnownEnd() {       // the log once had the position s.From, so something is really lost
 		if s.PartlyRestored { // an earlier loss began before s.From, and those records are back
 			r.Bounds.RestoreUpTo(then, s.From)
 		}
+		// RecordLoss returns where all losses so far begin. s.Noticed is the time at which this one was first seen.
 		s.From = r.Bounds.RecordLoss(s.From, s.Noticed)
 	}
 	s.Before.Lineage = r.Bounds.Snapshot().Lineage
-	s.Cut = r.Hidden.Compacted.Load().Base().Cut
+	s.Cut = r.Hidden.Compacted.Load().Base().Cut // planPadding needs it, to keep the base's records
 	return s, nil
 }
 
-// measure translates the positions that a truncated log has lost into Kafka offsets, and adds them to the finding. That
-// range is empty if the log has all the records that the gateway knows of.
+// measure translates the positions that a truncated log has lost into Kafka offsets, and returns the finding with them.
+// If the log has all the records that the gateway knows of, the returned finding is Empty.
 func (r *Loss) measure(ctx context.Context, found loss.Finding) (loss.Finding, error) {
 	at, err := r.Format.Surviving(ctx, found.Shortfall.From) // the mark after the last surviving message
 	end, offset := r.Bounds.Reached()                        // the highest position and offset that the log has had
 	if err != nil || at.Position >= end {
 		return loss.Finding{Shortfall: found.Shortfall, Surviving: at}, err
 	}
-	return found.ContinuedAt(at, offset), nil // the offsets between those two are lost
+	return found.ContinuedAt(at, offset), nil // the lost offsets are those from at.Offset up to offset
 }
 
 // resume ends the handling of a truncated log. If err is nil, the log continues after its surviving
@@ -124,7 +125,7 @@ func (r *Loss) resume(ctx context.Context, found loss.Finding, err error) error 
 // saveLoss stores the loss in the journal, unless that has it already, so that the next gateway refuses the partition
 // too. After an error, the next poll or checkpoint tries again. The caller holds r.truncating.
 func (r *Loss) saveLoss(ctx context.Context) {
-	// Here, Unsaved methods return the changes that the journal still lacks.
+	// UnsavedLineage and UnsavedTail return the changes that the journal still lacks. The lineage includes the loss.
 	if r.Checkpoint.UnsavedLineage() == nil {
 		return
 	}
@@ -156,9 +157,9 @@ func (r *Loss) restore(ctx context.Context, before logend.PollStart) error {
 }
 
 // The rest of this file handles a recreated partition. A native client can remove a topic's last partitions and add
-// them again. The topic keeps its ID, and the new log may soon be longer than the old one. If the server has
-// incarnations, they tell the two logs apart even without a lineage. The incarnation and the lineage are first stored
-// in the journal as part of another commit, of a fence or a log end offset; see UnsavedIdentity.
+// them again. The topic keeps its ID, and the new log may soon be longer than the old one, so its end reveals no loss.
+// But on a server with incarnations, the driver notices that the number has changed, and returns a driver.Recreated
+// error.
 
 // HandleRecreation treats a recreated partition as one that has lost all its records. If it returns
 // nil, the caller has to poll again.
@@ -200,8 +201,8 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 }
 
 // UnsavedIdentity returns the changes that store the log's lineage and incarnation, as far as the journal lacks them.
-// By those, the partition's later leaders recognize the log. It must be called within BetweenTruncations or
-// Checkpoints.Exclusively.
+// By those, the partition's later leaders recognize the log. Callers add the changes to their commit of a fence or a
+// log end offset. They must do so within BetweenTruncations or Checkpoints.Exclusively.
 func (r *Loss) UnsavedIdentity() []journal.Change {
 	changes := r.Checkpoint.UnsavedLineage()
 	current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index)

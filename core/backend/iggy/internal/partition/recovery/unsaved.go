@@ -49,8 +49,9 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
 }
 
-// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin. known identifies the
-// failed send by the ID of its last message (Last), and the lowest end that the log can have with it (End).
+// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin. Here and below, the
+// argument known identifies the failed send. It has the ID of that send's last message (Last), and the lowest position
+// at which the log can end if it includes the send (End).
 func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from message.Position, unsaved bool, err error) {
 	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.At, s.Partition.Index, known)
 	return message.Position(first), unsaved, err
@@ -66,15 +67,15 @@ func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSe
 	}
 }
 
-// suspend rejects writes to the partition, and hides the offsets starting at from, until
-// the server has dropped the unsaved messages.
+// suspend rejects writes to the partition, and hides its messages from the given position on, until the server has
+// dropped the unsaved ones.
 func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
 	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
 		zap.Int64("offset", int64(from)))
 	s.Bounds.FreezeEndAt(from)
 	s.Guard.Suspend(s.Partition.ID)
-	// A partition is closed when it is deleted, or when this gateway gives it up (Refused). That ends its suspension.
-	// If it was closed just before the call of Suspend above, nobody would end this one, so it is ended here.
+	// When a partition is deleted, or this gateway gives it up (Refused), the code that closes it removes it from the
+	// Guard. If that has happened just before Suspend above, the new entry would stay for ever, so it is removed here.
 	if s.Partition.Deleted() || s.Partition.Refused() != nil {
 		s.Guard.Resume(s.Partition.ID)
 	}
@@ -130,7 +131,7 @@ func (s *Suspension) Restore(ctx context.Context) error {
 	return nil
 }
 
-// encodeFailedSend returns the message id (16 bytes) and the end offset (8, big-endian).
+// encodeFailedSend returns the message ID (16 bytes), followed by the end position (8 bytes, big-endian).
 func encodeFailedSend(f driver.FailedSend) []byte {
 	return binary.BigEndian.AppendUint64(f.Last[:], f.End)
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file is the Sender's Method, or way of sending, for one kind of server. If that was killed during a write, it can
-// acknowledge the next message and never be able to return it. Nothing shows that beforehand, and behind every new
-// connection there may be a restarted server. So the first batch on a connection is sent alone, and its first message
-// is read back (readback.go) before the batch is acknowledged or visible.
+// This file has the way of sending (Method) for a kind of server that tears messages. After it was killed during a
+// write, such a server can acknowledge the next message and never be able to return it. Nothing shows that beforehand,
+// and any new connection may lead to a restarted server. So the first batch on a connection is sent alone, and its
+// first message is read back (readback.go) before the batch is acknowledged or visible.
 //
-// If that message is unreadable, the stored part of the batch is discarded, and the whole batch is sent again. Its
-// records then have consecutive offsets, with no message of a native client between them. If it is readable, the
-// connection is verified, and later batches on it need no such check. Connections have numbers, and Sender.verified is
-// that of the verified one, or 0.
+// If that message is unreadable, the stored part of the batch is discarded, and the whole batch is sent again. Sending
+// only the torn message again would put the records out of order. If the message is readable, the connection is
+// verified, and later batches on it need no such check. Connections have numbers, and Sender.verified is that of the
+// verified one, or 0.
 
 const (
 	// A miss is a poll that succeeds, but lacks a message that the server has stored. A slow server can cause a few.
@@ -58,7 +58,8 @@ func (t *tornWrites) Store(ctx context.Context, r *Request) (Placement, error) {
 	if t.MustVerify() {
 		return t.sendVerified(ctx, r)
 	}
-	// SendOn fails, and sends nothing, if the verified connection has been replaced. Such a server's receipt is empty.
+	// SendOn sends nothing and fails if the verified connection has been replaced. This kind of server reports no
+	// position, so the receipt is empty.
 	return t.s.store(ctx, r, func() (none driver.Receipt, err error) {
 		_, err = t.server.SendOn(ctx, t.s.verified, t.s.Partition.At, t.s.Partition.Index, r.Runs...)
 		return none, err
@@ -86,8 +87,8 @@ func (t *tornWrites) CheckLastMessage(ctx context.Context, last message.Position
 	return part.NotSent(ctx.Err())
 }
 
-// findsLastMessage reports whether the server returns the last message, reports it as
-// unreadable, or has deleted it.
+// findsLastMessage returns false for a miss of the last message. It is no miss if the server returns the message,
+// reports it as unreadable, or has deleted it.
 func (t *tornWrites) findsLastMessage(ctx context.Context, last message.Position) (bool, error) {
 	polled, err := t.s.Stored.PollAt(ctx, last, 1)
 	switch {
@@ -155,7 +156,7 @@ func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, e
 type verifiedSend struct {
 	*tornWrites
 	messages []message.Message
-	from     message.Position // the lowest offset that the batch can get
+	from     message.Position // the lowest position that the batch can get
 	torn     uint64           // the connection on which the batch was last stored unreadably
 }
 
@@ -176,7 +177,7 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 			return err
 		}
 		if log.Start > v.from { // retention has already deleted the batch
-			found.base, found.count = v.from, len(v.messages)
+			found.base, found.count = v.from, len(v.messages) // so it counts as stored whole
 			return nil
 		}
 		limitReached := misses.Add(time.Now(), missLimit)
@@ -204,12 +205,13 @@ func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint
 			return s.reportVanished()
 		}
 	}
-	// Only the first write after a restart can be torn, so a second one on the same connection has another cause.
+	// Only the first write after a restart can be torn, and a restart ends the connection. So if the batch is
+	// unreadable twice on one connection, the partition must be misindexed.
 	if acknowledged && connection == v.torn {
 		return v.markMisindexed(v.from)
 	}
 	v.torn = connection
-	v.from = parts[len(parts)-1].Next
+	v.from = parts[len(parts)-1].Next // the next copy will follow the discarded one
 	s.Resent.Add(1)
 	s.Partition.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
 		zap.Int64("first", int64(parts[0].First)), zap.Int64("last", int64(v.from-1)))
