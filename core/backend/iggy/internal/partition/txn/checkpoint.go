@@ -20,10 +20,10 @@ import (
 // This file stores the index in the journal, and loads it again, so that a new gateway need not read the whole log.
 // Package partition calls Load when it opens a partition, and Save at an interval.
 //
-// Say that the checkpoint covers the offsets below 100, and the log ends at 130. If the checkpoint says that the
-// partition is active, the new gateway reads and applies offsets 100 to 129. If it does not, those offsets have no
-// transactions, and nothing is read. If the log has lost records, or the checkpoint is corrupt, the index starts over:
-// it is emptied, and the whole log is applied again.
+// Say that the checkpoint covers the offsets below 100, and the log ends at 130. If the checkpoint marks the partition
+// as active, the new gateway reads and applies offsets 100 to 129. Otherwise those offsets have no transactions, and
+// nothing is read. If the log has lost records, or the checkpoint is corrupt, the index starts over: it is emptied, and
+// the whole log is applied again.
 
 const (
 	// MaxAborted is the number of aborted transactions in all logs at which no further
@@ -39,18 +39,17 @@ const (
 // progress is what an Index knows about its checkpoint in the journal.
 type progress struct {
 	exists  bool  // there is a checkpoint, or a commit of unknown outcome may have stored one
-	active  bool  // the checkpoint is certainly that of an active partition
+	active  bool  // the journal certainly has the partition as active
 	covered int64 // the offset before which the checkpoint has applied the log
 	// stale is true if the checkpoint has to be written although it covers the same offsets.
 	stale bool
-	// unknown is true if it is not known which aborted transactions the journal has, as after a failed
-	// commit. The next save then compares all of them, instead of storing only the index's changes.
+	// unknown is true if the journal's aborted transactions may differ from the index's, as after a failed commit or
+	// after Load. The next save then compares all of them, instead of storing only the index's changes.
 	unknown bool
 	// invalid is true if the index has started over, but the journal may still have a checkpoint from before that.
 	invalid bool
-	// truncating is true from when the acceptance of a truncation asks for its journal changes (LossChanges), until it
-	// resets the index (Truncate). In between, the journal may already have the truncation, while the index is still
-	// that of the longer log.
+	// truncating is true while a truncation is being accepted, from LossChanges (loss.go) until Truncate resets the
+	// index. In between, the journal may already have the truncation, while the index still describes the longer log.
 	truncating bool
 }
 
@@ -67,9 +66,9 @@ func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.L
 	t.usedAt = t.Now() // QuietTime counts from here
 	t.saved.exists = true
 	t.compactedEnd = t.hidden.Compacted.Load().End() // compaction hides nothing from this offset on
-	// The index forgets the aborted records that compaction hides. If the compaction state is corrupt,
-	// they are visible again, so the index has to be rebuilt too. It is corrupt if the journal has one, but none
-	// could be loaded, which leaves Bytes nil.
+	// The index forgets the aborted transactions that compaction hides. If the compaction state is corrupt, their
+	// records are visible again, so the index has to be rebuilt. A corrupt state is one that is in the journal, but was
+	// not loaded, so that Bytes returns nil.
 	_, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted))
 	compactionCorrupt := compacted && t.hidden.Compacted.Load().Bytes() == nil
 	if err != nil || compactionCorrupt {
@@ -93,7 +92,7 @@ func (t *Index) startOver() {
 	t.index = txnindex.Index{}
 	t.active = true
 	t.covered = 0
-	t.written = false // the index may lack what earlier gateways wrote
+	t.written = false // LossChanges must not assume that the index has seen the whole log
 	t.compacted, t.compactedEnd = nil, 0
 	t.saved = progress{exists: true, stale: true, unknown: true, invalid: true}
 	t.loadLosses()
@@ -113,8 +112,9 @@ func (t *Index) BetweenCheckpoints(do func() error) error {
 	return do()
 }
 
-// activate marks the partition as active in the journal, because the log may have transactional messages from the
-// offset from on.
+// activate marks the partition as active in the journal, before a transactional send that begins at the offset from. An
+// inactive partition has had no transactions since its checkpoint, so the index can skip ahead to that offset, or to
+// the log's end if that is lower.
 func (t *Index) activate(ctx context.Context, from int64) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -135,7 +135,8 @@ func (t *Index) Save(ctx context.Context) {
 	_ = t.saveLocked(ctx)
 }
 
-// SaveAborted stores the index, unless its checkpoint has every aborted transaction already.
+// SaveAborted stores the index, unless its checkpoint has every aborted transaction already. It is called after an
+// abort marker is written, so that the abort stays known even if Iggy loses the marker.
 func (t *Index) SaveAborted(ctx context.Context) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
@@ -149,7 +150,8 @@ func (t *Index) SaveAborted(ctx context.Context) error {
 	return t.saveLocked(ctx)
 }
 
-// allAborted returns the index's aborted transactions, in the order of their markers. The caller holds mu.
+// allAborted returns the index's aborted transactions, in the order of their markers. Those do not depend on the log's
+// bounds, so it passes none. The caller holds mu.
 func (t *Index) allAborted() []backend.AbortedTransaction {
 	return t.index.Stable(backend.Bounds{}).Aborted
 }
@@ -223,9 +225,9 @@ type checkpoint struct {
 func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// If the log still has its loss as an error while truncating is set, the commit of the truncation has failed. But
-	// it may have been stored even so. The journal then has the invalidation, and this index, which is from before the
-	// truncation, must not replace it.
+	// Snapshot().Loss is set until a truncation is accepted. If truncating is set too, the commit of the acceptance has
+	// failed, but may have been stored even so. That commit invalidates the checkpoint, and this index, which still
+	// describes the longer log, must not undo that.
 	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating {
 		return c, false, loss
 	}
@@ -306,7 +308,8 @@ func (t *Index) DeactivateIfQuiet() {
 	}
 }
 
-// Expire removes idle producers, and reports whether the partition has a checkpoint.
+// Expire removes idle producers. It reports whether the partition has a checkpoint, because only then does the periodic
+// caller have to refresh and save the index.
 func (t *Index) Expire() (checkpointed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -50,9 +50,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// This file defines Index, and keeps it in step with the log. Readers call Stable. For each request, package writer
-// calls CatchUp, Admit for each batch that it has to check, BeginRequest, and then ApplyRequest or EndRequest. Kafka's
-// rules for transactions are in txnindex.Index, which this type feeds and guards with a lock.
+// This file defines Index, and keeps it in step with the log. Readers call Stable. Before a request, package writer
+// calls CatchUp, then Admit to check each batch, and then BeginRequest. After the request it calls ApplyRequest or
+// EndRequest. Kafka's rules for transactions are in txnindex.Index, to which this type adds the I/O and a lock.
 
 // Settings are what the indexes of all partitions have in common.
 type Settings struct {
@@ -60,7 +60,7 @@ type Settings struct {
 	Clock *clock.Clock
 	// Expiration is how long an idle producer is remembered.
 	Expiration time.Duration
-	// MaxAborted is the value of Aborted at which no further transaction can begin.
+	// MaxAborted limits the memory for aborted transactions. Once Aborted reaches it, no transaction can begin.
 	MaxAborted int64
 	// Aborted is the number of aborted transactions in all indexes, as of the last checkpoint.
 	Aborted atomic.Int64
@@ -101,14 +101,15 @@ type Index struct {
 	sending bool
 	usedAt  time.Time // the time of the last transactional send, or else of Load
 	// written is true once this gateway's writer has begun a request. The writer calls CatchUp first, so the index has
-	// then seen everything that earlier gateways wrote.
+	// then seen everything that earlier gateways wrote. LossChanges (loss.go) relies on that.
 	written bool
 	// losses are the accepted losses that the index has yet to apply, in the order of their offsets.
 	losses []txnindex.Loss
-	// compacted is the compaction state when shrinkIndex last forgot the aborted transactions that it hides.
+	// compacted and compactedEnd belong to shrinkIndex (checkpoint.go), which forgets the aborted transactions that
+	// compaction hides. The field compacted is the compaction state that it has handled last.
 	compacted *cleaner.State
-	// compactedEnd is the offset below which shrinkIndex may have forgotten aborted transactions because of compaction.
-	// The index still has every one whose marker is at or after it.
+	// compactedEnd is the offset below which it may have forgotten some. The index still has every aborted transaction
+	// whose marker is at or after that offset.
 	compactedEnd int64
 	saved        progress // what is known about the checkpoint in the journal
 }
@@ -173,8 +174,8 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 		return nil
 	}
 	defer t.watchers.Wake()
-	// The scan begins at the cut at the earliest: a base has only committed records, and the log may have
-	// lost the markers below it.
+	// The scan skips the offsets below the cut. Readers get those from the base, which has only committed records. And
+	// the log may have lost the markers there, so that transactions would seem to be open.
 	from = max(from, t.hidden.Compacted.Load().Base().Cut)
 	span, err := format.Span(ctx, f, from, to) // the positions of these offsets
 	if err != nil {
@@ -182,7 +183,7 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 	}
 	start := max(span.Start, t.bounds.Stored().Start)
 	err = log.ScanToTornTail(ctx, start, span.End, func(m *message.Message) bool {
-		// next is the offset after the message. counts is false for one that readers skip, and that has no offsets.
+		// next is the offset after the message. A message that readers skip has no offsets, and then counts is false.
 		_, next, counts := f.Offsets(m)
 		if b, ok := f.Transactional(m); ok { // part of a transaction, or a marker
 			return t.advance(truncations, next, &b, t.Clock.LocalMs(m.Header.Timestamp))
@@ -220,7 +221,7 @@ func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt i
 		return true
 	}
 	t.covered = next
-	// settle ends the transactions whose markers are lost, for each loss up to the given offset.
+	// The log may have lost markers before b, or before next. settle (loss.go) ends their transactions instead.
 	if b != nil {
 		t.settle(b.BaseOffset)
 		t.index.Apply(b, storedAt)
@@ -230,17 +231,19 @@ func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt i
 }
 
 // Admit checks a batch against the rules for transactions, and returns the error with which the writer must reject it,
-// or nil. marker is set if the batch is a transaction marker, and guard is the batch's permission, from Guard.
+// or nil. If the batch is a transaction marker, the argument marker describes it. Otherwise guard, which comes from
+// Index.Guard, shows that the batch belongs to an ongoing transaction.
 //
-// The writer has already checked the batch's sequence number, and passes in the results: sequenced is true if the
-// partition knows the producer, duplicate if the batch is a retry, and sequenceErr is that check's error. Admit returns
-// fenced if the batch has an outdated producer epoch, which takes precedence over all of those.
+// The writer has already checked the batch's sequence number, and passes in three results: whether the partition knows
+// the producer (sequenced), whether the batch is a retry (duplicate), and that check's error (sequenceErr). Admit
+// returns sequenceErr unchanged, unless the batch has an outdated producer epoch. It then reports that instead, with
+// fenced set.
 func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Guard, sequenced, duplicate bool, sequenceErr error, now int64) (fenced bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if marker != nil {
-		// Resolve changes a marker only if a loss has left its transaction's outcome in doubt. The writer has called it
-		// before it queued the marker, so a difference now means a new loss.
+		// Resolve turns a marker into an abort if a loss has left its transaction's outcome in doubt. The writer has
+		// called it before it queued the marker, so if it changes the marker again, there has been a new loss.
 		if t.index.Resolve(*marker) != *marker {
 			return false, fmt.Errorf("%w: the log has lost records since the marker was queued", backend.ErrUnavailable)
 		}

@@ -51,15 +51,17 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool {
 		return l.At < logStart || (truncated && l.At > lost.From)
 	})
-	// The index has every aborted transaction whose marker is between lost.From and abortsKnownUpTo. But below
-	// compactedEnd it may have forgotten some, because compaction has removed their records.
+	// Up to the offset abortsKnownUpTo, the index knows every abort, so a transaction that it has seen end otherwise
+	// has committed. That conclusion is unsafe below compactedEnd, where the index has forgotten the aborts whose
+	// records compaction has removed. For a loss that begins there, no commit is concluded.
 	abortsKnownUpTo := t.covered
 	if lost.From < t.compactedEnd {
 		abortsKnownUpTo = 0
 	}
-	// The index knows all lost markers only if it has applied all lost offsets. But a truncation may also have taken
-	// markers that a former gateway wrote beyond the end that the journal knows. The index has certainly seen those
-	// only if this gateway has written since (t.written), because its writer first reads the log to its end.
+	// If the index has applied all lost batches, a transaction that it still has as open had no marker among them. For
+	// a hole, it is enough to have passed lost.To. But a truncation may have taken more than lost.To shows, because an
+	// earlier gateway may have written beyond the end that the journal knows. The index has seen those batches only if
+	// this gateway has written too (t.written), because its writer first reads the log to its end.
 	sawAllLost := t.covered >= lost.To && (t.written || !truncated)
 	// Loss lists the transactions that are open at lost.From, with what the index knows of their outcomes.
 	losses = append(losses, t.index.Loss(lost.From, abortsKnownUpTo, sawAllLost))
@@ -73,7 +75,8 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	return changes
 }
 
-// PassLoss lets the index continue after a hole whose loss has been accepted.
+// PassLoss loads the outcomes that LossChanges has stored for a hole, so that settle applies them when the index passes
+// it.
 func (t *Index) PassLoss() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,7 +98,8 @@ func (t *Index) settle(offset int64) {
 }
 
 // Resolve returns the marker that the writer should append when the transaction coordinator asks for m. That is m
-// itself, unless a loss has left the transaction's outcome in doubt.
+// itself, unless a loss has left the transaction's outcome in doubt. It is then an abort with the next producer epoch,
+// which fences the producer.
 func (t *Index) Resolve(m backend.Marker) backend.Marker {
 	t.mu.Lock()
 	defer t.mu.Unlock()
