@@ -17,7 +17,8 @@
 //
 // A pass waits until the mirror has all the records that it covers. The partition whose last pass is the oldest goes
 // first. The progress is stored after each turn, so a new run continues where the last one was. A run waits an hour
-// between two passes over a partition. A new run begins at once, because the target may have been repaired meanwhile.
+// between two passes over a partition. A new run does not wait for that hour, because the target may have been repaired
+// meanwhile.
 package audit
 
 import (
@@ -43,7 +44,8 @@ const (
 // progress is how far the records of a job have been compared.
 type progress struct {
 	job *copier.Job
-	// Comparison is the stored part: the pass that is under way, and AsOf, the start of the last complete pass.
+	// Comparison is the part that the state topic keeps. Its field Pass is the pass that is under way, and AsOf is when
+	// the last complete pass began, in Unix milliseconds.
 	state.Comparison
 	// due is the earliest time for the partition's next step.
 	due time.Time
@@ -53,14 +55,15 @@ type progress struct {
 	failed bool
 }
 
-// audit is the work on one partition in one turn. The goroutine reads mirror, and fills in Step and err. It does not
-// use progress, which belongs to Review.
+// audit is the work on one partition in one turn. The background goroutine reads the field mirror, and fills in Step
+// and err. It must not use the field progress, which only Review's goroutine may touch.
 type audit struct {
 	progress    *progress
 	mirror      observe.Mirror // the offsets that may be compared
 	sourceEpoch int32          // the source's leader epoch when the turn began
 
-	// Step is the result so far: the progress of the Pass, whether that is Done, and a description of any Mismatch.
+	// Step is the result so far. Its field Pass says how far the pass has come, Done is true once that is complete, and
+	// Mismatch describes a difference between the sides, or is empty.
 	observe.Step
 	err error
 }
@@ -150,7 +153,8 @@ func byLastPass(a, b *progress) int { return cmp.Compare(a.AsOf, b.AsOf) }
 // auditable reports whether a comparison makes sense. It does not if the job is failing, or knows already that it may
 // have missed a tombstone, because the mirror may then differ for a known reason.
 func auditable(j *copier.Job) bool {
-	// Stale says that the mirror's keys have been found to differ, and KeysUnknown that they have yet to be compared.
+	// An Active job has not stopped, and has checked its source. Stale says that the mirror's keys have been found to
+	// differ from the source's, and KeysUnknown that they have yet to be compared.
 	return j.Active() && !j.Stored.Stale && !j.Stored.KeysUnknown()
 }
 
@@ -158,25 +162,32 @@ func auditable(j *copier.Job) bool {
 // new pass for each due partition that has none under way.
 func dueAudits(s *observe.Snapshot, all []*progress) (due []audit) {
 	for _, made := range slices.SortedStableFunc(slices.Values(all), byLastPass) {
-		j := made.job
+		j := made.job // made is the progress that the comparison has made in this job's partition
 		p, pass := s.Partition(j.Name()), &made.Pass
 		if made.epoch != p.Target.Value.Epoch {
 			made.epoch, made.due = p.Target.Value.Epoch, time.Time{} // the target has restarted, so compare at once
 		}
+		// Without the topic's configs, it is unknown whether compaction could explain a difference.
 		if !auditable(j) || !p.Topic.Configs.Known() || s.Began.Before(made.due) {
 			continue
 		}
 		if pass.Began == 0 { // no pass is under way
 			*pass = state.Pass{Began: s.Began.UnixMilli(), End: p.Source.Value.Stable}
 		}
-		pass.End = min(pass.End, p.Source.Value.Stable) // the source may have lost records before they were copied
-		if j.Stored.End < pass.End {                    // the mirror lacks records that the pass covers
+		// If the source's log has become shorter, the mirror may never reach the old end, and the pass would wait for
+		// ever.
+		pass.End = min(pass.End, p.Source.Value.Stable)
+		if j.Stored.End < pass.End { // the mirror lacks records that the pass covers
 			continue
 		}
-		// Next and End are where the copied records end on the source and on the target, which is the same in a mirror.
-		// Start is the first offset that both should have: not below either side's log start offset, nor below
-		// SourceStart, up to which the source had deleted its records before they were copied. Below CompactedBelow,
-		// either side may have compacted, so only the latest value of each key must agree there.
+		// The mirror is compared from Start to End. Next is the same end as a source offset, and so is equal in a
+		// mirror.
+		//
+		// Start is the first offset that both sides should have. It is the highest of the source's log start offset,
+		// the target's (TargetStart), and the offset below which the source had deleted its records before they were
+		// copied (SourceStart).
+		//
+		// Below CompactedBelow, either side may have compacted, so only the latest value of each key must agree there.
 		mirror := observe.Mirror{
 			KeyRange:       observe.KeyRange{Source: j.Source, Target: j.Target, Next: j.Stored.End, End: j.Stored.End},
 			Start:          max(p.Source.Value.Start, j.Stored.TargetStart, j.Stored.SourceStart),
@@ -218,11 +229,13 @@ func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entr
 	if !j.StillHolds(stored, c.mirror.End) { // the target has lost or replaced the compared records meanwhile
 		return nil
 	}
+	// During the turn, the job may have failed, or the source may have restarted or begun to compact.
 	changed := !auditable(j) || j.Epoch() != c.sourceEpoch || j.CompactedBelow() != c.mirror.CompactedBelow
 	if changed && (c.err != nil || c.Mismatch != "") {
-		return nil // a change of the source may be the cause, which the job finds out by itself
+		return nil // that change may be the cause, and the job deals with it by itself
 	}
-	// note sets a note of the topic. An empty value removes the note.
+	// note sets a note of the topic, and an empty value removes it. Each partition has three: its error
+	// (UncomparedKey), its mismatch (MismatchKey), and its progress (ComparisonKey).
 	note := func(key, value string) { entries = append(entries, stored.Renote(name.Topic, key, value)...) }
 	if c.err == nil {
 		note(state.UncomparedKey(name.Index), "")
