@@ -58,8 +58,8 @@ type Copier struct {
 	// gate decides which commits are due for mirrors, and translator does so for translated partitions.
 	gate       gate
 	translator translator
-	// lanes are clients of the target, over which commits are sent in parallel, so that the target can store many with
-	// one fsync. inLanes adds clients when it needs more.
+	// lanes are clients of the target. Commits are sent over them in parallel, so that the target can store many with
+	// one fsync. The method inLanes adds clients as it needs them.
 	lanes []*cluster.Cluster
 }
 
@@ -96,7 +96,8 @@ func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.J
 	if err := y.remove(ctx, s, removals); err != nil {
 		return err
 	}
-	y.gate.extendAims(jobs) // so that the run does not end before the mirrors have reached the first mark
+	// A run that ends by itself must copy far enough for its first commits to become due, so raise the jobs' aims.
+	y.gate.extendAims(jobs)
 	return nil
 }
 
@@ -105,7 +106,9 @@ func (y *Copier) due(ctx context.Context, s *observe.Snapshot, groups []*observe
 	if !s.Same {
 		return y.translator.due(ctx, groups)
 	}
-	// The gate holds commits until the mirrors have reached their mark. admit lets those pass, and takes in new ones.
+	// A commit waits at the gate until all mirrors have reached its mark. admit lets the waiting commits pass if they
+	// may, and then takes in those of this snapshot. gate.due returns the ones that have passed, and that the target
+	// lacks.
 	if err := y.gate.admit(ctx, y.observer, s, jobs); err != nil {
 		return nil, err
 	}
@@ -116,7 +119,8 @@ func (y *Copier) due(ctx context.Context, s *observe.Snapshot, groups []*observe
 	return due, nil
 }
 
-// write announces commits, makes them, and stores which have succeeded.
+// write announces the due commits of the groups in the state topic, sends them to the target, and stores which have
+// succeeded.
 func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*observe.Group, due map[*observe.Group][]observe.Offset) error {
 	var announced, done []state.Entry
 	for _, g := range groups {
@@ -147,9 +151,11 @@ func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*obser
 			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: target: %w", err))
 		default:
 			failed = true
+			// Update replaces this group's earlier finding with the label "commit", whose message may differ.
 			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: target: %v", err)})
 		}
 	}
+	// If every group is now up to date, the translator remembers this sync's time, to use it as the AsOf of later ones.
 	everyGroupDone := !failed && s.AllGroupsKnown()
 	y.translator.synced(s.Began, everyGroupDone)
 	return y.pair.Log.Append(ctx, done...)
@@ -165,8 +171,8 @@ func hasMembers(err error) bool {
 // and to copy that would move the groups back. So if a due commit is lower than the target's, or a commit is to be
 // removed, screen asks the guard whether the source has lost records.
 //
-// If the guard allows the changes, screen returns the commits to remove. Otherwise it returns none, and deletes the
-// commits that would move back from due.
+// If the guard allows the changes, screen returns the commits to remove. Otherwise it returns none, and also changes
+// the map due: it takes out each commit that would move a group back.
 func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*observe.Group][]observe.Offset) ([]observe.Setting[observe.Commit], error) {
 	// The removals are the copied commits that the source has deleted. In each, Target is the commit to delete.
 	removals, _ := assess.ReconcileCommits(s, y.removes)
@@ -192,8 +198,8 @@ func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*obser
 func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []observe.Setting[observe.Commit]) error {
 	var entries []state.Entry
 	for _, c := range removals {
-		// After these entries, the commit may be missing on the target, but does not count as the group's own if it
-		// stays.
+		// Withdraw returns entries that fit either outcome. If the deletion succeeds, the missing commit is not
+		// reported as lost. If it fails, the remaining commit is not taken for the group's own.
 		entries = append(entries, s.State.Partition(c.Target.Partition).Withdraw(c.Target.Partition, c.Target.Group, c.Target.At)...)
 	}
 	if err := y.pair.Log.Append(ctx, entries...); err != nil || len(removals) == 0 {
@@ -204,14 +210,16 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 		if c.Share { // a share group has start offsets in place of commits
 			return target.DeleteStartOffsets(ctx, c.Group, c.Partition.Topic)
 		}
-		// A gateway takes a commit of offset -1 for a deletion. It refuses such a commit once the topic is no longer
-		// a mirror, whereas a late OffsetDelete request could still delete the group's own offset.
+		// Delete the commit by committing the offset -1, which a gateway takes for a deletion. OffsetDelete would be
+		// unsafe: if it arrived late, it could delete an offset that the group has committed after switching. A late
+		// commit cannot, because the gateway refuses it once the topic is no longer a mirror.
 		return commit(ctx, target, s, &observe.Group{Name: c.Group}, []observe.Offset{{Partition: c.Partition, Translated: -1}})
 	})
 	removed := map[*observe.Commit]bool{}
 	for i, c := range removals {
 		removed[c.Target] = err == nil && errs[i] == nil
 	}
+	// This is the snapshot's list of commits, in which each element pairs the source's commit with the target's.
 	s.Commits.Value.Settings = slices.DeleteFunc(s.Commits.Value.Settings, func(c observe.Setting[observe.Commit]) bool { return removed[c.Target] })
 	return err
 }
@@ -220,8 +228,8 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 const requestsPerLane, maxLanes = 8, 32
 
 // inLanes calls request for each index below n, in parallel over several clients of the target, and returns the error
-// of each call. The calls run inside Observer.Await, with which a replica lets its workers copy records if they take
-// long.
+// of each call. The calls can take long, so they run inside Observer.Await. In a replica, that hook keeps copying
+// records until they have returned.
 func (y *Copier) inLanes(ctx context.Context, s *observe.Snapshot, n int, request func(context.Context, *cluster.Cluster, int) error) ([]error, error) {
 	lanes, errs := min(1+n/requestsPerLane, maxLanes), make([]error, n)
 	for len(y.lanes) < lanes {
@@ -258,8 +266,8 @@ func noteCommitted(g *observe.Group, committed []observe.Offset) {
 		committed = committed[1:]
 		o.Target.At, o.Target.Metadata = made.Translated, made.Source.Metadata
 		o.AsOf = made.AsOf
-		// A run has now given the group a commit here, and the target's is no longer below the last one that it was
-		// given.
+		// Given says that a run has committed for the group in this partition. Regressed says that the target's commit
+		// is below the last one that a run has made, which is no longer so.
 		o.Given, o.Regressed = true, false
 	}
 	if g.Share != nil {

@@ -16,13 +16,16 @@ import (
 // This file decides which commits are due for mirrors. In each sync, Copier.due calls admit once, and then due for each
 // group. A commit is first held, and then passes the gate. Only a commit that has passed is copied.
 
-// gate holds commits back until every mirror has reached their mark. That is the log end offsets that the source had
-// just after the commits were read.
+// gate holds commits back until every mirror has reached the mark of those commits. The mark is the log end offsets
+// that the source had just after the commits were read.
 //
 // Say that an application reads order 7, writes an invoice, and commits offset 8. The topic of orders is copied, that
 // of invoices lags, and the source is lost. If the commit had been copied, the application would continue with order 8
-// on the target, and the invoice would never be written. Nothing tells which topics a group writes to, so a commit waits
-// for all. The ends include open transactions, whose offsets can be committed before their last marker is written.
+// on the target, and the invoice would never be written. Nothing tells which topics a group writes to, so a commit
+// waits for all.
+//
+// The mark has log end offsets, and not last stable offsets. A transaction's commit can be visible while its records in
+// another partition still wait for their transaction marker, and those must be included.
 type gate struct {
 	// held has the commits that wait until the mirrors have reached mark. mark is nil if none wait.
 	held reading
@@ -36,13 +39,14 @@ type gate struct {
 // reading is the commits that one sync has read from the source.
 type reading struct {
 	offsets map[observe.GroupPartition]kadm.Offset
-	// positions has the last stable offset of each partition that holds an application's positions. The records below
-	// it mean the same as commits, so they wait at the gate too.
+	// positions has the last stable offset of each partition that holds an application's positions. Those records say
+	// how far the application has come, as commits do, so the ones below that offset wait at the gate too.
 	positions map[*copier.Job]int64
 	// whole is true if every group could be read.
 	whole bool
-	// asOf is when the snapshot of the latest whole reading began, be that this reading or an earlier one. The start of
-	// the snapshot counts, because a reading covers only the topics that its snapshot has.
+	// asOf says how recent the commits are. For a whole reading, it is when the snapshot began, because the reading
+	// lacks any topic that was created later. A reading that is not whole keeps the asOf of the last one that has
+	// passed.
 	asOf time.Time
 }
 
@@ -102,9 +106,9 @@ func (c *gate) pass(s *observe.Snapshot) {
 	}
 }
 
-// extendAims raises the offset that each job must copy up to, so that it includes the mark. A run that does not follow
-// the source stops at the log end offsets that it saw at its start. The first mark is read later, so without this the
-// run could end before any commit has passed.
+// extendAims raises each job's aim, the offset at which it has caught up, to the mark. A run that does not follow the
+// source aims at the log end offsets that it saw at its start. The first mark is read later, and may be higher, so
+// without this the run could end before any commit has passed.
 func (c *gate) extendAims(jobs []*copier.Job) {
 	if c.passed.offsets != nil || c.mark == nil { // some commits have passed already, or none wait
 		return
@@ -117,8 +121,8 @@ func (c *gate) extendAims(jobs []*copier.Job) {
 // due returns the commits of a group that have passed, and that the target lacks. For those that the target has
 // already, it updates AsOf in the snapshot.
 //
-// No returned commit is beyond the source's present one. That can be lower than the one that has passed, if the group
-// has been reset since, or its topic recreated.
+// The source's present commit can be lower than the one that has passed, if the group has been reset since, or its
+// topic recreated. due then uses the present one.
 func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset) {
 	for i, o := range g.Offsets {
 		key := observe.GroupPartition{Group: g.Name, Partition: o.Partition}
@@ -126,7 +130,8 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
-		// The target is up to date if it has what the source had at the time of the reading that has passed.
+		// If the target has what the source had in the reading that has passed, its commit is as recent as that
+		// reading.
 		upToDate := o.Target.At == passed.At
 		if !hasPassed {
 			upToDate = c.passed.whole // a whole reading without this commit shows that the source had none then
@@ -137,8 +142,8 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if !hasPassed || o.Promoted { // a promoted topic has been opened to producers, and gets no commits
 			continue
 		}
-		// If the partition's own mirror has not reached this commit, an earlier one that it has reached takes its
-		// place.
+		// A commit must not lie beyond the end of its own mirror, which can lag if its records wait at the gate too. So
+		// reached returns this commit if the mirror has come that far, or else an earlier one, or none.
 		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})
 		if !ok {
 			continue

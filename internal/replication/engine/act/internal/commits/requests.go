@@ -15,8 +15,10 @@ import (
 // announced the change in the state topic.
 
 // commit commits a group's due offsets as an admin tool does, without joining the group. The target refuses that while
-// the group has members, so a group that has switched is safe. A commit to mirrors also names the mirror that each
-// topic must still be, so that a late request changes nothing after the topic was opened to producers.
+// the group has members, so a group that has switched is safe.
+//
+// If the topics are mirrors, the request also identifies each mirror. The target refuses it if a topic is no longer
+// that mirror, so a late request changes nothing after the topic was opened to producers.
 //
 // commit does not retry. A target that was down may have lost the announcement, so the next sync must announce the
 // commit again first.
@@ -24,8 +26,8 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 	for _, o := range due {
 		t := s.Topic(o.Partition.Topic)
-		// A mirror is named by its topic ID and its config mirror.source, which it loses when it is opened to
-		// producers.
+		// A mirror is identified by its topic ID and by t.Mirror, its config mirror.source. A topic loses that config
+		// when it is opened to producers.
 		mirrors[t.Name] = cluster.Mirror{ID: t.Target.Value.ID, Source: t.Mirror}
 		// The source's leader epoch means nothing on the target.
 		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})

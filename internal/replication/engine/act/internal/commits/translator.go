@@ -23,7 +23,8 @@ type translator struct {
 	log *state.Log // the state topic
 	// ahead has the source's commits that the copy of the records had not reached at the last sync.
 	ahead map[observe.GroupPartition]aheadOffset
-	// readAt is when the last sync began. It is zero if that sync could not read or commit some group.
+	// readAt is when the last sync began, and so how recent the commits are that it has left on the target. It is zero
+	// if that sync could not read or commit some group.
 	readAt time.Time
 }
 
@@ -52,9 +53,9 @@ func (t *translator) due(ctx context.Context, groups []*observe.Group) (map[*obs
 	return due, nil
 }
 
-// reached returns the commit that the target should have for one group and partition. That is present, the source's
-// present commit, if the copy has reached it. Otherwise it is the commit that an earlier sync has left in remembered,
-// if the copy has reached that by now. Otherwise it is nil.
+// reached returns the commit that the target should have for one group and partition, or nil if there is none yet. The
+// first choice is the source's present commit, if the copy has reached it. The second is the commit that the last sync
+// has remembered, if the copy has reached that by now.
 //
 // reached also notes in t.ahead which commit the next sync should try, and updates present.AsOf if the target's commit
 // is known to be recent.
@@ -65,12 +66,13 @@ func (t *translator) reached(ctx context.Context, g *observe.Group, present *obs
 	key := observe.GroupPartition{Group: g.Name, Partition: present.Partition}
 	t.ahead[key] = aheadOffset{present.Source, g.Since} // Since is when the group was read
 	earlier, noted := remembered[key]
-	if !noted { // the commit was not ahead at the last sync, so that sync has left the target up to date
+	// If nothing is remembered, the group's commit was not ahead at the last sync, which has therefore copied it.
+	if !noted {
 		present.AsOf = t.readAt
 		return nil, nil
 	}
-	movedBack := earlier.At > present.Source.At
-	if movedBack || !present.Begun { // Begun is false if the partition is not being copied
+	movedBack := earlier.At > present.Source.At // the group was reset, so the earlier commit is obsolete
+	if movedBack || !present.Begun {            // Begun is false if the partition is not being copied
 		return nil, nil
 	}
 	translated, reached, err := t.log.Translate(ctx, present.Partition, earlier.At)

@@ -9,8 +9,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file makes sure that a mirror never gets a commit beyond its own log end offset. gate.due asks it about each
-// commit that has passed the gate, which means that the mirrors of ordinary topics have caught up with it (gate.go).
+// This file makes sure that a mirror never gets a commit beyond its own log end offset. The gate (gate.go) lets a
+// commit pass once the mirrors of ordinary topics have reached its mark. That does not cover the mirrors with
+// positions, so the gate then asks this file about each commit that has passed.
 
 // datedOffset is a commit, together with a time at which the source had it.
 type datedOffset struct {
@@ -21,16 +22,17 @@ type datedOffset struct {
 // unreachedCommits remembers commits that have passed the gate before their own mirror had the records.
 //
 // That is normal in a partition with positions, because its records wait at the gate together with the commits. Say
-// that a group reads such a partition, and its commit 5 passes. Only then may the records below 5 be copied. By the
-// next sync the mirror has them, but now the commit 6 passes. In a busy partition the latest commit is always ahead of
-// the mirror, so the second sync must copy the remembered commit 5.
+// that a group reads such a partition, and commits offset 5. The records below 5 may be copied only once that commit
+// has passed. By the next sync the mirror has them, but the latest commit to have passed is now 6. In a busy partition
+// the latest commit is thus always ahead of the mirror, so the second sync must copy the remembered commit 5.
 type unreachedCommits struct {
 	// oldest has, for each group and partition, the oldest commit that is waiting for its mirror.
 	oldest map[observe.GroupPartition]datedOffset
 }
 
-// reached returns the commit to copy: latest if the mirror has reached it, or else the remembered one if the mirror has
-// reached that. It returns false if there is none.
+// reached returns the commit to copy for one group and partition. latest is the newest commit that has passed the gate.
+// reached returns that if the mirror has reached it, or else the remembered commit if the mirror has reached that one.
+// Otherwise it returns false. It also decides which commit to remember for the next sync.
 func (u *unreachedCommits) reached(key observe.GroupPartition, mirror *observe.Partition, latest datedOffset) (datedOffset, bool) {
 	earlier, waits := u.oldest[key]
 	switch {
@@ -68,7 +70,7 @@ func (u *unreachedCommits) keepOnly(offsets map[observe.GroupPartition]kadm.Offs
 
 // hasReached reports whether a mirror has all records below an offset, and is known to be healthy.
 func hasReached(p *observe.Partition, offset int64) bool {
-	progress := p.Copy() // nil if the partition's copy has not begun
+	progress := p.Copy() // its End is where the copied records end; nil if the copy has not begun
 	if progress == nil || !p.Target.Present() {
 		return false
 	}
