@@ -12,15 +12,15 @@ import (
 
 // This file builds the record batches of a translated copy. The target assigns new offsets, so the source's batches
 // cannot be sent as they are: their records are read, and packed into new batches under the run's producer ID. For each
-// produce request, the producer (producer.go) calls reset, and then next for each partition.
+// produce request, the producer (producer.go) calls the method reset once, and the method next for each partition.
 
 const (
 	// MaxBatchBytes limits a translated batch. It is below the 1 MiB that brokers and consumers accept by default.
 	MaxBatchBytes = 1_000_000
 	// maxRoundBytes limits a worker's fetch responses and produce requests, which take most of a run's memory.
 	maxRoundBytes = 3 << 20
-	// maxRuns limits the size of a batch's entries in the state topic. They list the batch's source offsets as ranges,
-	// which are called Runs. For example, the offsets 5, 6, 7 and 10 are two ranges.
+	// maxRuns limits the ranges of consecutive source offsets in one batch. For example, the offsets 5, 6, 7 and 10 are
+	// two ranges. The state topic lists them for each batch (Batch.Runs), so this keeps its entries small.
 	maxRuns = 16 << 10
 	// RequestOverhead is an upper bound of the bytes that a produce request for one partition needs beside the batch.
 	RequestOverhead = 1 << 10
@@ -62,9 +62,10 @@ func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batc
 // record. The batch is empty if the chunk has no record to copy, or the request has no room. p is the partition's
 // state.
 //
-// If a batch is pending, the new one is its retry, and gets the same number of records. The two are then equal, unless
-// the source has changed. A retry with more or fewer records would be unsafe. If one batch is a part of the other, a
-// gateway that stores its logs in Apache Iggy takes the shorter for a write that a crash has cut off, and replaces it.
+// If the partition has a pending batch, the new one is its retry, and gets the same number of records. The two are then
+// equal, unless the source has changed. A retry of another length would be unsafe on a gateway that stores its logs in
+// Apache Iggy. If that sees two batches of which one is a part of the other, it assumes that a crash has cut off the
+// shorter one, and replaces it.
 func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Partition) (out batch, err error) {
 	if b.buffer == nil {
 		b.buffer = make([]byte, 0, b.roundBytes)
@@ -78,12 +79,14 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	maxCount, maxBytes := int64(math.MaxInt32), b.batchBytes
 	if n := len(p.Pending); n > 0 {
 		each = chunk.EachToEnd // it fetches more if the chunk has fewer records than the pending batch
+		// Repeat the latest pending batch. An earlier run may have built it under a higher limit than batchBytes.
 		maxCount, maxBytes = p.Pending[n-1].Count(), MaxBatchBytes
 	}
 	// add adds a record to the batch. If the record does not fit, add returns false, which ends the iteration and
 	// leaves the record in the chunk.
 	add := func(r *cluster.Record) bool {
 		if count == 0 {
+			// Begin a batch only if its first record fits into the request, or if the request is still empty.
 			b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes
 			if b.blocked {
 				return false
@@ -107,8 +110,10 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	if count == 0 {
 		return batch{}, nil
 	}
-	out.Next, out.size = chunk.Next, b.builder.Size() // Next is the position once this batch is copied
-	// Seal completes the batch. Its sequence number is the count of the records that were copied before it.
+	// out.Next is the position that the partition will have once this batch is copied.
+	out.Next, out.size = chunk.Next, b.builder.Size()
+	// Seal encodes the batch, with the partition's producer ID and a sequence number. The latter is p.Records, the
+	// count of the records that were copied before.
 	out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records)
 	if err != nil {
 		return batch{}, err
@@ -118,7 +123,8 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)
 	}
 	b.used += out.size
-	if len(out.bytes) <= cap(free) { // a larger batch has got memory of its own
+	// If the batch lies in the buffer, keep the next one from overwriting it. A batch that did not fit lies elsewhere.
+	if len(out.bytes) <= cap(free) {
 		b.buffer = b.buffer[:len(b.buffer)+len(out.bytes)]
 	}
 	return out, nil

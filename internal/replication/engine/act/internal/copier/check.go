@@ -16,8 +16,8 @@ import (
 // check looks for a lost tail in each partition whose machine asks for a check, as it does at the start of a run and
 // after a change of leader. It reports the outcome to the machine, which abandons the copy after a loss.
 //
-// With many partitions that can take long. So after the deadline, check returns as soon as one partition has been found
-// intact, which lets the worker make some progress. The others are checked in the next call.
+// With many partitions that can take long. So once the deadline has passed, check returns after the next partition that
+// it finds intact. The worker then has at least that one to copy, and the next call checks the rest.
 func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) error {
 	var due []*task
 	for _, t := range tasks {
@@ -58,13 +58,15 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 }
 
 // compareTails compares the end of the source's log with what c has copied. In the result, Fault describes the loss if
-// there is one. The cheapest test comes first: the source's log must not end before the position. Then the leader epoch
-// in which the records were read must not have ended before them. Finally, the last copied records must be the same on
-// both sides.
+// there is one. There are three tests, from the cheapest to the most expensive. First, the source's log must not end
+// before the position. Second, the source must not have truncated the leader epoch in which the records were read.
+// Third, the last copied records must be the same on both sides.
 func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy, source cluster.Bounds) (found observe.Match, err error) {
 	found.Fault = observe.Truncated(source.End, c.Stored)
 	if found.Fault == nil {
-		// Epoch is the leader epoch of the last check, and ReadInEpoch an offset that the source had reached in it.
+		// At the last check, the source was in the leader epoch c.Epoch(), and its log is known to have reached the
+		// offset c.ReadInEpoch() in it. Epochs asks the source where that epoch ended, and returns a fault if that is
+		// earlier.
 		found.Fault, err = sides.Epochs(ctx, c.Source, c.Epoch(), c.ReadInEpoch(), source)
 	}
 	if found.Fault == nil && err == nil {
@@ -73,7 +75,8 @@ func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy
 		found, err = sides.Ends(ctx, copied, source)
 	}
 	if found.Fault != nil && err == nil {
-		// A topic that was deleted and recreated looks like a loss too. CheckID returns an error in that case.
+		// A topic that was deleted and recreated would look like a loss too, but is none. CheckID returns an error if
+		// the topic's ID has changed, and the caller then ignores the fault.
 		err = sides.Source.CheckID(ctx, c.Source)
 	}
 	return found, err

@@ -19,7 +19,7 @@ import (
 // can crowd out the others. The fetcher therefore rotates their order.
 type fetcher struct {
 	*link
-	roundBytes int
+	roundBytes int // the size limit of a fetch response
 	turn       int // the index of the task that comes first in the next fetch
 }
 
@@ -33,8 +33,9 @@ type backlog struct {
 	crowdedOut bool
 }
 
-// pressing reports whether the task has records left, so that the worker should fetch again at once. A task whose
-// position has not moved since the fetch is failing. It does not count, or else the worker would spin.
+// pressing reports whether the worker should fetch again at once, because the task has records left. The worker asks
+// after the write. If the task got records and its position has still not moved, the write has failed. Such a task is
+// not pressing, or else the worker would spin.
 func (b backlog) pressing() bool {
 	position := b.task.Stored.Next
 	moved := b.from < position
@@ -48,7 +49,7 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 		return nil, nil
 	}
 	f.turn %= len(tasks)
-	tasks = slices.Concat(tasks[f.turn:], tasks[:f.turn])
+	tasks = slices.Concat(tasks[f.turn:], tasks[:f.turn]) // rotate, so that the task at f.turn is first
 	reads := make([]cluster.Read, len(tasks))
 	for i, t := range tasks {
 		// Epoch is the source's leader epoch at the last check for a lost tail. The fetch fails if that has changed.
@@ -63,8 +64,8 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 	return f.report(ctx, tasks, results, crowded)
 }
 
-// distribute gives each task its chunk, and reports whether any task got one. It also moves the turn, so that the
-// next fetch begins after the last task that got one.
+// distribute gives each task its chunk, and reports whether any task got one. It also advances f.turn, so that the next
+// fetch begins after the last task that got one. sent is when the fetch was sent.
 func (f *fetcher) distribute(ctx context.Context, tasks []*task, sent time.Time, results []cluster.Fetched) bool {
 	served := 0 // the number of tasks up to and including the last one that got a chunk
 	for i, got := range results {
@@ -77,7 +78,9 @@ func (f *fetcher) distribute(ctx context.Context, tasks []*task, sent time.Time,
 	}
 	f.turn += served
 	if served == 0 && slices.ContainsFunc(results, throttled) {
-		f.turn++ // the first partition's batch may exceed the source's quota, and must not block the others
+		// The source's quota may have rejected the response only because the first partition's batch is too large. Let
+		// another partition go first, so that this one does not block them all.
+		f.turn++
 	}
 	return served > 0
 }
@@ -118,13 +121,13 @@ func throttled(got cluster.Fetched) bool { return errors.Is(got.Err, cluster.Err
 // whether its partition is of that kind. If it is, receive cuts off the records that must wait.
 func receive(ctx context.Context, t *task, sent time.Time, chunk *cluster.Chunk) {
 	t.Handle(partition.Fetched{Sent: sent, Stable: chunk.End})
-	if t.NeedsSample() {
+	if t.NeedsSample() { // the machine has yet to decide
 		_ = chunk.Peek(ctx, func(r *cluster.Record) bool { // if the batch is unreadable, the importer reports that
 			t.Handle(partition.Sampled{IsPosition: observe.IsConnectPosition(r)}) // is it an offset of Kafka Connect?
 			return false                                                          // the first record is enough
 		})
 	}
-	if limit, held := t.Limit(); held {
+	if limit, held := t.Limit(); held { // held: the records from the offset limit on must wait
 		chunk.Cut(limit)
 	}
 	if !chunk.Empty() || chunk.Next > t.Stored.Next {
@@ -144,13 +147,16 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 	}
 	var entries []state.Entry
 	for _, t := range tasks {
-		b := bounds[t.Name()] // zero if they could not be read, and the machine then skips nothing
+		// b is zero if the partition's bounds could not be read. The machine then skips nothing.
+		b := bounds[t.Name()]
 		actions := t.Handle(partition.OutOfRange{Source: b})
 		entries = append(entries, actions.Store...)
 		switch actions.Do {
-		case partition.ImportSkip: // a mirror: an empty chunk makes the importer move its end to the source's start
+		// A mirror must skip the same offsets. For a chunk without records, the importer sends an import that only
+		// moves the mirror's end to Next.
+		case partition.ImportSkip:
 			t.chunk = &cluster.Chunk{Next: b.Start}
-		case partition.FetchAgain: // a translated copy: the entries move its position
+		case partition.FetchAgain: // a translated copy only needs the entries, which move its position
 			f.progress.Remaining.Add(t.Stored.Next - b.Start) // subtracts the skipped offsets
 		default:
 			continue

@@ -50,8 +50,9 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.I
 		if t.chunk == nil {
 			continue
 		}
-		// Add moves batches from the chunk to the buffer until that has about roundBytes. It returns the bytes that it
-		// has added, which continue the mirror at its end, and the number of records in them.
+		// Add moves batches from the chunk to the buffer, until the buffer has about roundBytes. It returns the batches
+		// that it has added, which are to follow the mirror's end (Stored.End), and the number of records in them. If
+		// the buffer is full, it adds none, and the chunk waits for the next request.
 		batches, records, err := w.batches.Add(ctx, t.chunk, t.Stored.End, w.roundBytes)
 		switch {
 		case err != nil:
@@ -59,7 +60,8 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.I
 		case len(batches) > w.requestLimit-RequestOverhead: // no request can hold them beside its headers
 			t.drop(partition.TooLarge{Bytes: len(batches), Limit: w.requestLimit})
 		case len(batches) > 0:
-			// A gap may have held a tombstone. If so, the machine returns an entry that calls for a comparison of keys.
+			// Compacted is true if the batches span a gap. If that may have held a tombstone, the target could keep a
+			// deleted key. The machine then returns an entry that makes the run compare the keys of both sides later.
 			actions := t.Handle(partition.Packed{Gap: t.chunk.Compacted})
 			entries = append(entries, actions.Store...)
 			imports = append(imports, cluster.Import{Ref: t.Target, Source: t.Mirror, End: t.Stored.End, Batches: batches})
@@ -78,7 +80,7 @@ func (w *importer) imported(d delivery, got cluster.Imported) {
 		w.count(d.records, d.bytes)
 	}
 	actions := d.Handle(partition.Imported{Err: got.Err})
-	if actions.Do != partition.Advance {
+	if actions.Do != partition.Advance { // the machine does not accept the response
 		d.chunk = nil
 		return
 	}

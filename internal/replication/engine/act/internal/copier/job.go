@@ -49,8 +49,8 @@ type Job struct {
 	Waiting func(error)
 }
 
-// Handle applies an event at the present time. If the machine returns an error for the user (Report), Handle passes
-// that to Waiting. The caller must do the other actions.
+// Handle applies an event at the present time, and returns the machine's actions. It carries out only one of them: if
+// Report has an error for the user, Handle passes that to Waiting. Store and Do are left to the caller.
 func (j *Job) Handle(e partition.Event) partition.Actions {
 	actions := j.Step(time.Now(), e)
 	if actions.Report != nil && j.Waiting != nil {
@@ -59,9 +59,9 @@ func (j *Job) Handle(e partition.Event) partition.Actions {
 	return actions
 }
 
-// Reconcile makes sure that the state agrees with the target's log, whose present bounds the caller passes. An earlier
-// run may have been killed after it had sent a batch, but before it had stored that. If the machine suspects such a
-// thing, Reconcile reads the end of the target's log, and stores what it finds there. Each review calls it.
+// Reconcile makes sure that the state agrees with the target's log, whose present bounds the caller passes. Each review
+// calls it. An earlier run may have been killed after it had sent a batch, but before it had stored the outcome. If the
+// machine cannot rule that out, Reconcile reads the end of the target's log, and stores what it finds there.
 func (j *Job) Reconcile(ctx context.Context, target observe.Side, log *state.Log, bounds cluster.Bounds) error {
 	actions := j.Handle(partition.TargetListed{Target: bounds})
 	if actions.Do != partition.ReadTail {
@@ -95,8 +95,8 @@ func (t *task) drop(failure partition.Event) {
 }
 
 // settle decides after a write whether the rest of the chunk can be used. The chunk stays only if it has more records,
-// and those begin at the position. They do not if the write has failed, or if the target has stored a late batch of an
-// earlier run instead.
+// and those begin at the position. The two can differ for two reasons: the write has failed, or the target has stored a
+// delayed batch of an earlier run in place of this one.
 func (t *task) settle() {
 	if t.chunk == nil {
 		return
@@ -115,7 +115,7 @@ func tasksOf(jobs []*Job) []*task {
 	return tasks
 }
 
-// namesOf returns the partition of each job, task or send.
+// namesOf returns the partition of each element, such as a job or a task.
 func namesOf[T interface{ Name() cluster.Partition }](all []T) []cluster.Partition {
 	names := make([]cluster.Partition, len(all))
 	for i, one := range all {

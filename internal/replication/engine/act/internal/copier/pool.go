@@ -43,11 +43,12 @@ type Pool struct {
 
 // NewPool returns a pool whose workers each have their own clients of both sides. The state topic must exist already.
 func NewPool(p *pair.Pair, c Config) (*Pool, error) {
-	roundBytes := min(maxRoundBytes, c.RequestLimit/2) // half leaves room for headers, and for a last batch that overshoots
+	// roundBytes is not a strict limit, and a request has headers too. So use only half of the target's limit.
+	roundBytes := min(maxRoundBytes, c.RequestLimit/2)
 	var limiter *rate.Limiter
 	if c.Rate > 0 {
-		// Keep the rounds small, so that the rate is even: all workers together write half a second's worth in one
-		// round each. A round has at least 1 KiB.
+		// Keep the rounds small, so that the rate is even. Each of the workers gets an equal share of the bytes that
+		// the rate allows in half a second, but at least 1 KiB.
 		share := max(c.Rate/(2*workers), 1<<10)
 		roundBytes = int(min(int64(roundBytes), share))
 		limiter = rate.NewLimiter(rate.Limit(c.Rate), roundBytes)
@@ -124,7 +125,8 @@ func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err er
 			j.Handle(partition.SourceListed{Source: b})
 		}
 	}
-	// check examines the partitions whose machines ask for it. It skips some after its deadline, which must not happen.
+	// check examines the partitions whose machines ask for it. It would skip some after its deadline, but here all must
+	// be examined, so the deadline is far away.
 	farDeadline := time.Now().Add(time.Hour)
 	if err := check(ctx, l, tasksOf(jobs), farDeadline); err != nil {
 		return false, err
@@ -132,5 +134,6 @@ func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err er
 	return len(failed) == 0 && !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.IsChecked() }), nil
 }
 
-// Comparer lends out the first worker's two clients. The caller may use them until it next calls Copy or CheckTails.
+// Comparer returns the first worker's clients of the source and the target. The caller may use them until it next calls
+// Copy or CheckTails.
 func (p *Pool) Comparer() observe.Comparer { return p.workers[0].brief }

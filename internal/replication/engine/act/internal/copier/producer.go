@@ -11,8 +11,8 @@ import (
 
 // This file has the last step of a worker's loop (worker.go) if offsets are translated. Each record must reach the
 // target exactly once, even if the run is killed. So a write has these steps: build the batches, announce them in the
-// state, produce them, and store at which target offsets they are. If a response leaves that open, as after a timeout,
-// resolve reads the target's log to find out.
+// state, produce them, and store their target offsets. A response may not show whether a batch was appended, as after a
+// timeout. The method resolve then reads the target's log to find out.
 
 // producer is the writer for translated partitions. It does not retry a failed batch, so that one failing partition
 // does not hold up the others. The next fetch brings the batch's records again.
@@ -32,7 +32,8 @@ type send struct {
 func (w *producer) write(ctx context.Context, tasks []*task) error {
 	before := sumOfPositions(tasks)
 	sends, entries := w.build(ctx, tasks)
-	// This waits until the rate limit allows the bytes of all batches (used), and then stores the entries.
+	// prepareWrite waits until the rate limit allows the size of the batches (batcher.used), and then stores the
+	// entries.
 	if err := w.prepareWrite(ctx, w.batcher.used, entries); err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (w *producer) write(ctx context.Context, tasks []*task) error {
 	for _, t := range tasks {
 		t.settle() // keeps the rest of the chunk if that continues at the position
 	}
-	w.progress.Remaining.Add(before - sumOfPositions(tasks))
+	w.progress.Remaining.Add(before - sumOfPositions(tasks)) // subtracts the offsets that this write has dealt with
 	return nil
 }
 
@@ -72,7 +73,7 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 		switch {
 		case err != nil:
 			t.drop(partition.SourceFailed{Err: err})
-		case b.bytes != nil: // there is a batch to send, and Compacted says whether its records span a gap
+		case b.bytes != nil: // there is a batch to send; chunk.Compacted is true if its records span a gap
 			actions = t.Handle(partition.Batched{Batch: b.Batch, Gap: t.chunk.Compacted})
 			sends = append(sends, send{task: t, batch: b})
 		case t.chunk.Next > t.Stored.Next: // there were only transaction markers, aborted records or a gap
@@ -85,8 +86,8 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 	return sends, entries
 }
 
-// produce sends the batches, and stores which ones the target has appended. It returns the sends whose response does
-// not tell whether, or which, batch was appended.
+// produce sends the batches, and stores which ones the target has appended. It returns the unresolved sends, whose
+// response leaves a doubt: the batch may or may not have been appended, or an earlier attempt may have been instead.
 func (w *producer) produce(ctx context.Context, sends []send) (unresolved []send, err error) {
 	if len(sends) == 0 {
 		return nil, nil
@@ -138,7 +139,8 @@ func (w *producer) resolve(ctx context.Context, sends []send) error {
 	return w.log.Append(ctx, entries...)
 }
 
-// report passes the outcome of a send to the task's machine. If the machine finds records copied, report counts them.
+// report passes the outcome of a send to the task's machine. If the machine concludes that records are now on the
+// target (actions.Copied), report adds them to the progress counters.
 func (w *producer) report(s send, outcome partition.Event) partition.Actions {
 	actions := s.Handle(outcome)
 	if actions.Copied > 0 {
