@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Comparer compares one partition after another in a background goroutine. That goroutine uses neither the jobs nor the
-// state topic, so it needs no lock. Only Review does, in the caller's goroutine.
+// Comparer compares one partition after another in a background goroutine. That goroutine needs no lock, because only
+// the method Review uses the jobs and the state topic, in its caller's goroutine.
 type Comparer struct {
 	sides  observe.Comparer // the clients of the source and the target
 	log    *state.Log       // the state topic
@@ -124,9 +124,11 @@ func (k *Comparer) store(ctx context.Context, c comparison) error {
 		j.Handle(partition.KeysNotCompared{Err: c.err})
 		return nil
 	}
-	// kept counts the keys that only the target has. It is 0 if they all lie below the source's log start offset, and
-	// the target will delete those records too (FollowsLogStart). Changed counts the keys that the target lacks, or has
-	// with another value.
+	// Two kinds of keys differ. kept counts those that only the target has, and Changed counts those that the target
+	// lacks, or has with another value.
+	//
+	// kept is 0 if the target is about to delete those keys anyway. That is so if they all lie below the source's log
+	// start offset, and the target deletes old records as the source does (FollowsLogStart).
 	kept, err := c.found.Kept(ctx, k.log, j.Name(), j.FollowsLogStart())
 	if err != nil {
 		return err
