@@ -51,8 +51,8 @@ const (
 	ListSource Action = "list the source's bounds" // OutOfRange
 	FetchAgain Action = "fetch without a pause"    // Fetched, or FetchFailed
 	ReadTail   Action = "read the target's tail"   // TailRead or TailUnreadable; after Produced, Resolved
-	ImportSkip Action = "import the skip"          // Imported
-	Advance    Action = "move to the mirror's end" // none
+	ImportSkip Action = "import the skip"          // Imported; the import moves a mirror's end past deleted offsets
+	Advance    Action = "move to the mirror's end" // none; the host sets the position to the mirror's log end offset
 )
 
 // Config is what never changes in a copy.
@@ -73,7 +73,7 @@ type Copy struct {
 
 	source     sourceView
 	target     targetView
-	goal       goal           // how far to copy: end is the aim, and stable the goal
+	goal       goal           // how far to copy: goal.end is the aim, and goal.stable is the goal
 	tombstones tombstoneWatch // whether a gap may have held a tombstone
 	hold       positionHold   // how far an application's positions are released
 	// outage times the temporary errors since the last progress.
@@ -93,7 +93,8 @@ type sourceView struct {
 	stable int64
 	// fetched is the time of the last successful fetch. For a source without leader epochs, a check sets it too.
 	fetched time.Time
-	// skipped counts the offsets that the source has deleted before the mirror had them, since the last SkipsJudged.
+	// skipped counts the offsets that the source has deleted before the mirror had them. A review decides whether they
+	// are a loss, and then resets the count with the event SkipsJudged.
 	skipped int64
 }
 
@@ -127,15 +128,15 @@ func New(now time.Time, config Config, source cluster.Bounds, content Content) *
 // Step applies an event.
 func (c *Copy) Step(now time.Time, e Event) Actions { return e.apply(c, now) }
 
-// State returns the copy's state. The state is computed from the fields, and is not a field itself. A stopped copy can
-// thus still be checked, and when it resumes, it is in the state that the check has led to.
+// State returns the copy's state. It is computed from several fields, because being stopped is independent of the rest.
+// The host can thus check a stopped copy, and the result still counts when the copy resumes.
 func (c *Copy) State() State {
 	switch {
 	case c.Stored.Stopped != "": // the reason, which is stored only for a lost tail
 		return Abandoned
 	case c.stopped != nil:
 		return Stopped
-	case c.source.checked && c.hold.blocks(c.Stored.Next, c.source.stable):
+	case c.source.checked && c.hold.blocks(c.Stored.Next, c.source.stable): // all unread records are positions that must wait
 		return HeldBack
 	case c.source.checked:
 		return Copying
@@ -166,16 +167,17 @@ func (c *Copy) Done() bool {
 	return c.stopped != nil || (c.source.checked && c.Stored.Next >= c.goal.stable)
 }
 
-// StillHolds reports whether the target still has the records that had been copied when Stored.End was end. A
-// background comparison asks this before its result is used. The answer is false if the topic has been deleted and
-// copied again, so that the current state has another object for it, or if the target has lost its tail.
+// StillHolds reports whether the result of a background comparison still applies. end is the value that Stored.End had
+// when the comparison began, and current is the present state of all partitions. The result no longer applies if the
+// target has lost its tail, or if the topic has been deleted and copied again. In the second case, current has a new
+// object for the partition.
 func (c *Copy) StillHolds(current *state.State, end int64) bool {
 	return current.Partition(c.Name()) == c.Stored && c.Stored.End >= end
 }
 
-// Fault returns the copy's health for the snapshot of a review; began is when that review began. The fact is present,
-// with the error, if the copy has stopped. It is unknown during a lasting outage, and while the source is unchecked.
-// Otherwise it is absent, which means that the copy is healthy.
+// Fault returns the copy's health for the review that started at the time began. The result is a fact, which is either
+// present, absent or unknown. The fault is present, with its error, if the copy has stopped. It is unknown during a
+// lasting outage, and while the source is unchecked. Otherwise it is absent, and the copy is healthy.
 func (c *Copy) Fault(now, began time.Time) observe.Fact[error] {
 	failure := c.outage.Lasting(now) // nil unless the outage has lasted for some seconds
 	switch {
@@ -201,7 +203,7 @@ func (c *Copy) endOutage() { c.outage = cluster.Outage{} }
 // tolerate handles a failed request. If the error is temporary and the outage has not lasted for the timeout, the copy
 // goes on, and the host tries again. Otherwise the copy stops.
 func (c *Copy) tolerate(now time.Time, f cluster.Failure) Actions {
-	report, err := c.outage.Add(now, f, c.Timeout) // report is set every few seconds
+	report, err := c.outage.Add(now, f, c.Timeout) // every few seconds, report is an error to show the user
 	if err != nil {
 		return c.stop(err)
 	}

@@ -1,8 +1,8 @@
 package partition
 
 // This file holds back the partitions in which an application stores its positions. The host copies such a partition
-// only up to a limit (Copy.Limit). A review raises the limit with the event Released, once all other mirrors have
-// caught up with the moment at which the source had those positions.
+// only up to a limit (Copy.Limit). A review raises the limit with the event Released, once the other mirrors have all
+// the records that the source held when those positions were read.
 
 // Content says whether a partition holds ordinary records, or an application's positions.
 type Content int8

@@ -33,8 +33,9 @@ func (c *Copy) beforePassing(now time.Time, gap bool) []state.Entry {
 	return nil
 }
 
-// suspectKeys notes that the keys must be compared once the copy has reached the offset below. It returns the entry
-// that tells later runs so, unless the stored state calls for a comparison already.
+// suspectKeys notes that a tombstone may have been missed before the offset below, so that the keys must be compared
+// once the copy has come that far. It returns the entry that marks the keys as unknown for later runs. It returns none
+// if they are unknown or stale already.
 func (c *Copy) suspectKeys(below int64) []state.Entry {
 	c.tombstones.suspect(below)
 	if c.Stored.Stale || c.Stored.KeysUnknown() {
@@ -43,28 +44,29 @@ func (c *Copy) suspectKeys(below int64) []state.Entry {
 	return c.keysUnknown()
 }
 
-// keysUnknown returns the entry that marks the partition's keys as unknown. In the state topic, that is written as a
-// CaughtUp entry without a time. One with a time says that the keys are known again.
+// keysUnknown returns the entry that marks the partition's keys as unknown. The state topic uses one type of entry,
+// CaughtUp, in both directions: without a time it marks the keys as unknown, and with a time as known again.
 func (c *Copy) keysUnknown() []state.Entry {
 	return []state.Entry{&state.CaughtUp{Partition: c.Name()}}
 }
 
-// KeysDue reports whether package keys should compare the keys now, which it does only after the copy has reached its
-// goal. follow is true if the run follows the source. Such a run has passed its goal long ago, so it also waits until
-// it has copied the backlog in which it found the gap. That backlog may have more gaps, and one comparison then covers
-// them all.
+// KeysDue reports whether package keys should compare the keys now. A comparison waits until the copy has caught up, so
+// that a single one covers all gaps in the backlog. For a run that does not follow the source, that means its goal. A
+// following run (follow is true) has passed its goal long ago, so it waits for the end of the backlog in which it found
+// the gap.
 func (c *Copy) KeysDue(follow bool) bool {
-	if follow && c.Stored.Next < c.tombstones.suspectBelow { // the offset that suspectKeys was last given
+	if follow && c.Stored.Next < c.tombstones.suspectBelow { // where that backlog ends; see suspectKeys
 		return false
 	}
-	// The copy must be running with a checked source (Active), and at its goal (Done). The keys need a comparison if
-	// none is under way, and they are unknown, or stale and not yet compared by this run.
+	// Active says that the copy is running and its source is checked, and Done that it has reached its goal.
+	// needsComparison is true if no comparison is under way, and the keys are unknown. It is also true once in each run
+	// if the partition is stale.
 	return c.Active() && c.Done() && c.tombstones.needsComparison(c.Stored)
 }
 
-// FollowsLogStart reports whether the target will also delete the records below the source's log start offset. If so, a
-// key that occurs only in those records is no sign of a missed tombstone.
-// A mirror always does that, and a translated copy does if the topic's cleanup.policy includes delete.
+// FollowsLogStart reports whether the target will also delete the records below the source's log start offset. A mirror
+// always does, and a translated copy does if the topic's cleanup.policy includes delete. If so, the comparison can
+// ignore a key that the target has only in those records, because it is about to disappear there too.
 func (c *Copy) FollowsLogStart() bool { return c.tombstones.cleanup.Deletes || c.IsMirror() }
 
 // ComparingKeys says that package keys has begun to compare the records that are copied so far. It reports the end with

@@ -13,10 +13,10 @@ import (
 
 // This file has the events of writing to a mirror.
 //
-// An import can arrive twice, or late. Say that a run imports the offsets 10 to 19 and is killed, and that its
-// successor reads the log end offset 10 just before that import arrives. The successor's own import at 10 is then
-// refused, with the log end offset 20. It continues there, but checks the source first, because it does not know in
-// which leader epoch those records were read.
+// An import can arrive twice, or late. Say that a run imports the offsets 10 to 19 and is killed. The next run reads
+// the mirror's log end offset, 10, just before that import arrives. The target then refuses the new run's own import at
+// 10, and responds that the mirror ends at 20. The new run continues at 20. But it checks the source first, because it
+// has not read the records 10 to 19 itself, and the source may have lost them since.
 
 // Packed says that the host has put fetched batches into an import, and is about to send it. Gap is true if compaction
 // has removed records within the offsets that the import covers. A tombstone may have been among them, so the copy may
@@ -63,8 +63,8 @@ func (c *Copy) TargetFull() bool { return c.target.full }
 // start, the source's log start offset, is 25. The copy stores that 15 more offsets were deleted, and tells the host to
 // send an import that moves the mirror's end to 25.
 func (c *Copy) skipInMirror(start int64) Actions {
-	// A Trimmed entry stores start as p.SourceStart, so the offsets below that have been counted. It also stores
-	// p.Deleted, the total count of the offsets that were deleted before they were copied.
+	// The Trimmed entry below sets two fields of the stored state. SourceStart becomes start, and marks the offsets
+	// below it as counted. Deleted is the total count of the offsets that were deleted before they were copied.
 	p := c.Stored
 	if start == p.SourceStart { // an earlier call has counted these offsets, but its import has failed
 		return Actions{Do: ImportSkip}

@@ -38,7 +38,8 @@ type Polled struct{}
 
 func (Polled) apply(c *Copy, now time.Time) Actions {
 	if c.source.epoch < 0 && now.Sub(c.source.fetched) >= maxPause {
-		// A source without leader epochs can restart unnoticed, so maxPause without a fetch calls for a check.
+		// A source without leader epochs can restart unnoticed. So check again if no fetch has succeeded for some
+		// seconds (maxPause).
 		c.source.checked = false
 	}
 	if c.source.checked || !c.reconciled() { // a check needs the last copied records, so the host must reconcile first
@@ -54,9 +55,10 @@ func (c *Copy) IsChecked() bool { return c.source.checked }
 func (c *Copy) Epoch() int32 { return c.source.epoch }
 
 // ReadInEpoch returns an offset that the source's log is known to have reached in the leader epoch of the last check.
-// If the source later says that this epoch ended earlier, it has lost records. The offset is usually the position. It
-// is lower if another run's late import has moved the position beyond what this run has seen of the source.
-// c.source.stable is the highest last stable offset that it has seen since the check.
+// If the source later says that this epoch ended earlier, it has lost records.
+//
+// The offset is usually the position. But a late import of another run can move the position beyond what this run has
+// seen. So it is capped at c.source.stable, the highest last stable offset that the source has shown since the check.
 func (c *Copy) ReadInEpoch() int64 { return min(c.source.stable, c.Stored.Next) }
 
 // Checked is the outcome of a check. Source has the bounds that the host has checked against. Match.Fault describes the
@@ -73,12 +75,16 @@ func (e Checked) apply(c *Copy, now time.Time) (a Actions) {
 	}
 	noEpoch := c.source.epoch < 0
 	mayHaveRestarted := noEpoch || c.source.epoch != e.Source.Epoch
-	if e.Match.Unsure && mayHaveRestarted { // only a comparison of all keys can now show a loss
-		a.Store = c.suspectKeys(e.Source.Stable) // stores that the keys are unknown
+	// The source may have lost its tail in a restart, and the check could not tell. A comparison of all keys still can,
+	// so store that the keys are unknown, which calls for one.
+	if e.Match.Unsure && mayHaveRestarted {
+		a.Store = c.suspectKeys(e.Source.Stable) // the comparison waits until the copy has reached Stable
 	}
 	if noEpoch {
-		c.source.fetched = now   // so that Polled does not ask for another check at once
-		c.tombstones.interrupt() // the source may have restarted, so the age of the backlog is unknown
+		c.source.fetched = now // so that Polled does not ask for another check at once
+		// The copy tracks the age of its backlog, to know whether a tombstone in it can have expired. The source may
+		// have restarted unnoticed, so that age is now unknown.
+		c.tombstones.interrupt()
 	}
 	c.source.checked = true
 	c.source.epoch, c.source.stable = e.Source.Epoch, e.Source.Stable
@@ -119,8 +125,9 @@ func (e Fetched) apply(c *Copy, now time.Time) Actions {
 	return Actions{}
 }
 
-// NeedsSample reports whether the copy has yet to learn if its partition holds the positions of Kafka Connect, whose
-// offset topic is compacted. The host must then look at the next record, and send Sampled before it copies any.
+// NeedsSample reports whether the copy has yet to learn if its partition holds the positions of Kafka Connect. The host
+// must then look at the next record, and send Sampled before it copies any. Kafka Connect's offset topic is always
+// compacted, so other topics need no sample.
 func (c *Copy) NeedsSample() bool {
 	return c.hold.content == Undecided && c.tombstones.cleanup.Compacts
 }
@@ -194,8 +201,9 @@ func (e OutOfRange) apply(c *Copy, now time.Time) Actions {
 	if c.IsMirror() {
 		return c.skipInMirror(start)
 	}
-	// Compaction can move the log start offset too, so treat this as a gap. If that may have held a tombstone, the
-	// entries store that the keys are unknown. Skip then moves the position, and counts the offsets as deleted.
+	// The skipped offsets may have held a tombstone, because compaction can move the log start offset too. So they
+	// count as a gap (true), for which beforePassing may return an entry that marks the keys as unknown. The Skip entry
+	// then moves the position, and counts the offsets as deleted.
 	entries := c.beforePassing(now, true)
 	return Actions{Store: append(entries, &state.Skip{Partition: c.Name(), Next: start, Deleted: true}), Do: FetchAgain}
 }

@@ -26,8 +26,9 @@ import (
 //  4. If a key differs, the copy stores that the partition is stale. If none does, it stores that the keys are known
 //     again (KeysCompared).
 //
-// The age in step 1 counts only while one run keeps fetching (maxPause). Stored times would not do, because
-// someone can lower delete.retention.ms, let the tombstones expire and raise it again while no run is looking.
+// Step 1 knows the age of the backlog only while one run keeps fetching, with no pause longer than maxPause. It cannot
+// rely on times that an earlier run has stored. While no run is looking, someone can lower delete.retention.ms, let the
+// tombstones expire, and raise it again.
 //
 // The copy goes on during step 3. Say that a comparison covers the offsets below 100, and that the copy suspects
 // another gap at 120 before that ends. Equal keys then say nothing of the second gap. So the keys stay unknown,
@@ -51,10 +52,11 @@ type tombstoneWatch struct {
 	// compactedBelow is the offset below which the partition may have been compacted. No gap can lie beyond it.
 	compactedBelow int64
 
-	// backlogSince is a time before which no record of the backlog was readable, so it limits their age. It is zero if
+	// backlogSince limits the age of the backlog: all of its records became readable after this time. It is zero if
 	// their age is unknown.
 	backlogSince time.Time
-	// milestone gives the next value of backlogSince, once the position has reached its offset.
+	// milestone moves backlogSince forward: once the position reaches milestone.offset, backlogSince becomes
+	// milestone.after.
 	milestone milestone
 
 	// suspectBelow is an offset beyond the last suspected gap. A comparison waits until the copy has reached it.
@@ -64,7 +66,7 @@ type tombstoneWatch struct {
 	compared bool
 }
 
-// milestone says that the records from offset on became readable only after the time after.
+// milestone is an offset, and a time at which the source had no readable record at or beyond that offset.
 type milestone struct {
 	offset int64
 	after  time.Time
@@ -105,7 +107,9 @@ func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int6
 		w.backlogSince = w.milestone.after
 		w.milestone = milestone{offset: stable, after: sent}
 	}
-	if p.Next >= stable || p.Records == 0 { // there is no backlog, or no key that an earlier tombstone could delete
+	// Only future records matter if there is no backlog, or if nothing has been copied. In the second case, the target
+	// has no key that a tombstone in the backlog could delete.
+	if p.Next >= stable || p.Records == 0 {
 		w.backlogSince = sent
 	}
 }

@@ -37,7 +37,8 @@ func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
 	if err := observe.LostHead(c.Stored, e.Target); err != nil { // the target has deleted the first copied records
 		return c.stop(err)
 	}
-	// reconciledAt is where the target's log ended when the host last read its tail.
+	// The log's end needs no explanation if it follows the last copied record, or has not moved since the host last
+	// read the tail (reconciledAt).
 	endIsKnown := e.Target.End == c.Stored.End || e.Target.End == c.target.reconciledAt
 	if c.reconciled() && endIsKnown {
 		return Actions{}
@@ -46,17 +47,19 @@ func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
 }
 
 // TailRead brings what the host has found in the target's log, between the last copied record and the log end offset
-// End. Tail.Copied is the entry for a pending batch that is there. Tail.Problem, which stops the copy, says that
-// records are missing, or that another producer has written some (observe.ErrForeign).
+// End. If a pending batch is there, Tail.Copied is the entry that stores it as copied. Tail.Problem, unless nil, stops
+// the copy: records are missing, or another producer has written some (observe.ErrForeign).
 type TailRead struct {
 	Tail observe.Tail
 	End  int64
 }
 
 func (e TailRead) apply(c *Copy, _ time.Time) Actions {
-	// resending is true if this run's last batch has failed, and will be sent again.
+	// This run's last batch may have failed, and be waiting to be sent again (resending). Records that look like
+	// another producer's may then be a part of that batch. The next attempt will show that, so do not stop the copy
+	// now.
 	if c.target.resending && e.Tail.Copied == nil && errors.Is(e.Tail.Problem, observe.ErrForeign) {
-		return Actions{} // the unknown records may be a part of the failed batch, which the resend will show
+		return Actions{} // the next review can read the tail again
 	}
 	c.target.reconciledAt = e.End
 	c.stopped = e.Tail.Problem
@@ -118,6 +121,7 @@ func (e Produced) apply(c *Copy, now time.Time) Actions {
 		return c.copied(&state.Copied{Partition: c.Name(), Batch: e.Batch, Base: e.Base})
 	case topicMissing(e.Err): // the next review finds out whether the topic was deleted
 		return c.tolerate(now, ofTarget(e.Err))
+	// In these cases the target may have stored this batch, another pending one, or none.
 	case e.Err == nil, cluster.Temporary(e.Err), sequenceTaken(e.Err):
 		return Actions{Do: ReadTail}
 	}
@@ -135,7 +139,8 @@ func sequenceTaken(err error) bool {
 	return errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.DuplicateSequenceNumber)
 }
 
-// Resolved brings the target's tail, which the host has read because a response did not tell what was stored.
+// Resolved brings the target's tail, which the host has read because a response did not tell what was stored. Tail has
+// the same meaning as in TailRead.
 type Resolved struct {
 	Tail observe.Tail
 	// SendErr is the error in the response to the batch. ReadErr, unless nil, says why the host could not read the
@@ -150,7 +155,7 @@ func (e Resolved) apply(c *Copy, now time.Time) Actions {
 	switch {
 	case e.ReadErr != nil:
 		return c.resend(now, e.ReadErr)
-	case e.Tail.Copied != nil:
+	case e.Tail.Copied != nil: // a pending batch is there; store that even if a Problem stops the copy
 		c.stopped = e.Tail.Problem
 		return c.copied(e.Tail.Copied)
 	case e.Tail.Problem != nil && !mayBeTorn:
