@@ -6,10 +6,11 @@
 // the source's offsets, and a job is the copy of one partition. A review is the phase in which the copying process
 // takes a snapshot of both sides, and copies everything but records.
 //
-// A restore shows only as a lost tail, and can fall between any two requests. Say that a user was removed on Tuesday.
-// On Wednesday a review finds all logs intact, the source is restored to Monday, and the same review then lists the
-// users. It would take the removed user for a new one, and create it on the target. So the logs are checked after such
-// a change has been read, and before it is made: a restore that the reading has seen is one that the check sees too.
+// The only sign of a restore is a lost tail, and a restore can happen between any two requests. Say that a user was
+// removed on Tuesday. On Wednesday a review finds all logs intact, the source is restored to Monday, and the same
+// review then lists the users. It would take the removed user for a new one, and create it on the target. So a review
+// first reads a change, then checks the logs, and only then makes the change. If the change came from a restored
+// source, the check runs against that source too.
 package tailguard
 
 import (
@@ -50,10 +51,12 @@ func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 	if tailLost(s) {
 		return false, nil
 	}
-	if !s.Same { // the target's records get new offsets, so it has no mirrors, and is not guarded
+	// Same is true if the target keeps the source's offsets. The guard protects only such a target, which has mirrors.
+	if !s.Same {
 		return true, nil
 	}
-	// A job is abandoned after a lost tail. tailLost is false here, so an operator has accepted those earlier losses.
+	// A job that has found a lost tail is Abandoned for good. There is no note of a loss at this point, so an operator
+	// has accepted those losses. Leave such jobs out, or the source would never count as intact again.
 	jobs := slices.DeleteFunc(slices.Clone(g.jobs), func(j *copier.Job) bool { return j.State() == partition.Abandoned })
 	intact, err := g.pool.CheckTails(ctx, jobs) // intact: every job was checked, and none has a loss
 	if err != nil || tailLost(s) {
@@ -71,8 +74,8 @@ func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 	return now.Sub(g.unsureSince) >= g.timeout, nil
 }
 
-// tailLost reports whether the state topic has a note of a lost tail. s.State is live, so it also shows a note that
-// CheckTails has just stored.
+// tailLost reports whether the state topic has a note of a lost tail. s.State points to the current state, and is not
+// frozen with the snapshot, so it also shows a note that CheckTails has just stored.
 func tailLost(s *observe.Snapshot) bool { return s.State.Notes[state.LostTail] != "" }
 
 // hasUnknownMirror reports whether a mirrored topic has a partition that could not be read on one side. Such a
