@@ -13,8 +13,10 @@ import (
 )
 
 // This file copies ACLs and quotas for the migrate command. It only adds and updates them, and never removes any. Each
-// review calls accessCopier.copy. A replica inside a gateway uses settingsSync (settings.go) instead, which also
-// removes them.
+// review calls accessCopier.copy.
+//
+// A replica, whether standalone or in-gateway, also has settingsSync (settings.go), which reports every difference. An
+// in-gateway replica relies on that alone, and does not use this file.
 
 // accessCopier adds the source's ACLs and quotas that the target lacks.
 type accessCopier struct {
@@ -51,15 +53,19 @@ func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject 
 // permissions from the run itself. caughtUp is true once the run has copied the records that the source held at its
 // start.
 func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp bool) error {
-	// A target is independent once it has been promoted and has no mirror left. The source's access is then outdated.
+	// An in-gateway replica leaves access to settingsSync. A target is independent once it has been promoted and has no
+	// mirror left. The source's access is then outdated, and must not be copied.
 	if a.pair.Options.Replica != nil || a.targetIsIndependent(s) {
 		return nil
 	}
-	if !caughtUp && !a.Follow { // with Follow, some consumers may switch long before all topics have caught up
+	// A run that ends by itself copies access last. A following run does not wait, because some consumers may switch to
+	// the target long before all topics have caught up, and need their ACLs there.
+	if !caughtUp && !a.Follow {
 		return nil
 	}
-	// Quotas could throttle the copy, so they wait until it has caught up. A replica does not wait: it can be promoted
-	// at any time, and a failing topic may keep it from ever catching up. The command finish sets them at its end.
+	// Quotas could throttle the copy, so they wait until it has caught up. A standalone replica (replicates) does not
+	// wait: it can be promoted at any time, and a failing topic may keep it from ever catching up. The command finish
+	// skips them here, and sets them as its last step.
 	quotasDue := caughtUp || a.replicates()
 	if quotasDue && !a.Finishing && !a.quotasCopied {
 		if err := a.addQuotas(ctx, s); err != nil {
@@ -73,7 +79,9 @@ func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp b
 	if err != nil {
 		return err
 	}
-	// Report ACLs that cannot be read, or that only the target has. In a replica, settingsSync reports the latter.
+	// acls is a fact whose value lists the ACLs that the target lacks (Missing), and those that only the target has.
+	// ReportACLs adds a finding for the latter, or for the failure to read them. A standalone replica reports only that
+	// failure here, because its settingsSync reports the differences.
 	if !acls.Known() || !a.replicates() {
 		assess.ReportACLs(acls, s.Same, a.findings)
 	}
@@ -98,7 +106,9 @@ func (a *accessCopier) addQuotas(ctx context.Context, s *observe.Snapshot) error
 		assess.ReportQuotas(quotas, a.findings)
 	}
 	missing := quotas.Value.Missing
-	if a.pair.Unfinished(s.Source) { // finish sets the rest later, through Run.SetLastQuotas
+	// While any topic is unfinished, drop the quotas that may apply to the run's own client on the target (LimitsCopy).
+	// The command finish sets those later, through Run.SetLastQuotas.
+	if a.pair.Unfinished(s.Source) {
 		missing = slices.DeleteFunc(missing, func(q kadm.AlterClientQuotaEntry) bool { return a.target.LimitsCopy(q.Entity) })
 	}
 	if left := len(quotas.Value.Missing) - len(missing); left > 0 {

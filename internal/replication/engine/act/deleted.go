@@ -16,15 +16,15 @@ import (
 )
 
 // This file applies retention to the mirrors whose source topic has been deleted. A mirror normally deletes records
-// only when its source does. Once the source topic is gone, the mirror would keep its records for ever. A replica
-// inside a gateway therefore calls expireDeleted each time it has compared the settings.
+// only when its source does. Once the source topic is gone, the mirror would keep its records for ever. An in-gateway
+// replica therefore calls expireDeleted each time it has compared the settings.
 
 // expireDeleted applies retention.ms to the mirrors of deleted and recreated topics, and returns a finding for each
 // mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.
 func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (failures []assess.Finding, _ error) {
 	names := slices.Clone(s.Vanished) // the copies whose source topic is proven to be deleted
 	for _, t := range s.Topics {
-		if t.Recreated() {
+		if t.Recreated() { // the source has a new topic of this name, so the copied one is gone too
 			names = append(names, t.Name)
 		}
 	}
@@ -35,6 +35,7 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 		source := d.Configs[mirror.SourceConfig]         // empty unless the topic is still a mirror
 		retention := d.Configs.Retention("retention.ms") // -1 if records never expire
 		copied := p.CopyOf(topic)                        // the topic's part of the state, or nil
+		// topicErr is the error of describing this topic, or else that of deleting its records.
 		topicErr := d.Err
 		if copied != nil && source != "" && retention >= 0 {
 			cutoff := time.Now().UnixMilli() - retention
@@ -56,12 +57,13 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 // reached cutoff, in Unix milliseconds, and all later ones. source is the topic's mirror.source, which every import
 // must name.
 //
-// Records without a timestamp have no known age. They are deleted only if a record with a timestamp has expired too, or
-// if copyIsOlder says that the whole copy was made before the cutoff.
+// Records without a timestamp have no known age, so expire needs other evidence that they are old. It deletes them only
+// if the partition also has an expired record with a timestamp, or if the whole copy was made before the cutoff
+// (copyIsOlder).
 func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, copyIsOlder bool) error {
 	partitions := t.Partitions()
-	bounds, failed, err := target.EachBounds(ctx, partitions)
-	if err != nil || cutoff <= 0 { // no record has expired if the retention reaches back before 1970
+	bounds, failed, err := target.EachBounds(ctx, partitions) // each partition's offsets, or its error in failed
+	if err != nil || cutoff <= 0 {                            // no record has expired if the retention reaches back before 1970
 		return err
 	}
 	// firstFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.

@@ -36,7 +36,8 @@
 //	positions  records in which an application, such as Kafka Connect, stores how far it has come
 //	job        a partition's state machine, together with what a worker needs to drive it
 //	following  a run that goes on until it is stopped; any other ends once it has caught up
-//	replica    a following run that keeps offsets; inside the target gateway, it also copies users and removals
+//	replica    a following run that keeps offsets; it is standalone if it runs as the migrate command
+//	in-gateway a replica that runs inside the target gateway instead; it also copies users and removals
 //	access     ACLs, quotas and users
 //	interval   Options.Interval, the unit of a run's timers
 //
@@ -44,7 +45,7 @@
 //
 //	pair.Log              the state topic; Append stores entries, and applies them to the state in memory
 //	State.Renote          returns the entry that sets a note, or none if the note has that value; "" removes the note
-//	pair.Options.Replica  nil unless the run is a replica inside the target gateway
+//	pair.Options.Replica  nil unless the run is an in-gateway replica
 //	Topic.State           a topic's part of the state, or nil if the target has no copy of it
 //	Partition.Copy()      the same for a partition; its job has it as Stored
 //	Stored.Next, End      the source offset to copy next, and the target offset after the last copied record

@@ -29,11 +29,11 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 		r.reportEnd()
 		return r.summary(), nil
 	}
-	// The scope is computed from the operator's selection, which the claim stores as the default of later commands.
+	// Selection is the operator's patterns for topics and groups, and GivenScope is the scope that follows from them.
 	if err := r.start(ctx, source, target, p.GivenScope(), p.Options.Selection); err != nil {
 		return nil, err
 	}
-	if r.Follow && p.Same() {
+	if r.Follow && p.Same() { // a replica, from which promote may take over while the source is unreachable
 		err = r.untilSuperseded(ctx, r.CatchUp)
 	} else {
 		err = r.CatchUp(ctx)
@@ -41,8 +41,8 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	if r.Follow && ctx.Err() != nil {
 		err = nil
 	}
-	// It is no error if finish or promote has taken over, as the latest claim shows. A service manager would restart a
-	// run that fails, and the new run would take over from that command.
+	// A claim with Finishing comes from finish or promote. If one of those has taken over, the run must not fail. A
+	// service manager would restart it, and the new run would then take over from that command.
 	if r.Follow && errors.Is(err, state.ErrSuperseded) && p.State().Claim.Finishing {
 		r.reportEnd()
 		if p.Same() { // a replica succeeds even if its findings include errors, for which Result would fail
@@ -105,7 +105,8 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 		target, targetErr = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
 		nothingLeft := targetErr == nil && sourceErr != nil && r.pair.AllPromoted(target)
-		// A new claim has been stored, by a finish or promote of mirrors.
+		// A command has taken over if there is a new claim, and that is for mirrors (Same) and from finish or promote
+		// (Finishing).
 		takenOver := s.Generation() > began && s.Claim.Same && s.Claim.Finishing
 		ended = nothingLeft || takenOver
 		if ended || targetErr != nil {
@@ -120,8 +121,9 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 	return source, target, ended, err
 }
 
-// probeSource makes one attempt to read the source's metadata. ReadSource alone would retry for ever if the source went
-// down just after the ping, so it gets a timeout (MaxLag, a minute), which becomes the temporary error ErrAgain.
+// probeSource makes one attempt to read the source's metadata. ReadSource retries by itself, and would do so for ever
+// if the source went down just after the ping. So probeSource gives it a minute (MaxLag), and then returns the
+// temporary error ErrAgain, which makes open try again.
 func (r *Run) probeSource(ctx context.Context) (cluster.Metadata, error) {
 	if err := r.pair.Source.Client.Ping(ctx); err != nil {
 		return cluster.Metadata{}, err

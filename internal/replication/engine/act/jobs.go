@@ -43,7 +43,8 @@ func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job
 // must be held back until the target has the records that they refer to. The operator can name such topics by patterns.
 // For any other, the result is Undecided, and the job decides by the first record.
 //
-// Only mirrors are held back, and only by a following run. Any other run stops at about the same moment in all topics.
+// Only a replica holds positions back, because it can be promoted at any moment. A run that does not follow needs no
+// such care: it stops at about the same moment in all topics.
 func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 	patterns := set.pair.Options.PositionTopics
 	switch {
@@ -65,15 +66,16 @@ func cleanupOf(t *observe.Topic) partition.Cleanup {
 	return partition.Cleanup{Compacts: t.MayCompact(), Deletes: c.Deletes(), TombstoneRetention: time.Duration(millis) * time.Millisecond}
 }
 
-// noteCompaction stores below which offsets each topic may have been compacted, and tells the jobs. The present
-// cleanup.policy cannot tell that: a topic that was compacted last week still has the missing offsets after its policy
-// has changed to delete. So a review must call noteCompaction before it copies any records or configs.
+// noteCompaction stores, for each partition, the offset below which it may have been compacted, and tells its job. The
+// present cleanup.policy does not show that: a topic that was compacted last week still lacks those records after its
+// policy has changed to delete. A review must therefore call noteCompaction before it copies any records, or any change
+// of that policy. sides has the clients of the source and the target.
 func noteCompaction(ctx context.Context, sides observe.Comparer, log *state.Log, s *observe.Snapshot, jobs []*copier.Job) error {
 	var entries []state.Entry
 	for _, t := range s.Topics {
 		if t.State != nil && !t.Finished() && assess.Copyable(t) {
-			// The note says that the topic is still compacted, or else at which offsets its logs ended when that
-			// stopped.
+			// Compaction returns the value of the note Compacted. That says either that the topic is compacted now, or
+			// at which offsets its logs ended when it ceased to be. CompactedBelow, further down, reads the note.
 			entries = append(entries, s.State.Renote(t.Name, state.Compacted, sides.Compaction(ctx, t))...)
 		}
 	}
@@ -97,9 +99,10 @@ func reportJobs(o Options, s *observe.Snapshot, jobs []*copier.Job) {
 		if o.Follow {
 			end = p.Source.Value.Stable
 		}
-		p.Fault = j.Fault(now, s.Began) // the error that has stopped the job, if any
-		// A transaction that stays open matters only if the run needs the records after it: it follows the source, or
-		// the job has not reached the log end offset that it aims at.
+		p.Fault = j.Fault(now, s.Began) // a fact: present if an error has stopped the job, absent if it is healthy
+		// The job is HeldUp if it waits for a transaction that stays open on the source. That matters only if the run
+		// needs the records after it. A following run always does. Any other does if the job is Behind, which means
+		// that it has not reached the log end offset that the source had when the run began to catch up.
 		p.HeldUp = j.HeldUp(s.Began) && (o.Follow || j.Behind())
 		_, p.Positions = j.Limit() // only a partition with positions has a limit
 		if j.Err() == nil {

@@ -27,7 +27,8 @@ import (
 type mirrorKeeper struct{ *setup }
 
 // maintain moves the log start offsets of the mirrors, and decides whether records that were never copied are a loss.
-// It then drops what the state no longer needs. It looks for deleted groups only every few intervals, if settingsDue.
+// It then drops what the state no longer needs. settingsDue is true only every few intervals, and only then does
+// maintain look for deleted groups.
 func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job, settingsDue bool) error {
 	if err := m.followStarts(ctx, s, jobs); err != nil {
 		return err
@@ -48,8 +49,9 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 	return err
 }
 
-// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway restarts.
-// Otherwise a consumer that switches would bring an epoch that the target does not know.
+// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway restarts. A
+// consumer remembers the epoch of the last record that it has read. If it switched to a target that does not know that
+// epoch, it could take the log for truncated, and rewind.
 func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 	var imports []cluster.Import
 	for _, t := range s.Topics {
@@ -118,8 +120,9 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	imports := make([]cluster.Import, len(jobs))
 	for i, j := range jobs {
 		start := nextStart(s, j, outdated)
-		reader, hasReader := readers[j.Name()]
-		firstUnread := max(reader.offset, j.Stored.FirstRecord()) // the mirror has no record below FirstRecord
+		reader, hasReader := readers[j.Name()] // the active group with the lowest commit in this partition
+		// The mirror has no record below FirstRecord, so a group with a lower commit will read from there.
+		firstUnread := max(reader.offset, j.Stored.FirstRecord())
 		if hasReader && firstUnread < start {
 			start = firstUnread
 			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
@@ -165,13 +168,15 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 		if excused == neverCopied || !s.AllGroupsKnown() || !t.Configs.Known() {
 			continue
 		}
-		// skippedTo is the log start offset that the source had when the copy last skipped deleted offsets. If the start
-		// has moved back since, those offsets had been lost, and not deleted.
+		// skippedTo is the log start offset that the source had when the copy last skipped deleted offsets. A deletion
+		// is final, so if the source's log now starts earlier again, those records were missing by accident.
 		skippedTo := j.Stored.SourceStart
 		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < skippedTo {
 			continue
 		}
-		// It was a purge only if neither compaction nor retention can have deleted the records.
+		// It was a purge only if neither compaction nor retention can have deleted the records. Compaction and a size
+		// limit can delete a record of any age, so only a topic without them qualifies. A negative retention is no
+		// limit.
 		configs := t.Configs.Value.Configs
 		onlyTimeLimit := !configs.Compacts() && configs.Retention("retention.bytes") < 0
 		if onlyTimeLimit && m.allHaveRead(s, name, skippedTo) {
@@ -193,8 +198,9 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 }
 
 // allHaveRead reports whether every group that reads a partition has committed at least the given offset on the source.
-// If no group reads the partition, the result is true only for a replica inside a gateway. Someone who migrates must be
-// told about the deleted records.
+//
+// If no group reads the partition, the result depends on the run. It is true in an in-gateway replica. It is false in the
+// migrate command, whose operator must be told that records were deleted before they could be copied.
 func (m mirrorKeeper) allHaveRead(s *observe.Snapshot, name cluster.Partition, offset int64) bool {
 	read := m.pair.Options.Replica != nil
 	for _, g := range s.Groups {
@@ -221,7 +227,8 @@ type reader struct {
 // nothing.
 func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (slowest map[cluster.Partition]reader, known bool, err error) {
 	groups, listing, err := m.observer.TargetGroups(ctx, s)
-	// Groups without members may show only in __consumer_offsets. Unscanned is the error of reading that topic.
+	// listing is a fact that says whether the target's groups could be listed. Groups without members may show only in
+	// __consumer_offsets, and Unscanned is the error of reading that topic.
 	if err := listing.Value.Unscanned; err != nil {
 		m.findings.Add(assess.Warning, assess.GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
@@ -230,6 +237,7 @@ func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (
 	for _, g := range groups {
 		known = known && g.Known()
 		if !g.Known() && !cluster.Temporary(g.Reason) {
+			// Update replaces this group's earlier finding with the label "reader", whose message may differ.
 			m.findings.Update("reader", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: "no mirror deletes records, because " + g.Reason.Error()})
 		}
 		if !g.Active() {
@@ -247,8 +255,8 @@ func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (
 // forgetGroups drops the groups that neither side has from the state. A group that is gone only from the source
 // stays: without the state, its copied offsets would look like those of a group that has switched to the target.
 func (m mirrorKeeper) forgetGroups(ctx context.Context, s *observe.Snapshot) error {
-	// gone starts with every group that the state has commits of, each with the entries that drop it. s.Groups are the
-	// source's groups.
+	// Remembered maps each group in the state to the entries that would drop it. Take away the groups that the source
+	// still has (s.Groups), and drop those of the rest that the target lacks too.
 	gone := s.State.Remembered()
 	for _, g := range s.Groups {
 		delete(gone, g.Name)

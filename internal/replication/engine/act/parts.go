@@ -50,15 +50,16 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	if err != nil {
 		return parts{}, err
 	}
-	// The audit reads both sides in the background. Its rate is limited, so that it does not slow down the copy.
+	// The audit reads both sides in the background. Its clients are paced, which limits the bytes that they read per
+	// second, so that it does not slow down the copy. The auditor calls paced.Advance to compare the next records.
 	copyRate := cmp.Or(u.Rate, math.MaxInt64) // a rate of zero is no limit
 	compareRate := cmp.Or(u.CompareRate, min(defaultCompareRate, copyRate/2))
 	paced := observe.Comparer{Source: auditSource.Paced(compareRate), Target: auditTarget.Paced(compareRate)}
 	// guardTimeout is how long the guard holds back changes while it cannot check some partition for a lost tail.
 	var guardTimeout time.Duration
 	if u.replicates() {
-		// A replica compares the settings every settingsEvery intervals. With one interval less, a change that is held
-		// back in one comparison is made in the next. Other runs do not wait.
+		// A replica compares the settings every settingsEvery intervals. The timeout is one interval shorter, so it has
+		// passed by the next comparison, which then makes the change. In any other run the timeout is zero.
 		guardTimeout = (settingsEvery - 1) * u.Interval
 	}
 	guard := tailguard.New(pool, guardTimeout)

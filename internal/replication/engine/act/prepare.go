@@ -28,13 +28,13 @@ type preparer struct {
 	// producer is the producer ID for the translated partitions that begin in this run.
 	producer int64
 
-	// configured has, for each topic, the configs that the source had when this run last set the target's. For a
-	// mirror, the preparer sets them only at the start, and settingsSync copies later changes.
+	// configured has, for each topic, the source's configs from which this run has last derived the target's. The
+	// preparer sets a mirror's configs only when its copy begins, and settingsSync copies later changes.
 	configured map[string]cluster.Configs
 	created    map[string]bool // topics that this run has created, and not yet added to the state
 	failed     map[string]bool // topics with an error since prepare last began
 	jobs       jobSet          // keeps each partition's job from one review to the next
-	missing    cluster.Outage  // times how long the target has not shown a new partition
+	missing    cluster.Outage  // how long a new partition has been missing on a broker; see waiting
 }
 
 func newPreparer(u *setup, producer int64) *preparer {
@@ -92,7 +92,8 @@ func (p *preparer) waiting(s *observe.Snapshot) (bool, error) {
 		}
 		for _, partition := range t.Partitions {
 			if partition.Copy() == nil && partition.Source.Known() && partition.Target.Known() {
-				// Tolerate returns the error only once p.missing has lasted for the timeout.
+				// Both sides have responded, yet the partition is not in the state, so one of them lacks it. Tolerate
+				// times that in p.missing, and returns nil until it has lasted for the timeout.
 				return true, p.pair.Target.Tolerate(&p.missing, cluster.ErrNoTopic)
 			}
 		}
@@ -114,6 +115,7 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 		}
 		if err != nil {
 			p.failed[t.Name] = true
+			// Update replaces this topic's earlier finding with the label "failed", whose message may differ.
 			p.findings.Update("failed", assess.Finding{Severity: assess.Error, Subject: t.Name, Message: err.Error()})
 		}
 	}
@@ -149,6 +151,7 @@ func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[st
 
 // create creates a topic on the target, with the configs for the copy.
 func (p *preparer) create(ctx context.Context, t *observe.Topic, grown map[string]int) error {
+	// ConfigsFor derives the target's configs from the source's. Copying are those that apply until finish.
 	configs, err := p.profile.ConfigsFor(ctx, t, p.findings)
 	if err != nil {
 		return err
@@ -196,7 +199,7 @@ func (p *preparer) setCopyConfigs(ctx context.Context, t *observe.Topic) error {
 	return nil
 }
 
-// begin adds the new topics and partitions to the state. To add a topic is called to adopt it.
+// begin adds the new topics and partitions to the state. A topic that it adds is said to be adopted.
 func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 	var (
 		entries []state.Entry
@@ -208,13 +211,13 @@ func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 			continue
 		}
 		if p.isNewCopy(t) {
-			t.State = nil // so that all of its partitions begin
+			t.State = nil // forget any earlier topic of this name, so that the loop below adds every partition
 			adopted = append(adopted, t)
 			entries = append(entries, adoption(t, &source)...)
 		}
 		delete(p.created, t.Name)
 		for _, partition := range t.Partitions {
-			if partition.Copy() == nil && onBothSides(partition) {
+			if partition.Copy() == nil && onBothSides(partition) { // the state lacks the partition
 				entries = append(entries, p.beginning(s, partition)...)
 			}
 		}
@@ -222,6 +225,7 @@ func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 	if err := p.pair.Log.Append(ctx, entries...); err != nil {
 		return err
 	}
+	// Append has added the adopted topics to the state, so the snapshot can now refer to them.
 	for _, t := range adopted {
 		t.State = s.State.Topics[t.Name]
 	}
@@ -237,8 +241,8 @@ func (p *preparer) canBegin(t *observe.Topic) bool {
 }
 
 // isNewCopy reports whether the state has no entry for the target topic, or only that of an earlier topic of the same
-// name. The topic ID normally shows the second case. On a target without topic IDs, it shows only in that this run has
-// just created the topic.
+// name. The snapshot normally detects the second case by the topic ID, and leaves t.State nil. If the target has no
+// topic IDs, the only evidence is that this run has just created the topic.
 func (p *preparer) isNewCopy(t *observe.Topic) bool {
 	recreated := p.created[t.Name] && t.Target.Value.ID == (cluster.TopicID{})
 	return t.State == nil || recreated
@@ -246,9 +250,9 @@ func (p *preparer) isNewCopy(t *observe.Topic) bool {
 
 func onBothSides(p *observe.Partition) bool { return p.Source.Present() && p.Target.Present() }
 
-// adoption returns the entries that add a topic to the state. If the state lists the name among the source's deleted
-// topics, adoption also removes it there, and updates source. Otherwise the command discard, which deletes the copies
-// of deleted topics, would delete the new copy.
+// adoption returns the entries that add a topic to the state. The topic's name may still be in source.DeletedTopics,
+// from an earlier topic. adoption then removes it, and also returns the changed source as an entry. Otherwise the
+// command discard, which deletes the copies of deleted topics, would delete the new copy.
 func adoption(t *observe.Topic, source *state.Source) (entries []state.Entry) {
 	if i := slices.Index(source.DeletedTopics, t.Name); i >= 0 {
 		source.DeletedTopics = slices.Delete(slices.Clone(source.DeletedTopics), i, i+1)
@@ -257,8 +261,9 @@ func adoption(t *observe.Topic, source *state.Source) (entries []state.Entry) {
 	return append(entries, &state.Adopt{Topic: t.Name, Source: t.Source.Value.ID, Target: t.Target.Value.ID})
 }
 
-// beginning returns the entries that add a partition to the state, and that say at which offsets its copy begins. A
-// mirror continues at its own log end offset. A translated copy begins at the source's log start offset.
+// beginning returns the entries that add a partition to the state. In the Begin entry, Next is the source offset to
+// copy first, and End is the target offset at which that record is expected. A mirror continues at its own log end
+// offset. A translated copy begins at the source's log start offset.
 func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) []state.Entry {
 	from, to := partition.Source.Value, partition.Target.Value
 	now := time.Now().UnixMilli()
@@ -273,8 +278,8 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 			&state.Trimmed{Partition: partition.Name, Start: first},
 		}
 	}
-	// End claims that the copied records end at the target's log start offset. So if the target has records already,
-	// they count as another producer's, and are reported.
+	// End is the target's log start offset, and not its log end offset. So if the target has records already, they lie
+	// beyond End, where the run finds them and reports them as another producer's.
 	return []state.Entry{&state.Begin{Partition: partition.Name, Next: from.Start, End: to.Start, Producer: p.producer, Time: now}}
 }
 
@@ -310,7 +315,8 @@ func needsNoCopying(t *observe.Topic) bool {
 	if t.Promoted() {
 		return true
 	}
-	behind := func(p *observe.Partition) bool { return p.Source.Present() && !p.Complete() } // short of the source's log end
+	// A partition is Complete if its copy has reached the source's log end offset.
+	behind := func(p *observe.Partition) bool { return p.Source.Present() && !p.Complete() }
 	return t.Finished() && !slices.ContainsFunc(t.Partitions, behind)
 }
 

@@ -34,7 +34,8 @@ type Run struct {
 	Profile  *provision.Profile // the target's limits and default configs
 	// Findings are the warnings and errors about the run's own actions. Each review drops the errors that have gone.
 	Findings assess.Findings
-	// Wait, unless nil, says how long the source's topics must have had no new records before they can be finished.
+	// Wait is nil, except in the command finish. It says how long each topic must have received no records on the
+	// source before it can be finished.
 	Wait *assess.Wait
 	// Snapshot and Verdict are those of the last review.
 	Snapshot *observe.Snapshot
@@ -42,8 +43,8 @@ type Run struct {
 
 	pair  *pair.Pair
 	began time.Time
-	// generation is the number of the latest claim at the time of New. A replica's own claim fails if that has changed,
-	// so the replica never interrupts a command that has started meanwhile.
+	// generation is the number of claims that the state had when New was called. An in-gateway replica stores its own
+	// claim only if there has been no other since, so it never interrupts a command that has started meanwhile.
 	generation int64
 	// setup and parts are zero until the run has started.
 	setup *setup
@@ -52,7 +53,8 @@ type Run struct {
 	jobs []*copier.Job // of the last review
 	// caughtUp becomes true once the run has copied what the source held when CatchUp began, as far as it can.
 	caughtUp bool
-	// settingsAt is when the settings were read for their last comparison.
+	// settingsAt is when the settings were read for their last comparison. That may have reused the topic configs of an
+	// earlier snapshot, and settingsAt is then the time of that snapshot.
 	settingsAt time.Time
 	// overlapped is how long the workers have copied during this review; see whileCopying.
 	overlapped time.Duration
@@ -66,7 +68,7 @@ func New(p *pair.Pair, o Options) *Run {
 	if o.Interval <= 0 {
 		o.Interval = 2 * time.Second
 	}
-	o.Removes = o.Removes || p.Options.Replica != nil // a replica inside a gateway always removes commits
+	o.Removes = o.Removes || p.Options.Replica != nil // an in-gateway replica always removes commits
 	return &Run{
 		Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, Findings: assess.Findings{Added: o.Found},
 		pair: p, began: time.Now(), generation: p.State().Generation(),
@@ -99,8 +101,8 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	// Read the offset mode, same or translated, before CreateState reloads the state. If another run has started
-	// in the other mode meanwhile, this run's claim must fail. A later read would silently adopt the other mode.
+	// Note now whether this run keeps offsets, because CreateState reloads the state, and Same follows the state. If
+	// another run has started in the other mode meanwhile, the claim below must fail on that mismatch.
 	same := r.pair.Same()
 	if err := r.Target.CreateState(ctx); err != nil {
 		return err
@@ -121,8 +123,8 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 		return err
 	}
 	if r.setup.replicates() { // the run is a replica
-		// The observer and package commits send their requests about groups through Await. Those can be slow, so the
-		// workers copy meanwhile.
+		// Requests about groups can be slow. The observer and package commits send them through the hook Await, so this
+		// makes the workers copy records meanwhile, and keeps the replica from falling behind.
 		r.Observer.Await = r.whileCopying
 	}
 	return r.claim(ctx, source, selection, same)
@@ -138,8 +140,11 @@ func (r *Run) claim(ctx context.Context, source cluster.Metadata, selection pair
 	return r.pair.Log.Claim(ctx, claim)
 }
 
-// CatchUp alternates reviews and copying until each partition has reached its goal, or cannot get further. The goal is
-// the source's log end offset at the previous review, or else at the first one. With Follow, it goes on until ctx ends.
+// CatchUp alternates reviews and copying until each partition has reached its goal, or cannot get further. With Follow,
+// it goes on until ctx ends.
+//
+// A partition's goal is the source's log end offset in the run's latest snapshot. A new run has none yet, and takes the
+// goals from its first review.
 func (r *Run) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.keys.Wait()
@@ -149,7 +154,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 		j.Handle(partition.Aimed{End: r.Snapshot.Partition(j.Name()).Source.Value.End})
 	}
 	r.caughtUp = false
-	var previousReview time.Duration
+	var previousReview time.Duration // how long the review before the latest one took
 	for {
 		began := time.Now()
 		if err := r.Review(ctx, nil); err != nil {
@@ -163,7 +168,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 				j.Handle(partition.Resumed{})
 			}
 		}
-		review := time.Since(began) - r.overlapped
+		review := time.Since(began) - r.overlapped // how long the review has kept the workers from copying
 		phase := r.copyPhase(review, previousReview)
 		previousReview = review
 		if err := r.pool.Copy(ctx, r.Snapshot, r.jobs, phase); err != nil {
@@ -180,12 +185,13 @@ func (r *Run) copyPhase(review, previousReview time.Duration) time.Duration {
 	return max(r.Interval, min(phase, 15*r.Interval))
 }
 
-// Review does everything but copy records, and publishes the verdict. If earlier is not nil, the verdict
-// also names the clients that have used the source since that snapshot.
+// Review does everything but copy records, and publishes the verdict. earlier is nil, or an older snapshot that the
+// command finish passes. The verdict then also names the clients that have used the source since that snapshot.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	r.overlapped = 0
 	// With mirrors, all settings are compared every settingsEvery intervals, and in each review of the command finish.
 	settingsDue := r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
+	// ConfigsEvery is how long the observer may reuse the topic configs that it has read.
 	r.Observer.ConfigsEvery = settingsEvery * r.Interval
 	if settingsDue || r.Finishing {
 		r.Observer.ConfigsEvery = 0 // read the configs now, instead of using those of an earlier snapshot
@@ -204,19 +210,23 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 		return err
 	}
 	v := r.assess(s, earlier)
-	for _, f := range v.News(r.Verdict) {
+	for _, f := range v.News(r.Verdict) { // the findings that the previous verdict did not have
 		if r.Found != nil {
 			r.Found(f)
 		}
 	}
 	r.Snapshot, r.Verdict = s, v
 	r.Progress.Verdict.Store(v)
-	// The times are equal only if this review has compared the settings, and has reused no configs of an earlier one.
+	// The recorder needs to know whether this review has compared all settings, because only then does it know that no
+	// change is waiting. reviewSettings sets settingsAt to the start of the snapshot (s.Began) only if it has compared
+	// freshly read configs. usersKnown says that the comparison has covered the users too.
 	allCompared := r.settingsAt.Equal(s.Began) && r.settings.usersKnown
 	if err := r.recorder.store(ctx, s, v, allCompared); err != nil {
 		return err
 	}
-	return r.pair.Log.KeepAlive(ctx) // a replica inside the gateway takes over from a command that stays silent
+	// An in-gateway replica takes over from a command that stores nothing for a while. KeepAlive prevents that by storing
+	// an empty entry now and then.
+	return r.pair.Log.KeepAlive(ctx)
 }
 
 // assess returns the verdict on the snapshot s, together with what only this run knows.
@@ -226,7 +236,8 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	if r.Follow {
 		timeout = assess.MaxLag
 	}
-	// Gate has the source offsets that the mirrors must reach before the next commits can be copied.
+	// Gate lets the verdict say what the commits are waiting for: it has the source offsets that the mirrors must reach
+	// before the next commits can be copied.
 	run := &assess.Run{
 		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes,
 		Findings: r.Findings.Sorted(), Differences: r.settings.differences, Compared: r.settingsAt,
@@ -242,7 +253,10 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 	if err := r.reviewRecords(ctx, s); err != nil {
 		return err
 	}
-	r.mirrors.raiseEpochs(ctx, s) // first, because a group may switch as soon as its commits are copied
+	// A group may switch to the target as soon as its commits are there. Its consumers could rewind if they had seen a
+	// higher leader epoch on the source than the mirror has. So raise the mirrors' leader epochs before the commits are
+	// copied.
+	r.mirrors.raiseEpochs(ctx, s)
 	if err := r.commits.Sync(ctx, s, r.jobs); err != nil {
 		return err
 	}
@@ -252,7 +266,9 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 			return err
 		}
 	}
-	if r.Finishing { // measure the topics, because the source's retention limits are about to apply to them
+	// Finish is about to give the copies the source's retention limits. Usage adds their sizes to the snapshot, so that
+	// the verdict can tell whether those limits would delete records.
+	if r.Finishing {
 		if err := r.Observer.Usage(ctx, s); err != nil {
 			return err
 		}
@@ -267,11 +283,14 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 		r.caughtUp = true
 	}
 	err = r.reviewSettings(ctx, s, settingsDue || justCaughtUp)
+	// Repeat the errors of the last comparison of settings, even if this review has made none, or they would be
+	// dropped.
 	r.Findings.Put(r.settings.failures...)
 	if err != nil {
 		return err
 	}
-	if waiting && !copying && !r.Follow { // the workers would return at once, and the loop would spin
+	// The run must go on, but the workers have nothing to copy and would return at once. Pause, or CatchUp would spin.
+	if waiting && !copying && !r.Follow {
 		return backoff.Sleep(ctx, copier.IdlePause)
 	}
 	return nil
@@ -323,12 +342,14 @@ func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) error {
 	return r.recorder.storeSource(ctx, s, settings.ACLs, settings.Quotas)
 }
 
-// SetLastQuotas sets the quotas that were left out because they could throttle the migration, and stores the outcome.
+// SetLastQuotas is the last step of the command finish. It sets the quotas that were left out because they could
+// throttle the migration, and stores the outcome.
 func (r *Run) SetLastQuotas(ctx context.Context) error {
 	if err := r.access.addQuotas(ctx, r.Snapshot); err != nil {
 		return err
 	}
-	if r.pair.Same() { // so that promote does not set them again
+	// With mirrors, the state lists the quotas that the target lacks, for promote to set. Bring that list up to date.
+	if r.pair.Same() {
 		if err := r.compareSettings(ctx, r.Snapshot); err != nil {
 			return err
 		}
@@ -349,7 +370,8 @@ func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 		if j.Behind() && !j.HeldUp(s.Began) {
 			return true
 		}
-		// A job that may have missed a tombstone needs a comparison of keys. A following run does not wait for that.
+		// A job that may have missed a tombstone needs a comparison of keys (KeysDue, whose argument is Follow). Only a
+		// run that is about to end has to wait for that.
 		return !r.Follow && j.KeysDue(false)
 	}
 	awaitsFact := r.assess(s, nil).Waiting() // a fact is unknown, and a retry may still bring it

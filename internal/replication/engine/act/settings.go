@@ -16,9 +16,9 @@ import (
 // This file keeps the settings of a target with mirrors equal to the source's. The settings are the topics, configs,
 // ACLs, quotas and users, and each single one is an item. Run.compareSettings calls sync every few intervals.
 //
-// The target can also have items of its own, such as a local user, which must stay. So the state lists a key for each
-// item that the replica has copied. The replica owns those items, and removes only them when the source does. To disown
-// an item is to drop its key from the list.
+// The target can also have items of its own, such as a local user, which must stay. So the state lists a key, which is
+// a string that identifies the item, for each item that the replica has copied. The replica owns those items, and never
+// removes any other. To disown an item is to drop its key from the list.
 
 // settingsSync reads the settings of both sides, and makes the changes that assess.Reconcile decides on.
 type settingsSync struct {
@@ -44,7 +44,9 @@ type settingsSync struct {
 func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings observe.Settings, err error) {
 	// A target is independent once it has been promoted and has no mirror left. The source's access is then outdated.
 	independent := y.targetIsIndependent(s)
-	all := y.replicates() && !independent // if false, only topics and their configs are changed
+	// Only a replica that still follows its source syncs all settings. Any other run syncs only topics and their
+	// configs.
+	all := y.replicates() && !independent
 	progress := true
 	for pass := 0; progress; pass++ {
 		settings, err = y.read(ctx, s, all)
@@ -58,14 +60,14 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	}
 	y.configured = map[string]bool{}
 	for _, t := range settings.Topics.Value.Settings {
-		// t pairs the two sides' topics of one name. Source is nil if the source lacks the topic, and Configured is
-		// true if its configs could be read there.
+		// Note which topics' configs were compared, for the method missed. t pairs the two sides' topics of one name.
+		// Source is nil if the source lacks the topic, and Configured is true if its configs could be read there.
 		y.configured[t.Item().Name] = t.Source != nil && t.Source.Configured
 	}
 	if y.pair.Options.Replica == nil {
 		return settings, nil
 	}
-	// The rest is only for a replica inside the target gateway.
+	// The rest is only for an in-gateway replica.
 	failures, err := expireDeleted(ctx, y.pair, s) // applies retention to the mirrors of deleted topics
 	y.failures = append(y.failures, failures...)
 	if independent && err == nil {
@@ -75,7 +77,8 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	return settings, err
 }
 
-// read reads the settings of both sides for one pass. If all is true, it includes the configs of the brokers.
+// read reads the settings of both sides for one pass. It always reads the topics, their configs, the ACLs and the
+// quotas. If all is true, it adds the users, and the configs of groups, of brokers and of the cluster.
 func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) (observe.Settings, error) {
 	settings, err := y.observer.Settings(ctx, s.Scope, all)
 	if err != nil {
@@ -102,7 +105,7 @@ func (y *settingsSync) reconcile(ctx context.Context, s *observe.Snapshot, setti
 	compared := observe.Settings{Topics: settings.Topics, TopicConfigs: settings.TopicConfigs}
 	if all {
 		compared = settings
-		assess.ReportUnreadable(settings.ACLs, settings.Quotas, &failures)
+		assess.ReportUnreadable(settings.ACLs, settings.Quotas, &failures) // adds a failure if either could not be read
 	}
 	c, err := y.changes(ctx, s, compared)
 	if err != nil {
@@ -139,7 +142,8 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 	}
 	allowed, err := y.guard.Allows(ctx, s)
 	if !allowed {
-		// The guard may have just stored a lost tail in s.State, which Reconcile takes into account, so call it again.
+		// The guard may have just noted a lost tail in s.State. Reconcile takes that note into account, so its first
+		// result may be out of date.
 		c = assess.Reconcile(settings, rules)
 		c.ACLs, c.Quotas, c.Users = nil, nil, nil
 	}
@@ -150,8 +154,11 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 // killed in between would leave a copied item that is not listed. The next run would take that item for the target's
 // own, and never remove it.
 func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *assess.Findings) (progress bool, err error) {
-	// c.Own has the keys to add to the list, and c.Disown those whose item neither side has any more. c.Notes stores a
-	// hash of each copied value, in a note that is named by CopyKey and is removed together with the key.
+	// c.Own has the keys to add to the list of owned items, and c.Disown has those whose item neither side has any
+	// more. state.Own returns the entries that add keys (true) or drop them (false).
+	//
+	// Each owned item also has a note with a hash of its copied value, whose name CopyKey returns. c.Notes sets those
+	// notes, and the loop removes the notes of the dropped keys.
 	gone := y.longGone(c.Disown)
 	entries := slices.Concat(state.Own(c.Own, true), c.Notes, state.Own(gone, false))
 	for _, key := range gone {
@@ -160,6 +167,7 @@ func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *as
 	if err := y.pair.Log.Append(ctx, entries...); err != nil {
 		return false, err
 	}
+	// Apply adds each config that the target rejects to y.refused, for later passes, and its errors to failures.
 	progress, err = y.target.Apply(ctx, c, y.refused, failures)
 	// A config that belongs to neither a group nor a topic is a default of the cluster.
 	isDefault := func(s observe.Setting[observe.Config]) bool { return s.Item().Group == "" && s.Item().Topic == "" }

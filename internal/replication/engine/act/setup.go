@@ -25,7 +25,7 @@ type Options struct {
 	Follow bool
 	// Finishing is true if the command finish has started the run, to copy the last records.
 	Finishing bool
-	// Removes makes the run delete the commits that the source has deleted. A replica inside a gateway always does.
+	// Removes makes the run delete the commits that the source has deleted. An in-gateway replica always does.
 	Removes bool
 	// Rate limits the bytes that are copied per second. With translated offsets, it counts them before compression.
 	// Zero is no limit.
@@ -58,14 +58,14 @@ type setup struct {
 	Options
 	pair     *pair.Pair
 	scope    pair.Scope
-	observer *observe.Observer
-	target   provision.Target
-	profile  *provision.Profile
-	findings *assess.Findings
+	observer *observe.Observer  // reads both sides
+	target   provision.Target   // changes the target's topics and access
+	profile  *provision.Profile // the target's limits and default configs
+	findings *assess.Findings   // the run's warnings and errors
 }
 
-// replicates reports whether the run keeps a replica: it follows the source, and keeps the offsets. It may do so inside
-// a gateway, or as the migrate command. Such a run reports every setting that differs between the sides.
+// replicates reports whether the run is a replica, standalone or in-gateway: it follows the source, and keeps the
+// offsets. Such a run reports every setting that differs between the sides.
 func (u *setup) replicates() bool { return u.Follow && u.pair.Same() }
 
 // targetIsIndependent reports whether the target has taken over from the source: a topic has been promoted, and no
@@ -75,9 +75,10 @@ func (u *setup) targetIsIndependent(s *observe.Snapshot) bool {
 	if !s.Same || u.Finishing {
 		return false
 	}
-	// Applied is set once the promotion of a topic is complete, so that the topic has the source's configs too.
+	// The last step of a promotion gives the topic the source's configs, and sets Applied.
 	promoted := slices.ContainsFunc(slices.Collect(maps.Values(s.State.Topics)), func(t *state.Topic) bool { return t.Applied })
-	// NothingToFollow is false after a drill, which is a promotion that only rehearses a failover.
+	// NothingToFollow is true if no mirror is left, unless the promotion was a drill. A drill only rehearses a
+	// failover, so the source is still in use after it.
 	return promoted && u.pair.NothingToFollow(s.Target)
 }
 

@@ -37,9 +37,9 @@ func (r recorder) store(ctx context.Context, s *observe.Snapshot, v *assess.Verd
 	if s.Same && !r.Finishing {
 		entries = append(entries, s.State.Renote("", state.LeftOut, strings.Join(v.LeftOut, "\n"))...)
 	}
-	// The note LostTail holds back changes that may come from a restored backup of the source. A partition that has
-	// lost its tail is reported as an error, and so is each change that the note holds back. So if a complete review
-	// finds no error, the operator has deleted the affected copies, and no change is waiting. The note is then removed.
+	// The note LostTail holds back changes that may come from a restored backup of the source. It can be removed once
+	// the operator has deleted the affected copies, and no change is waiting. Each such copy and each waiting change is
+	// reported as an error. So both hold if a review has read all settings and groups, and has found no error.
 	nothingWaits := allCompared && s.AllGroupsKnown() && !assess.HasErrors(v.Findings)
 	if r.Follow && nothingWaits {
 		entries = append(entries, s.State.Renote("", state.LostTail, "")...)
@@ -54,8 +54,9 @@ const storeEvery = 2
 // recordEntries returns the entries that store how recent the records of a mirror are. For example, they say that the
 // mirror has all that its source held at 10:00, and that partition 0 ended at offset 500 then.
 func (r recorder) recordEntries(t *observe.Topic, v *assess.Topic) (entries []state.Entry) {
-	// Complete is the time up to which the mirror has all of the source's records. v.Ends are the source's log end
-	// offsets at that time, and Reached is the one that was last stored for a partition.
+	// Complete is the time up to which the mirror has all of the source's records: in v as of this review, and in
+	// t.State as last stored. v.Ends has the source's log end offset of each partition at the time v.Complete. A
+	// Reached entry stores one of those, and is needed only if it differs from the stored one.
 	storedComplete := time.UnixMilli(t.State.Complete)
 	advanced := v.Complete.Sub(storedComplete)
 	if advanced < storeEvery*r.Interval {
@@ -100,12 +101,14 @@ func groupsLeftAlone(s *observe.Snapshot) map[string][]string {
 	return groups
 }
 
-// addDeletedGroups adds the groups that the source has deleted, and that have moved a copied commit on the target.
-// s.Groups lacks them. If they were not listed as left alone, promote would take their changes for lost commits.
+// addDeletedGroups adds the groups that have switched to the target, and that the source has since deleted. s.Groups
+// lacks them, because it has only the source's groups. Their commits on the target differ from the copied ones, so
+// promote would report those as lost unless the groups are listed as left alone.
 func addDeletedGroups(s *observe.Snapshot, groups map[string][]string) {
 	// Each element pairs the two sides' commits of one group in one partition. A side that has none is nil.
 	for _, c := range s.Commits.Value.Settings {
-		if c.Source != nil || c.Target.Copy { // the source still has the commit, or a run wrote the target's
+		// Skip the commit if the source still has it, or if the group is not in use on the target (Copy).
+		if c.Source != nil || c.Target.Copy {
 			continue
 		}
 		group, topic := c.Target.Group, c.Target.Partition.Topic
@@ -141,13 +144,16 @@ func (r recorder) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entrie
 			current[subject] = state.Problem{Subject: subject}
 		}
 	}
-	// The command finish sets the last quotas at its very end, and then removes this problem with storeQuotaProblem.
-	// If finish is killed before that, the problem stays, and tells the operator what is missing.
+	// The command finish sets the last quotas at its very end, and then removes this problem with storeQuotaProblem. If
+	// finish is killed before that, the problem stays, and tells the operator what is missing. In a stored problem,
+	// Temporary means that the run has not given up on it.
 	if r.Finishing && !r.pair.Options.SkipQuotas {
 		current[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: "finish has not set them; run it again", Temporary: true}
 	}
 	for _, p := range v.Problems {
-		// A problem without a severity is not shown to the operator. Temporary means that a retry may succeed.
+		// A problem of the kind Stopped is a partition whose copy has ended, and is always stored. One of the kind
+		// Unknown is a fact that cannot be read. While the run retries that (Temporary), it has no severity for a short
+		// time, and is then a warning, and finally an error. It is stored once it has a severity.
 		reported := p.Severity == assess.Error || (p.Severity != "" && p.Temporary)
 		if p.Kind == assess.Stopped || (p.Kind == assess.Unknown && reported) {
 			current[p.Subject] = state.Problem{Subject: p.Subject, Message: p.Message, Temporary: p.Temporary}
@@ -177,12 +183,12 @@ func (r recorder) covers(subject string) bool {
 	return slices.Contains(kinds, subject) || r.scope.Topic(cluster.Topic{Name: topic})
 }
 
-// storeSource stores the quotas that the target lacks, and the ACLs and topics that the source has deleted. The command
-// promote needs them, and may be unable to ask the source. If the ACLs or quotas could not be read in this review, what
-// the state says about them stays.
+// storeSource updates the entry State.Source, which keeps what the command promote needs to know of the source, because
+// that may be unreachable by then. The entry lists the quotas that promote must set, and the ACLs and topics that the
+// source has deleted. If the ACLs or quotas could not be read in this review, their stored list stays.
 func (r recorder) storeSource(ctx context.Context, s *observe.Snapshot, acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference]) error {
 	now := s.State.Source              // a copy of the stored entry, which the lines below bring up to date
-	if r.pair.Options.Replica != nil { // a replica inside the target leaves no quota for promote to set
+	if r.pair.Options.Replica != nil { // an in-gateway replica sets all quotas itself
 		now.Quotas = nil
 	} else if quotas.Known() {
 		now.Quotas = state.QuotasOf(quotas.Value.Missing)

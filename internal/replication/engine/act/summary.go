@@ -92,15 +92,15 @@ func (r *Run) countGroups(s *Summary) {
 		severity = assess.Error
 	}
 	for _, g := range r.Snapshot.Groups {
-		// A group is listed without offsets if those cannot be read. Only a share group can have none, and still be
-		// copied: it has configs too.
+		// A consumer group without offsets is one whose offsets cannot be read, so it does not count as copied. A share
+		// group (Share is not nil) may really have none, and is still copied, because it has configs too.
 		offsetsHidden := len(g.Offsets) == 0 && g.Share == nil
 		if g.Active() || offsetsHidden {
 			continue
 		}
-		if g.Copied() {
+		if g.Copied() { // the target has all of the group's commits
 			s.Groups++
-		} else if why := g.Unreached(); why != "" {
+		} else if why := g.Unreached(); why != "" { // why describes a commit that is ahead of the copied records
 			r.Findings.Add(severity, g.Subject(), "%s", why)
 		}
 	}
