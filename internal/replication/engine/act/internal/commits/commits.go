@@ -96,7 +96,8 @@ func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.J
 	if err := y.remove(ctx, s, removals); err != nil {
 		return err
 	}
-	// A run that ends by itself must copy far enough for its first commits to become due, so raise the jobs' aims.
+	// A run that does not follow the source ends once each job has reached its aim, a source offset. Raise the aims to
+	// the mark, so that the run copies far enough for its first commits to become due.
 	y.gate.extendAims(jobs)
 	return nil
 }

@@ -78,7 +78,9 @@ func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe
 func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
 	r := reading{offsets: map[observe.GroupPartition]kadm.Offset{}, positions: map[*copier.Job]int64{}, whole: s.AllGroupsKnown(), asOf: c.passed.asOf}
 	for _, j := range jobs {
-		if _, hasPositions := j.Limit(); hasPositions { // only such a job has a limit on what it may copy
+		// A job whose partition holds positions may copy only below a limit, which pass raises. Limit's second result
+		// says whether this is such a job.
+		if _, hasPositions := j.Limit(); hasPositions {
 			r.positions[j] = s.Partition(j.Name()).Source.Value.Stable
 		}
 	}
@@ -96,7 +98,8 @@ func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
 // pass lets the held commits pass if every mirror has reached the mark. It also tells the jobs of the partitions with
 // positions how far they may now copy.
 func (c *gate) pass(s *observe.Snapshot) {
-	// The holders are the topics and partitions that have yet to reach the mark.
+	// The holders are the topics and partitions that have yet to reach the mark. Partitions with positions do not count,
+	// because their records wait for this very step. Nor do copies that can never reach it, such as abandoned ones.
 	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
 		c.passed, c.mark = c.held, nil
 		c.unreached.keepOnly(c.passed.offsets)
@@ -130,11 +133,11 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
-		// If the target has what the source had in the reading that has passed, its commit is as recent as that
-		// reading.
+		// The target is as recent as the reading that has passed in two cases. Either it has that reading's commit, or
+		// the reading is whole and lacks this group and partition, which shows that the source had no commit then.
 		upToDate := o.Target.At == passed.At
 		if !hasPassed {
-			upToDate = c.passed.whole // a whole reading without this commit shows that the source had none then
+			upToDate = c.passed.whole
 		}
 		if upToDate {
 			g.Offsets[i].AsOf = c.passed.asOf
@@ -142,12 +145,13 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if !hasPassed || o.Promoted { // a promoted topic has been opened to producers, and gets no commits
 			continue
 		}
-		// A commit must not lie beyond the end of its own mirror, which can lag if its records wait at the gate too. So
-		// reached returns this commit if the mirror has come that far, or else an earlier one, or none.
+		// A commit must not lie beyond the end of its own mirror, and a mirror with positions can still lag. So reached
+		// returns this commit if the mirror has come that far, or else an earlier one, or none.
 		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})
 		if !ok {
 			continue
 		}
+		// o is a copy, so the snapshot keeps the source's present commit while o describes the one to make.
 		o.Source, o.Translated = commit.Offset, commit.At // a mirror keeps the offsets, so nothing is translated
 		o.AsOf = commit.asOf
 		if !o.Copied() {
