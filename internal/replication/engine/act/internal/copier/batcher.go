@@ -54,8 +54,8 @@ func (b *batcher) reset() {
 	b.used, b.blocked = 0, false
 }
 
-// full reports whether the request may have no room for another batch.
-// That is so once less than a whole batch would fit.
+// full reports whether the request should get no more batches. That is so once a record has not fit, or once the room
+// that is left is less than batchBytes.
 func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
 
 // next takes records from a partition's chunk, and returns them as one batch, compressed with the codec of the first
@@ -95,6 +95,8 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 			b.builder.Begin(free, record.Start{BaseTimestamp: base, Codec: r.Codec})
 		}
 		next := record.Record{OffsetDelta: count, TimestampDelta: r.Timestamp - base, Key: r.Key, Value: r.Value, Headers: r.Headers}
+		// After its first record, the batch ends at any of three limits: maxCount records, maxRuns ranges of offsets, or
+		// maxBytes. AddWithin adds the record only if the batch then stays within maxBytes.
 		if count == 0 {
 			b.builder.Add(&next) // the first record is taken whatever its size
 		} else if int64(count) == maxCount || len(out.Runs) == maxRuns || !b.builder.AddWithin(&next, maxBytes) {
@@ -118,6 +120,7 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	if err != nil {
 		return batch{}, err
 	}
+	// The error names the batch's first record, because only that one is taken whatever its size.
 	if len(out.bytes) > b.requestLimit-RequestOverhead {
 		return batch{}, fmt.Errorf("the record at offset %d takes %d bytes, but the target's requests are limited to %d "+
 			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)

@@ -61,6 +61,9 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 // there is one. There are three tests, from the cheapest to the most expensive. First, the source's log must not end
 // before the position. Second, the source must not have truncated the leader epoch in which the records were read.
 // Third, the last copied records must be the same on both sides.
+//
+// sides has the clients of the two clusters, c.Source and c.Target name the partition on each, and source has the
+// present bounds of the source's partition.
 func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy, source cluster.Bounds) (found observe.Match, err error) {
 	found.Fault = observe.Truncated(source.End, c.Stored)
 	if found.Fault == nil {

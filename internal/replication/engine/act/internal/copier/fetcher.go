@@ -156,9 +156,11 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 		// moves the mirror's end to Next.
 		case partition.ImportSkip:
 			t.chunk = &cluster.Chunk{Next: b.Start}
-		case partition.FetchAgain: // a translated copy only needs the entries, which move its position
+		// A translated copy only needs the entries. They move its position to b.Start when they are appended below, so
+		// t.Stored.Next is still the old position here.
+		case partition.FetchAgain:
 			f.progress.Remaining.Add(t.Stored.Next - b.Start) // subtracts the skipped offsets
-		default:
+		default: // the machine skips nothing
 			continue
 		}
 		backlogs = append(backlogs, backlog{task: t, from: t.Stored.Next, end: b.Stable})

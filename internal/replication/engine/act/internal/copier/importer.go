@@ -52,7 +52,8 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.I
 		}
 		// Add moves batches from the chunk to the buffer, until the buffer has about roundBytes. It returns the batches
 		// that it has added, which are to follow the mirror's end (Stored.End), and the number of records in them. If
-		// the buffer is full, it adds none, and the chunk waits for the next request.
+		// the buffer is full, it adds none, and the chunk waits for the next request. Offsets without records, up to the
+		// chunk's Next, are encoded as a gap, so even a chunk without records can yield bytes to import.
 		batches, records, err := w.batches.Add(ctx, t.chunk, t.Stored.End, w.roundBytes)
 		switch {
 		case err != nil:
@@ -64,6 +65,7 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.I
 			// deleted key. The machine then returns an entry that makes the run compare the keys of both sides later.
 			actions := t.Handle(partition.Packed{Gap: t.chunk.Compacted})
 			entries = append(entries, actions.Store...)
+			// t.Target is the target's partition. t.Mirror is its topic's config mirror.source, which an import must name.
 			imports = append(imports, cluster.Import{Ref: t.Target, Source: t.Mirror, End: t.Stored.End, Batches: batches})
 			deliveries = append(deliveries, delivery{t, records, len(batches)})
 		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
@@ -84,7 +86,8 @@ func (w *importer) imported(d delivery, got cluster.Imported) {
 		d.chunk = nil
 		return
 	}
-	// got has the mirror's log start and log end offsets after the import.
+	// got has the mirror's log start and log end offsets after the import. A mirror keeps the source's offsets, so Reach
+	// sets both Stored.End and the position to got.End.
 	w.progress.Remaining.Add(d.Stored.End - got.End) // subtracts the imported offsets
 	d.Stored.Reach(got.Start, got.End)               // moves the position in memory only, because the mirror itself records it
 	d.settle()                                       // keeps the rest of the chunk if that continues at the position

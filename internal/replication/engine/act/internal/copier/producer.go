@@ -13,6 +13,9 @@ import (
 // target exactly once, even if the run is killed. So a write has these steps: build the batches, announce them in the
 // state, produce them, and store their target offsets. A response may not show whether a batch was appended, as after a
 // timeout. The method resolve then reads the target's log to find out.
+//
+// No code here sets a task's position. It moves when the machine's entries are appended to the state topic, because
+// Append also applies them to the task's Stored.
 
 // producer is the writer for translated partitions. It does not retry a failed batch, so that one failing partition
 // does not hold up the others. The next fetch brings the batch's records again.
@@ -69,6 +72,8 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 			continue
 		}
 		var actions partition.Actions
+		// next takes records from the chunk, and moves chunk.Next past them. If no case below applies, the chunk's first
+		// record did not fit into this request, and the chunk waits for the next one.
 		b, err := w.batcher.next(ctx, t.chunk, t.Stored)
 		switch {
 		case err != nil:
