@@ -118,8 +118,9 @@ func (r *Loss) spareBase(ctx context.Context, found loss.Finding) (loss.Shortfal
 	if left.From > found.Shortfall.From { // padding was added, and the loss now begins after it
 		base.Cut = int64(left.From) // the padding has no records, so the log takes over from the base only here
 		r.Hidden.Compacted.Store(r.Hidden.Compacted.Load().On(base))
-		// The padding has made the log longer, so measure could conclude that nothing is lost, and truncate would skip
-		// its commit. To prevent that, claim that the log once had a message after the padding.
+		// truncate commits only if measure (tail.go) finds that the log had once reached a position beyond left.From.
+		// The padding may have filled all lost positions, but the records that were there are still lost from the log.
+		// To force the commit, claim that the log once had a message after the padding.
 		r.Bounds.ObserveDurable(left.From + 1)
 	}
 	return left, err
@@ -143,6 +144,7 @@ func (r *Loss) commitTruncation(ctx context.Context, found loss.Finding, princip
 	hidden := r.Hidden.Truncate(found.Surviving, found.Shortfall.End) // skipped ranges, holes, fences and compaction
 	transactions := r.Txns.LossChanges(found.Loss)
 	tail := r.Checkpoint.TailChanges(logend.Tail{Mark: found.Surviving}) // the offset at the new end
+	// The saved producers go too, because the batches that they remember for duplicate detection may be lost.
 	producers := metastore.Deletions(meta, metastore.ProducerPrefix(id))
 	// The journal has a position below which Iggy may delete segments. Lower it, so that the surviving records and the
 	// new ones are kept.

@@ -33,10 +33,10 @@ type baseCheck struct {
 	// opened is when this gateway got the partition. Any list of Iggy's bases that is newer will do for the check,
 	// because a base whose commit the journal has lost was written before that.
 	opened time.Time
-	// listed is true once a check has listed the bases in Iggy, and has found none that the journal has lost. The field
+	// listed is true once a check has listed the bases in Iggy, and has found none that the journal has lost.
+	listed atomic.Bool
 	// settled is the offset at the log's head when a check last found that no base is needed for the offsets before it.
 	// While the head stays there, that check is not repeated.
-	listed  atomic.Bool
 	settled atomic.Int64
 	refusal atomic.Pointer[baseRefusal]
 }
@@ -233,7 +233,9 @@ func (r *Loss) pollHead(ctx context.Context) error {
 // compaction state that was diagnosed.
 func (r *Loss) repair(ctx context.Context, v loss.Verdict) error {
 	switch v.Step {
-	case loss.Pad: // append padding up to PadTo, and at least one message
+	case loss.Pad:
+		// The log is empty, and ends at PadTo. If the server skipped positions before the next message, they would look
+		// like deleted segments. Given a shortfall of no positions, pad prevents that by appending a single message.
 		if _, err := r.pad(ctx, loss.Shortfall{From: v.PadTo, End: v.PadTo}, v.PadTo); err != nil {
 			return err
 		}

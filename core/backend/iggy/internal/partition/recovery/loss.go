@@ -160,10 +160,12 @@ func (r *Loss) Known() (found loss.Finding) {
 	}
 	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 { // those that are not accepted
 		found = loss.OfHole(holes[0])
-		// A hole stops the whole partition if it hides the log end offset, or may hide a transaction marker. s.Tail is
-		// the last position whose offset is known, and s.End the position of the log's end.
+		// A hole stops writes to the partition in three cases:
+		//   - Polls have not shown both bounds of the log (!s.Known).
+		//   - The log end offset is unknown, because offsets are known only up to s.Tail, which is before the end.
+		//   - The transaction index has not reached the end (Lags), so the hole may hide a transaction marker.
 		hidesEnd := !s.Known() || s.Tail.Position < s.End
-		found.Refused = hidesEnd || r.Txns.Lags() // Lags: the transaction index has not reached the end
+		found.Refused = hidesEnd || r.Txns.Lags()
 		return found
 	}
 	if page, damaged := r.DamagedPage(); damaged { // an unreadable part of the base

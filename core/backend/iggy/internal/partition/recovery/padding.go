@@ -48,9 +48,11 @@ func (r *Loss) planPadding(ctx context.Context, found loss.Finding) (message.Pos
 // pad appends padding to a log that ends at s.End, until it reaches the target position, which is the parameter to. It
 // returns the part of the loss that remains, which begins at the target.
 //
-// After a crash, the server may skip positions, which would later look like deleted segments. So a log that ends
-// exactly at its first lost position (s.From) gets one message even if it has reached the target. And if the server
-// puts a send beyond the target, the start of that send becomes the target.
+// After a crash, the server may skip positions before the next message, and that gap would later look like deleted
+// segments. So pad lets the gap arise before a message of padding, by two rules:
+//   - A log without any message since the loss (it ends at s.From) gets one, even if it has reached the target.
+//   - If the server puts a send beyond the target, the start of that send becomes the target. With the target 100 and
+//     a send that lands at 120, the remaining loss begins at 120.
 func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
 	server := r.Stored.Server
 	layout := server.Capabilities().Layout                        // this server's wire format

@@ -193,6 +193,8 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 			}
 			settled = true
 		}
+		// Sender.send has set s.fenceDue if an unanswered send needs a new fence. The fence comes before step, so that
+		// no late message can begin to count after step has searched the log.
 		if err := s.fence(ctx); err != nil {
 			return finalResult(err)
 		}
@@ -282,13 +284,15 @@ func (s *Sender) FinishFence(ctx context.Context) {
 // partition over stores a fence at the log's end. It would then choose position 0, and so hide every record. An earlier
 // fence in the journal proves to it that the log is not empty. A checkpoint proves that too, but comes seconds later.
 func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) error {
-	// Without Stamps, messages carry no epoch for a fence to check, so none is stored. Once there is a fence at
-	// provenEnd or beyond, that is proof enough for all later sends.
+	// No fence is stored in three cases:
+	//   - Messages carry no epoch for a fence to check (!s.Stamps).
+	//   - The latest fence is at the log's end already.
+	//   - The latest fence is at provenEnd or beyond, which is proof enough for all later sends.
 	if !s.Stamps || s.Hidden.FenceList().Latest().Position >= min(end, provenEnd) {
 		return nil
 	}
 	s.Bounds.ConfirmEnd(end)
-	s.fenceDue = true
+	s.fenceDue = true // makes s.fence store a new fence, even if this gateway has one
 	return s.resolve(ctx, nil, func() error { return s.fence(ctx) })
 }
 

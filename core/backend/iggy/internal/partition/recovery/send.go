@@ -167,8 +167,8 @@ type Sender struct {
 	sparse bool // the server may skip positions, as after a crash
 	// servesUnsaved is true if the server can return messages that it has failed to write; see unsaved.go.
 	servesUnsaved bool
-	// Prepare has made its first check for unsaved messages
-	started bool // the log has been checked for unsaved messages
+	// started is true once Prepare has checked that no earlier gateway has left unsaved messages in the log.
+	started bool
 	// fenceDue is true if a new fence must be stored, as when an unanswered send can still add messages that count.
 	fenceDue bool
 	// failed identifies the last unanswered send, if the server reported a failed write.
@@ -291,7 +291,8 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 	}
 	receipt, err = transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
-		s.fenceDue = s.Stamps // the send may still arrive
+		// The send may still arrive, so resolve has to store a fence against it. That works only with stamps.
+		s.fenceDue = s.Stamps
 		s.failed = unanswered.FailedSend(r.lastID(), uint64(r.endFrom(base)))
 	} else {
 		s.Bounds.FreezeEnd(false)

@@ -76,14 +76,17 @@ func (r *Loss) record(s loss.Shortfall) (loss.Shortfall, error) {
 	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
 		return s, err
 	}
-	r.Bounds.ObserveDurable(s.Before.Floor) // the log had reached that position, so KnownEnd must be at least as high
-	if s.From < r.Bounds.KnownEnd() {       // the log once had the position s.From, so something is really lost
+	// KnownEnd is the highest end that the log is known to have had, and ObserveDurable raises it to the floor. If it
+	// is beyond s.From, the log once had a message there. Otherwise nothing is known to be lost, and nothing is noted.
+	r.Bounds.ObserveDurable(s.Before.Floor)
+	if s.From < r.Bounds.KnownEnd() {
 		if s.PartlyRestored { // an earlier loss began before s.From, and those records are back
 			r.Bounds.RestoreUpTo(then, s.From)
 		}
 		// RecordLoss returns where all losses so far begin. s.Noticed is the time at which this one was first seen.
 		s.From = r.Bounds.RecordLoss(s.From, s.Noticed)
 	}
+	// From here on, s.Before.Lineage is no longer the lineage before the request, but the one that includes this loss.
 	s.Before.Lineage = r.Bounds.Snapshot().Lineage
 	s.Cut = r.Hidden.Compacted.Load().Base().Cut // planPadding needs it, to keep the base's records
 	return s, nil
