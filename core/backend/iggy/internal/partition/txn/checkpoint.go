@@ -202,6 +202,8 @@ func (t *Index) saveLocked(ctx context.Context) error {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// takeCheckpoint has cleared the index's list of changed aborted transactions. So after a failed commit, the next
+	// save has to find those changes again, by comparing the index with the journal.
 	t.saved.unknown = err != nil
 	if err != nil {
 		return err
@@ -218,16 +220,16 @@ type checkpoint struct {
 	aborted []backend.AbortedTransaction
 	// added and removed are the changes of aborted since the previous checkpoint.
 	added   []backend.AbortedTransaction
-	removed []int64
+	removed []int64 // the first offsets of those transactions
 }
 
 // takeCheckpoint copies the index. due is false if the journal is up to date.
 func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// Snapshot().Loss is set until a truncation is accepted. If truncating is set too, the commit of the acceptance has
-	// failed, but may have been stored even so. That commit invalidates the checkpoint, and this index, which still
-	// describes the longer log, must not undo that.
+	// The commit that accepts a truncation replaces the checkpoint with one that covers nothing. If that commit fails,
+	// truncating stays set, and the partition stays refused with the error Snapshot().Loss. The journal may have stored
+	// the commit even so, and this index, which still describes the longer log, must not overwrite it.
 	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating {
 		return c, false, loss
 	}
@@ -303,7 +305,7 @@ func (t *Index) DeactivateIfQuiet() {
 	allDecided := endKnown && t.covered >= s.Tail.Offset && len(t.index.Open(t.who.ID)) == 0
 	if t.active && allDecided && t.Now().Sub(t.usedAt) > QuietTime {
 		t.active = false
-		t.saved.active = false
+		t.saved.active = false // makes BeginRequest activate the partition again, even before the next Save
 		t.saved.stale = true
 	}
 }
