@@ -210,5 +210,6 @@ func (c *Copy) tolerate(now time.Time, f cluster.Failure) Actions {
 	return Actions{Report: report}
 }
 
+// ofSource and ofTarget label an error with the side on which it has happened, for tolerate.
 func ofSource(err error) cluster.Failure { return cluster.Failure{Side: "source", Err: err} }
 func ofTarget(err error) cluster.Failure { return cluster.Failure{Side: "target", Err: err} }

@@ -33,9 +33,9 @@ func (g *goal) aim(end int64) { g.end = end }
 func (g *goal) observe(at time.Time, source cluster.Bounds) {
 	g.end = min(g.end, source.End) // a log that has become shorter may never reach the old aim
 	g.stable = max(g.stable, min(g.end, source.Stable))
-	if source.Stable == source.End {
+	if source.Stable == source.End { // no transaction is open
 		g.openSince = time.Time{}
-	} else if g.openSince.IsZero() || g.openAt != source.Stable {
+	} else if g.openSince.IsZero() || g.openAt != source.Stable { // a different transaction is now the oldest open one
 		g.openAt, g.openSince = source.Stable, at
 	}
 }

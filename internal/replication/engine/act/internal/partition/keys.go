@@ -28,14 +28,14 @@ func (c *Copy) CompactedBelow() int64 { return c.tombstones.compactedBelow }
 // is about to move over a gap. There are entries only if that gap may have held a tombstone.
 func (c *Copy) beforePassing(now time.Time, gap bool) []state.Entry {
 	if gap && c.tombstones.mayHideTombstone(now, c.Stored) {
-		return c.suspectKeys(c.source.stable)
+		return c.suspectKeys(c.source.stable) // the end of the backlog, as far as the copy has seen it
 	}
 	return nil
 }
 
-// suspectKeys notes that a tombstone may have been missed before the offset below, so that the keys must be compared
-// once the copy has come that far. It returns the entry that marks the keys as unknown for later runs. It returns none
-// if they are unknown or stale already.
+// suspectKeys notes that the keys must be compared, for example because a tombstone may have been missed. below is the
+// source offset that a following run must reach first. suspectKeys returns the entry that marks the keys as unknown for
+// later runs. It returns none if they are unknown or stale already.
 func (c *Copy) suspectKeys(below int64) []state.Entry {
 	c.tombstones.suspect(below)
 	if c.Stored.Stale || c.Stored.KeysUnknown() {
@@ -50,17 +50,18 @@ func (c *Copy) keysUnknown() []state.Entry {
 	return []state.Entry{&state.CaughtUp{Partition: c.Name()}}
 }
 
-// KeysDue reports whether package keys should compare the keys now. A comparison waits until the copy has caught up, so
-// that a single one covers all gaps in the backlog. For a run that does not follow the source, that means its goal. A
-// following run (follow is true) has passed its goal long ago, so it waits for the end of the backlog in which it found
-// the gap.
+// KeysDue reports whether package keys should compare the keys now. That is so if all of these hold:
+//
+//   - The copy has not stopped, and its source is checked (Active).
+//   - The copy has reached its goal (Done), so that a single comparison covers all gaps in the backlog.
+//   - If the run follows the source (follow), the copy has also reached the end of the backlog in which it last
+//     suspected a gap (suspectBelow). The goal is not enough there, because such a run may have passed it long ago.
+//   - No comparison is under way, and either the keys are unknown, or the partition is stale and this run has not
+//     compared it yet (needsComparison).
 func (c *Copy) KeysDue(follow bool) bool {
-	if follow && c.Stored.Next < c.tombstones.suspectBelow { // where that backlog ends; see suspectKeys
+	if follow && c.Stored.Next < c.tombstones.suspectBelow {
 		return false
 	}
-	// Active says that the copy is running and its source is checked, and Done that it has reached its goal.
-	// needsComparison is true if no comparison is under way, and the keys are unknown. It is also true once in each run
-	// if the partition is stale.
 	return c.Active() && c.Done() && c.tombstones.needsComparison(c.Stored)
 }
 

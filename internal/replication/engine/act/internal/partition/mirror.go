@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the events of writing to a mirror.
+// This file has the events of writing to a mirror. A mirror keeps the source's offsets, so Stored.End, its log end
+// offset, is also the position.
 //
 // An import can arrive twice, or late. Say that a run imports the offsets 10 to 19 and is killed. The next run reads
 // the mirror's log end offset, 10, just before that import arrives. The target then refuses the new run's own import at
@@ -69,6 +70,7 @@ func (c *Copy) skipInMirror(start int64) Actions {
 	if start == p.SourceStart { // an earlier call has counted these offsets, but its import has failed
 		return Actions{Do: ImportSkip}
 	}
+	// Count only the offsets that are neither in the mirror (below End) nor counted already (below SourceStart).
 	skipped := max(0, start-max(p.End, p.SourceStart))
 	c.source.skipped += skipped
 	return Actions{Store: []state.Entry{&state.Trimmed{Partition: c.Name(), Start: start, Deleted: p.Deleted + skipped}}, Do: ImportSkip}

@@ -73,10 +73,12 @@ func (e Checked) apply(c *Copy, now time.Time) (a Actions) {
 	if e.Match.Fault != nil {
 		return c.abandon(e.Match.Fault)
 	}
+	// c.source.epoch is still that of the previous check. There is none if this is the run's first check, or if the
+	// source has no leader epochs. In both cases the copy cannot rule out a restart.
 	noEpoch := c.source.epoch < 0
 	mayHaveRestarted := noEpoch || c.source.epoch != e.Source.Epoch
-	// The source may have lost its tail in a restart, and the check could not tell. A comparison of all keys still can,
-	// so store that the keys are unknown, which calls for one.
+	// If the source has lost its tail in a restart, an Unsure check cannot tell. A comparison of all keys still can, so
+	// store that the keys are unknown, which calls for one.
 	if e.Match.Unsure && mayHaveRestarted {
 		a.Store = c.suspectKeys(e.Source.Stable) // the comparison waits until the copy has reached Stable
 	}
@@ -145,13 +147,14 @@ func (e Sampled) apply(c *Copy, _ time.Time) Actions {
 // held back. If other partitions have filled the response, the host must fetch again at once. Otherwise the copy has
 // stalled.
 type FoundNothing struct {
-	// End is the offset up to which the source's log could be read.
+	// End is the source's last stable offset in the response.
 	End int64
 	// Crowded says that other partitions got records, which may have filled the response.
 	Crowded bool
 }
 
 func (e FoundNothing) apply(c *Copy, now time.Time) Actions {
+	// If End is below the goal, the response lacks records that a review has already seen, so reaching End is not enough.
 	caughtUp := c.Stored.Next >= max(e.End, c.Goal())
 	switch {
 	case caughtUp, c.State() == HeldBack:
@@ -193,6 +196,7 @@ type OutOfRange struct{ Source cluster.Bounds }
 func (e OutOfRange) apply(c *Copy, now time.Time) Actions {
 	start := e.Source.Start
 	onlyDeleted := start > c.Stored.Next && e.Source.Epoch == c.source.epoch
+	// FetchFailed has just cleared checked. If old records were merely deleted, the last check holds after all.
 	c.source.checked = onlyDeleted
 	if !onlyDeleted {
 		// ErrAgain makes the error temporary.

@@ -103,6 +103,7 @@ func (w *tombstoneWatch) interrupt() {
 // Say that a fetch at 10:00 shows the last stable offset 500. Once the position is 500, the whole backlog is from after
 // 10:00.
 func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int64) {
+	// At first, and after interrupt, the milestone is zero. This then sets the first one, and leaves the age unknown.
 	if p.Next >= w.milestone.offset { // the position has reached the milestone, so use it and set the next one
 		w.backlogSince = w.milestone.after
 		w.milestone = milestone{offset: stable, after: sent}

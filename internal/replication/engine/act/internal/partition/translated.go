@@ -21,6 +21,10 @@ import (
 // same producer ID and sequence number, so the target takes B for a retry, drops it, and responds with A's offset.
 // The copy therefore trusts a response only if one batch is pending. Otherwise the host reads the target's tail, and
 // the hashes of the pending batches show which one is there.
+//
+// A batch can also be torn. After a crash, a gateway that stores its logs in Apache Iggy 0.8 can show only a part of
+// a batch until that is sent again. The part looks like another producer's records (observe.ErrForeign), but must not
+// stop the copy.
 
 // TargetListed brings the target's bounds in a review. The copy asks the host to read the target's tail the first time,
 // because an earlier run may have left a pending batch there. It asks again if the log ends at an unexpected offset,
@@ -28,8 +32,9 @@ import (
 type TargetListed struct{ Target cluster.Bounds }
 
 func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
+	// A new run's copy can be Abandoned by the stored state alone. Stop it too, so that Err returns the reason.
 	if c.State() == Abandoned {
-		return c.stop(errors.New(c.Stored.Stopped)) // the stored reason, perhaps from an earlier run
+		return c.stop(errors.New(c.Stored.Stopped))
 	}
 	if c.stopped != nil || c.IsMirror() { // nothing else can write to a mirror, and what it loses is copied again
 		return Actions{}
@@ -55,9 +60,8 @@ type TailRead struct {
 }
 
 func (e TailRead) apply(c *Copy, _ time.Time) Actions {
-	// This run's last batch may have failed, and be waiting to be sent again (resending). Records that look like
-	// another producer's may then be a part of that batch. The next attempt will show that, so do not stop the copy
-	// now.
+	// If this run's last batch has failed and waits to be sent again (resending), records that look like another
+	// producer's may be that batch, torn. The next attempt will show that, so do not stop the copy now.
 	if c.target.resending && e.Tail.Copied == nil && errors.Is(e.Tail.Problem, observe.ErrForeign) {
 		return Actions{} // the next review can read the tail again
 	}
@@ -149,8 +153,7 @@ type Resolved struct {
 }
 
 func (e Resolved) apply(c *Copy, now time.Time) Actions {
-	// After a crash, a gateway that stores its logs in Apache Iggy 0.8 can show only a part of the batch until that is
-	// sent again. The part looks like another producer's records, and must not stop the copy.
+	// If the write has failed with a temporary error, the target may have crashed and torn the batch.
 	mayBeTorn := errors.Is(e.Tail.Problem, observe.ErrForeign) && cluster.Temporary(e.SendErr)
 	switch {
 	case e.ReadErr != nil:
@@ -160,10 +163,11 @@ func (e Resolved) apply(c *Copy, now time.Time) Actions {
 		return c.copied(e.Tail.Copied)
 	case e.Tail.Problem != nil && !mayBeTorn:
 		return c.stop(e.Tail.Problem)
-	case cluster.Temporary(e.SendErr):
+	case cluster.Temporary(e.SendErr): // the batch is missing or torn
 		return c.resend(now, e.SendErr)
 	}
-	// The response says that the target has a batch, but its log does not show one yet.
+	// The response was a success, or has refused the sequence number. Either suggests that the target has a batch, but
+	// its log does not show one yet.
 	return c.resend(now, fmt.Errorf("an earlier batch for %s does not appear in its log: %w", c.Name(), cluster.ErrAgain))
 }
 
