@@ -21,7 +21,8 @@ type writer interface {
 	write(context.Context, []*task) error
 }
 
-// worker copies partitions over its own connections. It holds one fetch response and one write at a time.
+// worker copies partitions over its own connections. It holds one fetch response and one write at a time. The
+// embedded link has those connections, and the rate limiter that all workers share, which is nil if there is no limit.
 type worker struct {
 	*link
 	fetcher fetcher
