@@ -18,7 +18,8 @@ import (
 // verdict includes that. Job.Handle passes an event to the job's state machine; package partition declares the events.
 
 // jobSet keeps the job of each partition from one review to the next. The key is the partition's object in the state.
-// If a topic is deleted and copied again, the state has new objects, so its partitions get new jobs.
+// If a topic is deleted and copied again, the state has new objects, so its partitions get new jobs. The embedded
+// setup has the run's Options, such as Follow, and its pair.
 type jobSet struct {
 	*setup
 	byState map[*state.Partition]*copier.Job
@@ -39,16 +40,16 @@ func (set *jobSet) jobFor(s *observe.Snapshot, p *observe.Partition) *copier.Job
 	return j
 }
 
-// contentOf decides whether a topic holds ordinary Records, or an application's Positions in other topics. Positions
-// must be held back until the target has the records that they refer to. The operator can name such topics by patterns.
-// For any other, the result is Undecided, and the job decides by the first record.
+// contentOf decides whether a topic holds ordinary Records, or the Positions that an application has reached in other
+// topics. Positions must be held back until the target has the records that they refer to. The operator can name the
+// topics with positions by patterns. For any other, the result is Undecided, and the job decides by the first record.
 //
 // Only a replica holds positions back, because it can be promoted at any moment. A run that does not follow needs no
 // such care: it stops at about the same moment in all topics.
 func (set *jobSet) contentOf(t *observe.Topic) partition.Content {
 	patterns := set.pair.Options.PositionTopics
 	switch {
-	case !set.Follow || t.Mirror == "":
+	case !set.Follow || t.Mirror == "": // the run is not a replica: it does not follow, or it translates the offsets
 		return partition.Records
 	case t.Name == assess.SchemasTopic: // a schema registry's topic must be ahead of the records that need its schemas
 		return partition.Records
@@ -73,6 +74,7 @@ func cleanupOf(t *observe.Topic) partition.Cleanup {
 func noteCompaction(ctx context.Context, sides observe.Comparer, log *state.Log, s *observe.Snapshot, jobs []*copier.Job) error {
 	var entries []state.Entry
 	for _, t := range s.Topics {
+		// Only a topic that the run still copies needs the note: it has an unfinished copy, and is copyable.
 		if t.State != nil && !t.Finished() && assess.Copyable(t) {
 			// Compaction returns the value of the note Compacted. That says either that the topic is compacted now, or
 			// at which offsets its logs ended when it ceased to be. CompactedBelow, further down, reads the note.
