@@ -73,8 +73,9 @@ type appendState struct {
 	expiredAt time.Time // when idle producers were last removed
 	// truncations is the number of accepted truncations that table reflects.
 	truncations int
-	// inherited is true while the log has only what earlier gateways wrote. It then has no batch with a producer ID
-	// that this gateway has issued, so the writer need not search for one.
+	// inherited is true if the log cannot have a batch with a producer ID that this gateway has issued, so that the
+	// writer need not search for one. It starts as true if the gateway had issued no ID when it created the writer.
+	// coverEnd (rebuild.go) hands it on to the first tailReader and clears it, before any such batch is sent.
 	inherited bool
 }
 
@@ -97,16 +98,17 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 	if end.Position > s.next.Position {
 		s.foreign = true // the log is longer than the writer has left it
 	}
-	// If the log has grown only by native messages, the table stays complete, because they have no producer state. But
-	// after a fault, it may have gained batches that the table lacks. The same is true if the end offset has moved in
-	// the batch format, where native messages take no offsets. recoverProducers then has to read those batches,
-	// starting at s.recovered.
+	// s.next always becomes end. Whether s.recovered moves with it depends on what the log may have gained:
+	//   - If the writer is not synced, the log may have batches that the table lacks. s.recovered stays behind, so that
+	//     recoverProducers reads them.
+	//   - The same holds if the end offset has moved in the batch format, because native messages take no offsets there.
+	//   - Otherwise any new messages are a native client's. They have no producer state, so advance passes over them.
 	unknownBatches := s.format.Conditional() && end.Offset != s.next.Offset
 	if !s.synced || unknownBatches {
 		s.synced, s.everSynced = true, true
 		s.next = end // unlike advance, this leaves s.recovered where it is
 	}
-	s.advance(end) // passes over native messages; it changes nothing if s.next was just set
+	s.advance(end) // changes nothing if s.next was just set
 }
 
 // advance moves s.next to end. The messages between them must be in the table already, or be a native client's. So if
@@ -158,7 +160,6 @@ func (s *appendState) plan(batches []*pending) *request {
 	for i, b := range batches {
 		b.verdict = s.judge(r, b, nowMs, expiration)
 		b.verdict.index = i
-		// Such a batch is left out of the send.
 		if b.verdict.duplicate || b.verdict.err != nil {
 			if b.verdict.dependent {
 				r.dependent = append(r.dependent, b)
@@ -179,7 +180,8 @@ func (s *appendState) plan(batches []*pending) *request {
 		r.Runs = append(r.Runs, b.run)
 	}
 	r.End = r.next.Position
-	r.Awaited = func() bool { return r.batches[0].awaited() } // its caller has not given up
+	// The sender repeats a send that it must read back only while its caller waits. Such a send has just one batch.
+	r.Awaited = func() bool { return r.batches[0].awaited() }
 	return r
 }
 

@@ -126,6 +126,8 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 		s.recovered = end
 		return nil
 	}
+	// The table is in use, and lacks only the newest batches. So t is a temporary reader for those, and s.tail keeps
+	// its place in the older part of the log. t returns the batches newest first, but Add needs them in log order.
 	var found []foundBatch
 	for !t.done {
 		batches, err := t.next(ctx, s.scanner, s.rebuilding)
@@ -166,11 +168,11 @@ func (s *appendState) needsTail(batches []*pending) bool {
 // foundBatch is a batch of an idempotent producer that was found in the log. In the record format each record is a
 // message, so a batch is pieced together with extend, and may be incomplete.
 type foundBatch struct {
-	batch    record.Batch // only the fields that the producer state needs
-	hasFirst bool         // it includes the batch's first record
-	storedAt int64        // ms since the epoch
-	position message.Position
-	stale    bool // its producer may have later batches that cannot be read
+	batch    record.Batch     // only the fields that the producer state needs
+	hasFirst bool             // it includes the batch's first record
+	storedAt int64            // ms since the epoch
+	position message.Position // of the first of its messages that has been read
+	stale    bool             // its producer may have later batches that cannot be read
 }
 
 // extend adds the next part of the same batch. It returns false for another batch.
@@ -233,12 +235,16 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 	*t = advanced
 
 	batches = t.joinPartial(batches)
+	// The read ends in any of these cases:
+	//   - Nothing is left to read, or the older messages have expired, or twice the size limit has been read. The oldest
+	//     batch is then returned even if its start is missing.
+	//   - The size limit has been reached, and no batch waits in t.partial for its start (endsBetweenBatches).
+	//   - An earlier chunk reached the size limit within a batch, and this one completes that batch (completedLastBatch).
 	t.done = t.to == t.from || t.expired || t.hasReadLimitTimes(2)
 	if !t.done && len(batches) > 0 && !batches[0].hasFirst { // its first record is in an older chunk
 		t.partial = []foundBatch{batches[0]}
 		batches = batches[1:]
 	}
-	// At the size limit, the read ends as soon as the batch in which the limit fell is complete.
 	endsBetweenBatches := t.atLimit() && t.partial == nil
 	completedLastBatch := wasAtLimit && len(batches) > 0
 	if endsBetweenBatches || completedLastBatch {
@@ -282,6 +288,7 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 		t.count += int64(min(h.Next, to) - max(h.First, from)) // its messages in this range count against the limit
 	}
 	err = s.ScanAround(ctx, from, to, onMessage, onHole)
+	// A batch is stale if a hole follows it anywhere in the log, because its producer may have later batches there.
 	for i := range batches {
 		_, holeFollows := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.First > batches[i].position })
 		batches[i].stale = holeFollows

@@ -82,7 +82,9 @@ type Bounds interface {
 	EndSend() (wasSending bool)
 }
 
-// Deps are the dependencies of a Writer.
+// Deps are the dependencies of a Writer. The embedded recovery.Deps supplies Partition (its identity, with the journal
+// as Meta), Stored and Scanner (which poll and scan the log), Cache (the batches kept for readers), and Gate (which
+// keeps sends apart from a deletion of the topic).
 type Deps struct {
 	recovery.Deps
 	*Shared
@@ -185,6 +187,8 @@ func (w *Writer) storeAll(ctx context.Context, batches []*pending) {
 		if lockErr == nil {
 			w.Gate.Attempt.Unlock()
 		}
+		// attempt also returns batches that it has only divided into groups. Those count as a resend only if the
+		// latest send has failed.
 		if len(retry) > 0 && w.SendFailed.Load() {
 			resends++
 			if resends > promptResends {
@@ -275,9 +279,9 @@ func (w *Writer) recordOutcome(err error) {
 // prepare makes sure that the partition is served, that the end of its log is known, and that the producer state and
 // the transaction index suffice to judge the batches.
 //
-// It does not ask whether a native client has recreated the topic since topics were last listed, which is at most a
-// second ago while there is work. The records then go to the new topic, and stay there. The unexpected end of that log
-// reveals this, and the producer gets backend.ErrOutcomeUnknown or backend.ErrStorage.
+// prepare relies on the gateway's latest list of Iggy's topics, which is at most a second old while there is work. If a
+// native client has deleted and recreated the topic since then, the records go to the new topic, and stay there. The
+// unexpected end of that log reveals this, and the producer gets backend.ErrOutcomeUnknown or backend.ErrStorage.
 func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 	if err := w.Partition.NotServed(); err != nil {
 		return err
@@ -388,14 +392,16 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 		w.state.Reset()
 		return err
 	}
+	// r.Base is the position at which the request was planned, and first and next are where it really begins and ends.
 	// If a native client wrote first, the request is later in the log than planned, and its offsets move with it. That
 	// happens only in the record format, because a conditional request fails instead.
 	shift := at.Base - r.Base
 	first := moved(r.first, shift)
 	next := moved(r.next, shift)
 
-	r.draft.Commit(first.Offset)
+	r.draft.Commit(first.Offset)             // enters the batches in the producer table, at their real offsets
 	w.state.foreign = at.End > next.Position // a native client has written after this send
+	// The writer's next send goes to at.End, behind any such native messages.
 	w.state.advance(moved(next, at.End-next.Position))
 	w.Bounds.ObserveDurable(at.End) // from now on, a shorter log has lost records
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
