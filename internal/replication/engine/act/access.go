@@ -34,7 +34,8 @@ func (a *accessCopier) expire() { a.aclsCopied, a.quotasCopied = false, false }
 
 // mayAdd reports whether the run may now add some missing ACLs or quotas; subject says which of the two. They may come
 // from a restored backup of the source, and bring back a revoked permission, so the guard first checks that the source
-// has lost no tail. If the guard holds them back, mayAdd reports that as an error of the run.
+// has lost no tail. If the guard holds them back, mayAdd adds a finding of the severity Error, which tells whether a
+// loss was found or the check is incomplete. The returned error is only for a failure of the check itself.
 func (a *accessCopier) mayAdd(ctx context.Context, s *observe.Snapshot, subject string, missing int) (bool, error) {
 	if missing == 0 {
 		return true, nil
@@ -63,9 +64,11 @@ func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp b
 	if !caughtUp && !a.Follow {
 		return nil
 	}
-	// Quotas could throttle the copy, so they wait until it has caught up. A standalone replica (replicates) does not
-	// wait: it can be promoted at any time, and a failing topic may keep it from ever catching up. The command finish
-	// skips them here, and sets them as its last step.
+	// Quotas could throttle the copy, so when they are added depends on the kind of run:
+	//   - A standalone replica (replicates) adds them at once. It can be promoted at any time, and a failing topic may
+	//     keep it from ever catching up.
+	//   - The run of the command finish (Finishing) skips them here, because that command sets them as its last step.
+	//   - Any other run adds them once it has caught up.
 	quotasDue := caughtUp || a.replicates()
 	if quotasDue && !a.Finishing && !a.quotasCopied {
 		if err := a.addQuotas(ctx, s); err != nil {
@@ -91,6 +94,7 @@ func (a *accessCopier) copy(ctx context.Context, s *observe.Snapshot, caughtUp b
 	}
 	added, err := a.target.AddACLs(ctx, acls.Value.Missing, a.findings)
 	a.acls += added
+	// Failed is true if there is an error finding about the ACLs. The next review then tries again.
 	a.aclsCopied = !a.findings.Failed(assess.ACLSubject)
 	return err
 }
