@@ -28,8 +28,9 @@ type groupReader struct {
 	pair           *pair.Pair
 	source, target *lister
 	ages           ages // since when each unknown fact has been unknown
-	// last are the sorted names of the source's groups that had, or may have had, offsets for a selected topic in the
-	// last read. The next read asks for them by name, even if the source no longer lists them.
+	// last are the sorted names of the source's groups that have, or may have, offsets for a selected topic. fetchSource
+	// sets it, and fetchTarget and add then work on these groups. The next fetchSource asks for them by name, even if the
+	// source no longer lists them.
 	last []string
 	// translations caches the target offsets of the last read, because most commits stay the same until the next.
 	translations map[sourceOffset]int64
@@ -83,8 +84,8 @@ func (r *groupReader) fetch(ctx context.Context, s *Snapshot) (read groupOffsets
 
 // fetchSource reads the offsets of the source's selected groups. It also sets s.Listing and r.last.
 func (r *groupReader) fetchSource(ctx context.Context, s *Snapshot) (map[string]cluster.GroupOffsets, error) {
-	// Beside the groups that the source lists, ask for those of the last read, and for those whose commits a run has
-	// copied (GroupNames).
+	// Beside the groups that the source lists, ask for those that the previous call has left in r.last, and for those
+	// whose commits a run has copied (GroupNames).
 	expected := slices.AppendSeq(r.last, maps.Keys(s.State.GroupNames()))
 	listing, err := r.source.all(ctx, s.Source, expected...)
 	if err != nil {
@@ -167,9 +168,13 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 			return err
 		}
 	}
+	// source and target collect each side's commits for mirrors, which commitsOf picks from a group's offsets.
 	var source, target []Commit
 	before := r.copiedIn
-	// The loop carries over the epochs of the groups that still exist, and so forgets the others.
+	// The loop carries over the epochs of the groups that still exist, and so forgets the others. It meets three cases:
+	//   - A group in r.last (onSource) is added to s.Groups, and its commits are compared.
+	//   - Any other group with offsets on the target is built only so that its commits are compared.
+	//   - Any other group without offsets there is skipped.
 	r.copiedIn = map[string]map[cluster.Partition]int32{}
 	s.Groups = nil
 	for _, name := range slices.Sorted(maps.Keys(read.to)) { // read.to also has an entry for each group in r.last
@@ -188,7 +193,7 @@ func (r *groupReader) add(ctx context.Context, s *Snapshot, read groupOffsets) e
 		if onSource {
 			s.Groups = append(s.Groups, g)
 		} else if cluster.IsShare(r.target.listed[name]) {
-			g.Share = &ShareGroup{} // only the target has the group; commitsOf needs to know its type
+			g.Share = &ShareGroup{} // commitsOf needs the group's type, which r.group takes only from the source
 		}
 		if s.Same && g.Known() {
 			source = append(source, commitsOf(s, g, read.from[name])...)
@@ -228,7 +233,8 @@ func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[s
 	return err
 }
 
-// listingOf turns a listing into a fact, which is unknown if the lister may have missed groups.
+// listingOf turns a listing into a fact, which is unknown if the lister may have missed groups. The fact's key in r.ages
+// is l.Name, which is "source" or "target".
 func (r *groupReader) listingOf(l *lister, listing Listing) Fact[Listing] {
 	fact := Found(listing, r.ages.now)
 	if l.incomplete != nil {
@@ -289,7 +295,7 @@ func (g *Group) addOffsets(s *Snapshot, from, to kadm.OffsetResponses) {
 		if p := s.Partition(name); p != nil {
 			bounds = p.Source
 		}
-		if o.At < 0 { // only a share group has such offsets
+		if o.At < 0 { // only a share group has such offsets, so g.Share is not nil
 			// The group has no start offset here. Unless it starts at the earliest record, or the partition is empty, a
 			// run cannot tell where it should continue.
 			if !g.Share.FromEarliest && bounds.Value.Start < bounds.Value.End {
@@ -334,7 +340,8 @@ func offsetIn(name cluster.Partition, group string, target kadm.Offset, copied *
 // bring back an older one. Say that a run commits 10 and then 20, and the target now has 10. Either the target has
 // restarted and lost the 20, or an operator has reset the group to 10. The two look the same, because neither a run nor
 // a reset puts a leader epoch into the commit. But a restart changes the partition's leader epoch. So the 10 counts as
-// a run's unless that epoch is still the one in which the 20 was seen.
+// a run's unless that epoch is still the one in which the 20 was seen. An earlier call has stored that epoch in
+// r.copiedIn. A commit that has a leader epoch of its own comes from a consumer, so it never counts as such an older one.
 func (r *groupReader) isCopy(ctx context.Context, s *Snapshot, group string, o kadm.Offset) bool {
 	name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
 	t := s.Topic(o.Topic)

@@ -98,9 +98,12 @@ func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault
 	if err != nil {
 		return nil, err
 	}
-	// Changed counts the keys that the target lacks, or has with another value. kept counts those that only the target
-	// has, unless the target is going to delete them as old records anyway. A mirror always deletes the old records
-	// that the source has deleted. Another copy does so only if cleanup.policy includes delete.
+	// Two kinds of keys show a loss:
+	//   - keys.Changed counts those that the target lacks, or has with another value.
+	//   - kept counts those that only the target has. It is 0 if the target is going to delete them all as old records.
+	//
+	// hasRetention says whether the target deletes the old records that the source has deleted. A mirror always does.
+	// Another copy does so only if cleanup.policy includes delete.
 	hasRetention := c.Mirror || p.Topic.Configs.Value.Configs.Deletes()
 	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, hasRetention)
 	if kept+keys.Changed > 0 {
@@ -124,6 +127,8 @@ func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
 	}
 	// first is the target offset of the source's first record. reached is false if the copy has not come that far.
 	first, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)
+	// The target has deleted everything below start, but only the offsets below copied.End were copied. So the source
+	// still has some of the deleted records if its first record lies below both.
 	if reached && first < min(start, copied.End) {
 		p.Expired = min(start, copied.End)
 	}

@@ -34,7 +34,7 @@ type KeyDifference struct {
 	// Behind counts the keys, among both Deleted and Changed, for which the source has a later record than the target.
 	// It comes from comparing the offsets of both sides, so it has a meaning only for a mirror.
 	Behind int64
-	// SourceStart is the source's log start offset after the comparison.
+	// SourceStart is the source's log start offset, which is read after the records. It stays 0 if no key differs.
 	SourceStart int64
 }
 
@@ -47,6 +47,7 @@ func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Pa
 	}
 	// start is the target offset that corresponds to the source's log start offset, if the copy has reached that.
 	start, reached, err := log.Translate(ctx, name, d.SourceStart)
+	// Otherwise the source's log starts beyond all copied records, so all the keys lie below its start.
 	if !reached {
 		return 0, err
 	}
@@ -101,8 +102,9 @@ type keyTable struct {
 	keys map[uint64]latest // by the key's hash
 }
 
-// put calls change with the entry of a record's key and the hash of the record's value. It ignores a record without a
-// key, or of another shard. It reports whether the table has room for more keys.
+// put calls change with the entry of a record's key and the hash of the record's value, so that change can store the
+// hash for the side that is being read. put drops a key that then has no value on either side. It ignores a record
+// without a key, or of another shard. It reports whether the table has room for more keys.
 func (t keyTable) put(r *cluster.Record, change func(entry *latest, value uint64)) bool {
 	key := xxh3.Hash(r.Key)
 	if r.Key == nil || key&t.mask != t.bits {
@@ -156,7 +158,8 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 	return nil
 }
 
-// fill reads the latest values of both sides into a table. It stops early if the table overflows.
+// fill reads the latest values of both sides into a table. It reads the target first, so that each source record can be
+// compared with the offset of the key's last target record. It stops early if the table overflows.
 func (c Comparer) fill(ctx context.Context, t keyTable, copied KeyRange) error {
 	// scanTarget is a Scan of the target. A Read without an offset begins at the start of the log.
 	err := c.scanTarget(ctx, cluster.Read{Ref: copied.Target}, copied.End, func(r *cluster.Record) bool {

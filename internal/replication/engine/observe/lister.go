@@ -128,7 +128,8 @@ func groupOfCommit(recordKey []byte) (group string, ok bool) {
 	return key.Group, true
 }
 
-// errNoState is the error for a group that ListGroups returns without saying whether it is Stable, Empty and so on.
+// errNoState is the error for a group that ListGroups returns without saying whether it is Stable, Empty and so on. In
+// this file, "state" means that state of a group, and has nothing to do with the state topic.
 var errNoState = errors.New("it may not be described, so its members are unknown")
 
 // offsets fetches the offsets of the named groups. kinds tells which of them are share groups.

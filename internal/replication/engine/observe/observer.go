@@ -60,6 +60,8 @@ func (o *Observer) Snapshot(ctx context.Context, scope pair.Scope) (s *Snapshot,
 	if err != nil {
 		return nil, err
 	}
+	// All steps are below, except readLostStarts (starts.go). Where the source's log starts later than its mirror, that
+	// step finds out whether the source has deleted the first records or has lost them.
 	// The target's bounds must be read before the state, and the source's after it; see invariant 4.
 	steps := []func(context.Context, *Snapshot) error{
 		o.readTopics, o.readTargetBounds, o.readState, o.readSourceBounds, o.readMirrors, o.readLostStarts, o.readConfigs,
@@ -129,7 +131,8 @@ func (o *Observer) readTopics(ctx context.Context, s *Snapshot) error {
 		s.Topics = append(s.Topics, t)
 	}
 	s.Vanished = slices.DeleteFunc(copies, s.Source.MayHave)
-	// Hidden topics are suspected only if the source shows no topic at all, and the operator has named none.
+	// The source may be hiding its topics from the client. That is checked only if the snapshot has no topic, and the
+	// operator has given no topic patterns (s.Scope.Topics) that could explain that.
 	if len(s.Topics)+len(s.Scope.Topics) > 0 {
 		return nil
 	}
@@ -216,7 +219,9 @@ func (o *Observer) readState(ctx context.Context, s *Snapshot) error {
 			t.State = s.State.Topics[t.Name]
 		}
 		if s.Same {
-			t.Mirror = pair.MirrorSource(s.Source.ID, t.Source.Value) // the value of mirror.source that its mirror must have
+			// Mirror is the value that the config mirror.source must have on the target. It names the source's cluster
+			// and topic. readMirrors puts the value that the config really has into MirrorOf.
+			t.Mirror = pair.MirrorSource(s.Source.ID, t.Source.Value)
 		}
 	}
 	return nil
@@ -276,6 +281,7 @@ func (o *Observer) readMirrors(ctx context.Context, s *Snapshot) error {
 
 // notePromotion handles a topic that the target has promoted, although the state still lists it as a mirror. It asks
 // the target where the copied records end, because producers may have written beyond them, and adds that to the state.
+// Only a process that has claimed the state topic, as a run does, stores it there. Any other keeps it in memory.
 func (o *Observer) notePromotion(ctx context.Context, t *Topic) error {
 	ends, err := o.target.ImportedEnds(ctx, t.Target.Value)
 	if cluster.Fatal(ctx, err) {
