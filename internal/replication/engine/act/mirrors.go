@@ -127,6 +127,7 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 			start = firstUnread
 			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
 		}
+		// The import names the log end offset that it expects the mirror to have (End), and the new log start offset.
 		imports[i] = cluster.Import{Ref: j.Target, Source: j.Mirror, End: j.Stored.End, LogStart: start}
 	}
 	for i, got := range m.pair.Target.Import(ctx, imports) {

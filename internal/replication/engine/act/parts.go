@@ -59,7 +59,8 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 	var guardTimeout time.Duration
 	if u.replicates() {
 		// A replica compares the settings every settingsEvery intervals. The timeout is one interval shorter, so it has
-		// passed by the next comparison, which then makes the change. In any other run the timeout is zero.
+		// passed by the next comparison, which then makes the change. In any other run the timeout is zero, so
+		// only a loss that the guard has found holds back a change.
 		guardTimeout = (settingsEvery - 1) * u.Interval
 	}
 	guard := tailguard.New(pool, guardTimeout)

@@ -268,9 +268,11 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 	from, to := partition.Source.Value, partition.Target.Value
 	now := time.Now().UnixMilli()
 	if s.Same {
-		// The Trimmed entry stores that the copy has no records below first.
+		// The Trimmed entry stores that the copy has no records below first. For an empty mirror, first is the source's
+		// log start offset. But a mirror can have records that the state has forgotten, including some that the source
+		// no longer has. Then first is the lower of the two log start offsets.
 		first := from.Start
-		if to.Start < to.End { // the mirror has records that the state has forgotten, and the source may have lost some
+		if to.Start < to.End { // the mirror has records
 			first = min(first, to.Start)
 		}
 		return []state.Entry{
@@ -322,6 +324,7 @@ func needsNoCopying(t *observe.Topic) bool {
 
 // undoFinish resumes the copy of a finished topic whose source has received more records. It returns the jobs that may run.
 func (p *preparer) undoFinish(ctx context.Context, t *observe.Topic, jobs []*copier.Job) ([]*copier.Job, error) {
+	// A job has an error if it has stopped. The topic then stays finished, and none of its jobs runs.
 	if i := slices.IndexFunc(jobs, func(j *copier.Job) bool { return j.Err() != nil }); i >= 0 {
 		return nil, fmt.Errorf("the source has received %d offsets after finish, which cannot be copied: %w", t.Lag(), jobs[i].Err())
 	}

@@ -101,8 +101,9 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	// Note now whether this run keeps offsets, because CreateState reloads the state, and Same follows the state. If
-	// another run has started in the other mode meanwhile, the claim below must fail on that mismatch.
+	// Same reports whether the run keeps offsets. The options decide that only until a first run has started, and the
+	// state decides it afterwards. CreateState reloads the state, so ask before it: if another run has started in the
+	// other mode meanwhile, the claim below must fail on that mismatch.
 	same := r.pair.Same()
 	if err := r.Target.CreateState(ctx); err != nil {
 		return err
@@ -322,6 +323,8 @@ func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool)
 	if due {
 		r.access.expire() // so that copy reads the ACLs and quotas again
 	}
+	// A run that is not following copies access only once it has caught up. An in-gateway replica skips this step,
+	// because compareSettings copies its access.
 	if err := r.access.copy(ctx, s, r.caughtUp); err != nil {
 		return err
 	}
@@ -360,6 +363,7 @@ func (r *Run) SetLastQuotas(ctx context.Context) error {
 // waiting reports whether the run must go on even if its workers have nothing to fetch. For example, a partition
 // has not begun, a transaction still hides records, or keys have yet to be compared.
 func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
+	// A partition that has not begun always counts. The reasons further down count only until the run has caught up.
 	waiting, err := r.preparer.waiting(s)
 	if waiting || r.caughtUp {
 		return waiting, err

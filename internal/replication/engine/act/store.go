@@ -107,7 +107,8 @@ func groupsLeftAlone(s *observe.Snapshot) map[string][]string {
 func addDeletedGroups(s *observe.Snapshot, groups map[string][]string) {
 	// Each element pairs the two sides' commits of one group in one partition. A side that has none is nil.
 	for _, c := range s.Commits.Value.Settings {
-		// Skip the commit if the source still has it, or if the group is not in use on the target (Copy).
+		// Look for a commit that only the target has, and whose group is in use there. Target.Copy is true if the group
+		// is not in use there, so that the commit is merely one that a run has copied.
 		if c.Source != nil || c.Target.Copy {
 			continue
 		}

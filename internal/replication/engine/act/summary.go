@@ -61,7 +61,7 @@ func (r *Run) summary() *Summary {
 	if r.Verdict != nil {
 		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
 		r.countTopics(s)
-		r.countGroups(s)
+		r.countGroups(s) // may add to r.Findings, so it comes before those are collected
 		s.LeftOut = r.Verdict.LeftOut
 	}
 	all.Put(r.Findings.Sorted()...)
