@@ -292,6 +292,12 @@ const (
 )
 
 // ReadyFor returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target.
+// Every step needs all topics to be described by the source, no group to be unknown, and no error in v.general. Beyond
+// that, the steps need the following:
+//
+//   - StepConsumers: every group can switch.
+//   - StepFinish: every topic is copied, finishing or finished, and nothing forbids finishing it.
+//   - StepProducers: every topic is finished, and every group can switch.
 func (v *Verdict) ReadyFor(step string) error {
 	var reasons []string
 	for _, t := range v.Topics {
@@ -321,7 +327,7 @@ func (t *Topic) stateAllows(step string) bool {
 	case StepFinish:
 		return t.State == "copied" || t.State == "finishing" || t.State == "finished"
 	}
-	return t.State == "finished"
+	return t.State == "finished" // StepProducers
 }
 
 // Healthy returns nil if the verdict has no errors, and neither records nor commits are more than MaxLag behind at the

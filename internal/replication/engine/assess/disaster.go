@@ -25,6 +25,8 @@ func (a *assessor) withoutSource() {
 		if t.State != nil {
 			a.lastKnown(t, v)
 		}
+		// lastKnown leaves a time zero if it cannot vouch for it. The third argument of add is the problem's subject,
+		// which is the whole topic here.
 		if !t.Finished() && (v.Complete.IsZero() || v.Commits.IsZero()) {
 			v.add(Unknown, Warning, v, "it is unknown how recent its records or commits are")
 		}
@@ -52,13 +54,15 @@ func (a *assessor) withoutSource() {
 	if name := a.State.Notes[state.LostTail]; name != "" && mirrorsLeft {
 		a.notice(Warning, name, "since the source lost records here, the replica has kept its ACLs, quotas and users, and has moved no commit back")
 	}
-	// DeletedACLs are those that the last run has found on the target, but not on the source.
+	// Warn of each ACL that the last run has found on the target, but not on the source.
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
 		p := a.State.Problems[subject]
-		// Repeat the problems that the last run has stored. If p.Temporary is set, that run had not given up yet, and
-		// the problem matters only while a mirror is left to promote. Two markers are stored as temporary problems too,
-		// and are never shown here: "finish has yet to set the quotas" and "the replica was promoted" (EndSubject).
+		// Repeat the problems that the last run has stored. There are three cases:
+		//   - A problem that is not Temporary is always shown.
+		//   - A Temporary one, which that run was still retrying, is shown only while a mirror is left to promote.
+		//   - Two markers are stored as Temporary problems too, and are never shown here: "finish has yet to set the
+		//     quotas" (QuotaSubject) and "the replica was promoted" (EndSubject).
 		isMarker := subject == QuotaSubject || subject == state.EndSubject
 		if !p.Temporary || (mirrorsLeft && !isMarker) {
 			a.notice(Warning, subject, "%s", reported(p))
