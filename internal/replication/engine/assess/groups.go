@@ -85,10 +85,11 @@ func committedSince(earlier, now *observe.Group) bool {
 
 // commits adds a problem for each difference between the commits of both sides that is more than ordinary lag, such as
 // a commit that only the target has. It also fills a.leftovers with the commits that the source has deleted, and that a
-// replica has yet to remove from the target. They forbid a switch.
+// replica has yet to remove from the target. They forbid a switch of both the topic and the group, so each is entered
+// under two keys: the topic's name and the group's subject.
 func (a *assessor) commits() {
-	// Only a replica removes commits. A command is no run, so it asks the state whether a replica does the copying:
-	// Claim identifies the last run, and ByGateway says that it is inside a gateway.
+	// Only a replica removes commits, or the finish that takes over from one. A command is no run, so it asks the state
+	// whether a replica does the copying: Claim identifies the last run, and ByGateway says that it is inside a gateway.
 	removes := a.run.Removes || (a.Run == nil && a.State.Claim.ByGateway())
 	_, differences := ReconcileCommits(a.Snapshot, removes)
 	a.problems = append(a.problems, differences...)

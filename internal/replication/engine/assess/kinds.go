@@ -11,12 +11,18 @@ import (
 
 // This file has the rules by which a run makes users, topics, configs and commits on the target like the source's. The
 // rules for one sort of item are a struct of the generic type kind. The function follow (settings.go) applies them: it
-// reports the differences and returns the changes. For an item that differs, it consults these callbacks of the struct:
+// reports the differences and returns the changes. For an item that differs, it takes these steps in order, and stops
+// at the first that applies. The callbacks elsewhere, anyRun, hold and copied are optional.
 //
-//	elsewhere  true if another part of the run handles this difference, so that follow ignores it
-//	anyRun     true if every run may make the change, and not only a replica
-//	copied     true if the target's item counts as owned, although the state does not list it
-//	hold       the reason why the item must stay as it is, or ""
+//  1. If elsewhere returns true, another part of the run handles the difference, and follow ignores it.
+//  2. If the run is not a replica, and anyRun does not return true, follow only reports the difference.
+//  3. If hold returns a reason why the item must stay as it is, follow reports the difference with that reason.
+//  4. If the target has the item, and it is not owned, follow only reports the difference. The item is owned if the
+//     state lists it, or if copied returns true.
+//  5. Otherwise follow reports the difference and returns the change. It withholds the change if that would remove an
+//     item that was edited on the target, or if it must wait after a lost tail.
+//
+// If the source cannot list a sort of item at all, follow changes none of them, and reports only the owned ones.
 //
 // These fields are plain values:
 //
@@ -82,7 +88,8 @@ func (r *reconciler) topics(f observe.Fact[observe.Comparison[observe.TopicShape
 			}
 			return s.Target.Partitions < s.Source.Partitions // the run adds them
 		},
-		// No topic is changed here. But follow asks hold for its explanation only if the run may make the change.
+		// This lets every run get past step 2 above, so that hold can explain the difference. A topic that only the
+		// target has is never owned, and so stops at step 4.
 		anyRun: func(topicSetting) bool { return true },
 		hold: func(s topicSetting) string {
 			if s.Source == nil {
@@ -170,6 +177,9 @@ func (r *reconciler) topicConfigs(s observe.Settings) {
 // ReconcileCommits returns the commits that a run has to delete from the target, because it has copied them and the
 // source has deleted them since. There are none unless removes is true. It also returns the differences between the
 // commits of both sides, except those that already show as a group's lag.
+//
+// removes is true if a replica does the copying: in the replica itself, and in a finish or status command that finds a
+// replica's claim in the state. Package commits calls this function for the removals, and Assess for the differences.
 func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetting, differences []Problem) {
 	r := &reconciler{SettingRules: SettingRules{State: s.State}}
 	removals = follow(r, kind[observe.Commit]{
@@ -185,7 +195,8 @@ func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitSetti
 			rewinds := c.Target != nil && c.Target.Copy && c.Source.At < c.Target.At
 			return !rewinds || s.State.Notes[state.LostTail] == ""
 		},
-		// A commit that the source has gets here only after a lost tail. Every run then reports that it waits.
+		// r.Replica is nil here even in a replica, so anyRun alone decides. A commit that the source has gets past
+		// elsewhere only after a lost tail. Because access is set, every run then reports that it waits.
 		anyRun: func(c commitSetting) bool { return removes || c.Source != nil },
 		copied: func(c observe.Commit) bool { return c.Copy },
 	}, s.Commits.Presence, s.Commits.Value)

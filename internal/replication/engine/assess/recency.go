@@ -81,6 +81,8 @@ func (a *assessor) setRecency(t *observe.Topic, v *Topic) {
 	for _, p := range t.Partitions {
 		now.ends = append(now.ends, p.Source.Value.End)
 	}
+	// Keep aiming at v.next until the copy has reached it, and only then aim at now. A copy that has even reached now is
+	// complete as of this snapshot.
 	if v.next == nil {
 		v.next = now
 	} else if v.next.reachedBy(t.State) {

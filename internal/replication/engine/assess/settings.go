@@ -142,7 +142,7 @@ func follow[T observe.Item](r *reconciler, k kind[T], p observe.Presence, c obse
 	}
 	// Give up the keys of items that neither side has any more. If the source cannot list its items (c.Listed is
 	// false), it may still have them, so the keys stay.
-	mayOwn := r.Replica != nil || k.anyRun != nil
+	mayOwn := r.Replica != nil || k.anyRun != nil // any other run owns nothing, and must leave a replica's keys alone
 	if k.keys != "" && c.Listed && mayOwn {
 		for key := range r.State.Owned {
 			if strings.HasPrefix(key, k.keys) && !exists[key] {
@@ -214,7 +214,8 @@ func (f *kindReconciler[T]) resolve(s observe.Setting[T], key string) {
 	}
 }
 
-// obstacle returns why the run must not change a setting that differs, or "", and the severity of the difference.
+// obstacle returns why the run must not change a setting that differs, or "", and the severity of the difference. The
+// first reason that applies counts; the top of kinds.go lists them in order. owned is the result of f.owns.
 func (f *kindReconciler[T]) obstacle(s observe.Setting[T], owned bool) (why string, severity Severity) {
 	if !f.acts(s) {
 		return "change that on the target, because migrate run only adds", Warning

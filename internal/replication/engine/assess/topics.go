@@ -15,6 +15,10 @@ import (
 // This file decides for each topic whether it can be finished, so that its producers can switch to the target. Assess
 // calls assessTopic, which runs the checks in turn. In each check, t or p is what was observed, and v is the verdict to
 // which the check adds its problems. At the end, setState sums the problems up in the state that the operator sees.
+// In the methods of Topic, however, the receiver t is that verdict, and not an observe.Topic.
+//
+// A problem with the empty severity "" counts against the topic like any other of its kind, but the operator gets no
+// warning or error for it. That suits what is normal during a migration, or is already reported in another way.
 
 // Topic says whether a topic's producers can switch.
 type Topic struct {
@@ -34,7 +38,8 @@ type Topic struct {
 	// Finished says that the copy is open to producers.
 	Finished bool `json:"-"`
 	// Complete is the time up to which the target has all of the source's records. It is zero if that is unknown.
-	// Ends are the log end offsets that the source had then.
+	// Ends are the log end offsets that the source had then. The method Complete of an observed topic or partition is
+	// something else: it reports whether the copy has reached the source's log end offsets in this snapshot.
 	Complete time.Time `json:"-"`
 	Ends     []int64   `json:"-"`
 	// Commits is the time up to which the target has the commits for this topic. It is set only in a verdict without
@@ -198,10 +203,13 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 		v.addProblem(a.unknown(t.Name, "its configs cannot be read", t.Configs.Certainty))
 	}
 	// A command also shows the problem that the last run has stored about the topic. It may have been repaired since,
-	// so it counts only while records are left to copy (the topic is not Complete), and no other fault explains that.
+	// so it counts only until the copy has reached the source's end (t.Complete), and if no other fault explains the lag.
+	//
+	// kindOf returns Retrying if that run was still retrying, and its second argument if the run had given up. reported
+	// returns the stored message, after "the run is retrying: " or "the last run reported: ".
 	stored, failed := a.stored(t.Name)
 	if failed && !t.Complete() && !v.Has(faulty...) {
-		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored)) // Retrying, or Blocked if that run has given up
+		v.add(kindOf(stored, Blocked), "", v, "%s", reported(stored))
 	}
 	// A run's own errors about the topic block it too. They are findings already, so these problems get no severity.
 	for _, f := range a.run.Findings {
@@ -212,7 +220,8 @@ func (a *assessor) checkIdentity(t *observe.Topic, v *Topic) {
 }
 
 // checkContents adds the problems that runs have stored about the records of one partition: offsets that the source
-// deleted before they were copied, records or keys that differ, and a comparison that has failed.
+// deleted before they were copied, records or keys that differ, and a comparison that has failed. Here p
+// is the partition's entry in the state, not an observation, and v.copy is the topic's entry.
 func (a *assessor) checkContents(name cluster.Partition, p *state.Partition, v *Topic) {
 	// p.Deleted counts the offsets that the source deleted before they were copied. Purged counts those of them that
 	// are no loss, because an application deleted them after all groups had read them, as Kafka Streams does.
@@ -277,7 +286,8 @@ func (a *assessor) checkFault(p *observe.Partition, v *Topic) {
 	case p.Fault.Present():
 		a.addFault(p, v)
 	}
-	// A stored problem counts only while records are left to copy, and no fault above explains that.
+	// As in checkIdentity, a command also shows the problem that the last run has stored, as Retrying or else Stopped.
+	// It counts only while records are left to copy, and no fault above explains that.
 	stored, failed := a.stored(subject)
 	if !failed || copied == nil || copied.Stopped != "" || p.Fault.Present() {
 		return
@@ -323,7 +333,9 @@ func (a *assessor) checkPosition(p *observe.Partition, v *Topic) {
 	if a.Same && p.Copy() != nil && from.Start < start && start <= from.End {
 		v.add(Notice, Warning, p.Name, "the target has deleted the offsets %d to %d, which the source has; trim them there, or %s", from.Start, start-1, observe.StartOver)
 	}
-	if a.Earlier != nil { // an older snapshot
+	// a.Earlier is an older snapshot that the caller has passed for comparison, or nil. If the source's log end offset
+	// has changed since then, producers still write there.
+	if a.Earlier != nil {
 		var before observe.Fact[cluster.Bounds] // a new partition was empty
 		if earlier := a.Earlier.Partition(p.Name); earlier != nil {
 			before = earlier.Source
