@@ -86,8 +86,9 @@ func (w window) match(r *cluster.Record) bool {
 }
 
 // Lacking calls visit for each committed record of the source that the mirror cannot serve at the same offset, because
-// the mirror's record is missing, different or unreadable. r names the partition on both sides, and source is the
-// bounds of the source's log. Lacking begins at the offset from, and stops at r.End, or when visit returns false.
+// the mirror's record is missing, different or unreadable. r.Source and r.Target name the partition on each
+// side, and source is the bounds of the source's log. Lacking begins at the offset from. It stops at r.End, which is
+// the end of the copied range on the target, or when visit returns false.
 func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cluster.Bounds, visit func(*cluster.Record) bool) error {
 	more := true
 	for more && from < r.End {
@@ -121,7 +122,8 @@ type Mirror struct {
 
 // Step is the outcome of [Comparer.Advance].
 type Step struct {
-	// Pass is the progress to give to the next call. It never moves beyond a mismatch or an error.
+	// Pass is the progress to give to the next call. Its Next is the offset at which that call continues, and never
+	// moves beyond a mismatch or an error. Its End is the source's last stable offset from when the pass began.
 	Pass state.Pass
 	// Done is true if the pass has ended without finding a difference.
 	Done bool
@@ -262,10 +264,12 @@ func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) 
 	if err != nil {
 		return Step{Pass: pass}, err
 	}
-	// keys is the number of keys that differ. Changed counts those that the target lacks, or has with another value.
-	// keptFrom counts those that only the target has, unless all lie below the source's log start offset.
+	// A key differs in one of two ways:
+	//   - The source has a value for it, and the target has another or none. d.Changed counts these keys.
+	//   - Only the target has a value for it. keptFrom counts these keys, but returns 0 if all their records lie below
+	//     the source's log start offset, because the source's retention then explains them.
 	keys := d.Changed + d.keptFrom(d.SourceStart)
-	// For d.Behind of the keys, the source has the later record. For the rest, only the target has it.
+	// For d.Behind of the keys, the source has the later record. The rest have a last record that the source lacks.
 	onlyOnTarget := keys - d.Behind
 	switch {
 	case keys == 0:

@@ -21,8 +21,8 @@ import (
 // This file reads and pairs the SCRAM users, the cluster's topic defaults and the group configs of both sides.
 // Observer.Settings collects those, together with the ACLs and quotas (access.go). A run passes the result to
 // assess.Reconcile, which decides what to change or report. Compare (compare.go) does the pairing. It takes Items,
-// which have a Key to pair them by and a Content that can differ, and is told whether the source could list them at
-// all.
+// which have a Key to pair them by and a Content that can differ. Its argument listed says whether the source could
+// list them at all, because only then does an omitted item prove that the source lacks it.
 
 // Settings is the comparison of everything but records and commits. [Observer.Settings] fills in the users, ACLs,
 // quotas, defaults and group configs, and [Observer.CompareTopics] fills in Topics and TopicConfigs. A fact that
@@ -79,7 +79,8 @@ type User struct {
 	Credentials map[int8]security.ScramCredential // by mechanism
 }
 
-// Key implements Item.
+// Key implements Item. The state keeps the keys of all kinds of items in one set, so each kind has a prefix, such as
+// UserKeys.
 func (u User) Key() string    { return UserKeys + u.Name }
 func (u User) String() string { return "the user " + u.Name }
 
@@ -112,7 +113,8 @@ type UserComparison struct {
 func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	replica := o.pair.Options.Replica
 	copies := replica != nil && replica.Users != nil
-	// source and target each hold a side's users. If their credentials are missing, Refusal says why.
+	// source and target are each a mirror.Export, the form in which a gateway reveals its users to a replica. Here it
+	// also holds users without credentials, and its Refusal then says why those are missing.
 	source, listed, err := DescribeUsers(ctx, o.checkingClusterID(o.source), copies)
 	if err != nil {
 		return UserComparison{}, err
@@ -161,8 +163,10 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
 	}
-	// This reason applies if the caller has not asked for credentials. If it has asked, ExportOf
-	// replaces all of e with the credentials in the response, or with the cluster's reason for withholding them.
+	// If the request has succeeded, there are three cases:
+	//   - The caller has not asked for credentials. The following reason stays, and mechanismsOf adds the users.
+	//   - The cluster withholds them. ExportOf replaces the reason, and mechanismsOf adds the users.
+	//   - The cluster reveals them. ExportOf returns the complete users, with an empty Refusal.
 	e.Refusal = "only a replica inside a gateway with a user store asks for them"
 	if err == nil && credentials {
 		e, err = mirror.ExportOf(resp)
@@ -209,7 +213,8 @@ func (c Config) Key() string {
 	return DefaultKeys + c.Name
 }
 
-// Content implements Item. The "=" keeps an empty value from counting as no content.
+// Content implements Item. An empty Content means that an item has nothing that can change, so the "=" keeps it from
+// being empty when the value is.
 func (c Config) Content() string { return "=" + c.Value }
 
 func (c Config) String() string {

@@ -29,14 +29,14 @@ type Snapshot struct {
 	Topics []*Topic
 	// Vanished are the copies whose topic the source is proven to have deleted.
 	Vanished []string
-	// Hidden is set if the source shows no topic at all, and also denies the client the permission to describe topics.
-	// It is that denial. The source may then have topics that the client cannot see.
+	// Hidden is the error with which the source denies the client the permission to describe topics. It is set only if
+	// the source also shows no topic at all, and means that the source may have topics that the client cannot see.
 	Hidden error
 
 	// Groups are the source's groups that have offsets for the selected topics, or whose offsets cannot be read. They
 	// are sorted by name.
 	Groups []*Group
-	// Listing is the list of all groups. It is unknown if there may be more.
+	// Listing has the names of all the source's groups, selected or not. It is unknown if it may be incomplete.
 	Listing Fact[Listing]
 	// Commits pairs the offsets that the groups of both sides have for mirrors. It includes the groups that only the
 	// target has, and omits those that are unknown.
@@ -176,7 +176,8 @@ type Partition struct {
 	// Kafka Connect. The run copies them only after the records that the application had written by then, as it does
 	// commits. Otherwise the application could skip data after a failover.
 	Positions bool
-	// Expired is the target's log start offset if it has deleted records that the source still has, or 0.
+	// Expired is 0 unless the target has deleted copied records that the source still has. It is then the target
+	// offset at which those records end.
 	Expired int64
 }
 

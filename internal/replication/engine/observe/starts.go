@@ -46,6 +46,7 @@ func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
 		case report.Lost:
 			p.LostStart.Presence = Present
 		case report.Err != nil:
+			// o.ages remembers under this key since when the fact has been unknown, from one snapshot to the next.
 			p.LostStart = o.ages.unknown("start "+p.Name.String(), report.Err)
 		}
 	}
@@ -70,8 +71,9 @@ func (p *Partition) keepsMore() bool {
 }
 
 // judgeStarts asks the source whether it has lost the records before each partition's log start offset. Where the
-// source reports no loss, it reads the bounds again, and puts an error into the report if they have changed as
-// described above. The reports are in the order of partitions. It returns only a fatal error.
+// source reports no loss, it reads the bounds again, and puts an error into the report if the leader epoch has
+// changed, or the start has moved back, since the snapshot. The reports are in the order of partitions. It returns only
+// a fatal error.
 func judgeStarts(ctx context.Context, source startSide, partitions []*Partition) ([]cluster.StartReport, error) {
 	refs := make([]cluster.Ref, len(partitions))
 	for i, p := range partitions {

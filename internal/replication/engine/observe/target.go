@@ -20,11 +20,13 @@ import (
 // target. The caller then calls [Observer.Positions] to add their bounds and the groups.
 func (o *Observer) Copies(ctx context.Context, target cluster.Metadata, scope pair.Scope) (*Snapshot, error) {
 	s := &Snapshot{Scope: scope, State: o.pair.State(), Same: true, TargetOnly: true, Began: time.Now(), Target: target}
+	// o.ages tracks since when each fact has been unknown. It also dates the facts that topicOn and mirrorOf return.
 	o.ages.beginRound(s.Began)
 	names, err := o.copies(ctx, target) // those that the state lists, unless the target has deleted them
 	if err != nil {
 		return nil, err
 	}
+	// The candidates also include every other topic of the target, because the state may lack a mirror; see below.
 	names = union(names, slices.Collect(maps.Keys(target.Topics)))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !scope.Topic(cluster.Topic{Name: name, Internal: target.Topics[name].Internal})

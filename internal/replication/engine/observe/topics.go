@@ -51,9 +51,10 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 	)
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Topics)) {
 		own, t := s.Target.Topics[name], s.Topic(name)
-		// own is the target's topic, and t the snapshot's, or nil. Two kinds of topics are compared: mirrors, and
-		// selected topics that only the target has and that no run has copied. Package assess has other checks for the
-		// rest.
+		// own is the target's topic. t is nil unless the source has or may have a selected topic of that name.
+		//   - A mirror goes into both lists, so that the numbers of partitions are compared.
+		//   - A selected topic that only the target has, and that no run has copied, goes only into the target's list.
+		//   - Any other topic is left out, because package assess has other checks for it.
 		onlyOnTarget := t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil
 		if t.Mirrored() || onlyOnTarget {
 			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)}) // one leader for each partition

@@ -117,8 +117,8 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 			return Match{}, err
 		}
 	}
-	// The source is read from the first of those records on. If a mirror has none left, it is read from the first
-	// offset that both sides should hold.
+	// The scan of the source begins at the first record in copied. Only a mirror can have none, and the scan then
+	// begins at the higher of the source's log start offset and the mirror's first offset (End-Records).
 	from := max(source.Start, p.State.End-p.State.Records)
 	last := int64(-1)
 	if len(copied) > 0 {
@@ -143,7 +143,8 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 }
 
 // explainMissing decides whether retention or compaction explains why the source lacks some of the last copied
-// records. If neither does, that is a fault. matched is the last offset at which both sides agree, or -1.
+// records. matched is the last offset at which both sides agree, or -1. The result is empty if retention has deleted
+// the missing records, Unsure if compaction may have removed them, and otherwise a fault.
 func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerprint, matched int64) (Match, error) {
 	last := missing[len(missing)-1].offset
 	bounds, err := c.Source.Bounds(ctx, []cluster.Partition{p.Source.Partition})
@@ -154,7 +155,7 @@ func (c Comparer) explainMissing(ctx context.Context, p Copy, missing []fingerpr
 	if last < p.CompactedBelow {
 		return Match{Unsure: true}, nil
 	}
-	// The policy may have changed since it was read.
+	// The source may have turned compaction on since the caller worked out CompactedBelow.
 	topic, err := c.Source.DescribeTopic(ctx, p.Source.Topic)
 	if err != nil || topic.Configs.Compacts() {
 		return Match{Unsure: true}, err

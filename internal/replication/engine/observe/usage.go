@@ -37,6 +37,8 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 		if t.State == nil || t.State.Applied { // it has no copy, or the source's limits apply to the copy already
 			continue
 		}
+		// A topic is measured if it has a limit on its size, or a mirror that is older than its limit on age. Its Usage
+		// becomes present here, with zero figures, and addUsage raises them below.
 		for _, p := range t.Partitions {
 			if p.Copy() != nil && (t.limitsSize() || mayHaveExpired(s, p)) {
 				t.Usage = Found(Usage{}, s.Began)
@@ -58,7 +60,7 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 			if cluster.Fatal(ctx, err) {
 				return err
 			}
-			if err != nil {
+			if err != nil { // the topic's Usage becomes unknown, so the loop skips its other partitions
 				t.Usage = Fact[Usage]{Certainty: Certainty{Since: s.Began, Reason: err}}
 			}
 		}
@@ -90,8 +92,9 @@ func mayHaveExpired(s *Snapshot, p *Partition) bool {
 	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.copyBegan() > limit
 }
 
-// copyBegan returns when the partition's copy began, in Unix milliseconds. The state keeps that time in CaughtUp. For a
-// compacted partition the result is inexact, because the search for missed tombstones overwrites that field.
+// copyBegan returns when the partition's copy began, in Unix milliseconds. The state's field CaughtUp starts out as
+// that time. For a compacted partition, a run later overwrites it with a time at which the copy had missed no
+// tombstone, or with 0 while that is unknown. The result can then be too late or too early.
 func (p *Partition) copyBegan() int64 { return p.Copy().CaughtUp }
 
 // addUsage measures one partition, and raises the figures in its topic's Usage if the partition's are higher. storage
@@ -109,7 +112,7 @@ func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, stor
 	if !p.Target.Known() {
 		return p.Target.Reason
 	}
-	kept := target.End - first
+	kept := target.End - first // the number of target offsets whose records the source still has
 	if kept <= 0 {
 		return nil
 	}
