@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/fetch"
+	"github.com/iggykafka/gateway/internal/test/dirtest"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 	"github.com/iggykafka/gateway/plugin"
@@ -93,7 +94,7 @@ func TestSendfile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var store backend.Backend
-			dir := filepath.Join(t.TempDir(), "data")
+			dir := filepath.Join(dirtest.Resolved(t), "data")
 			addr := gatewaytest.Start(t, c.option, fx.Populate(&store), gatewaytest.Config(func(c *app.Config) {
 				c.Storage.Backend, c.Storage.Dir, c.Server.WriteTimeout = "embedded", dir, time.Hour
 				if name == "TLS" {
