@@ -59,6 +59,7 @@ func takeTour(t *testing.T, p program) *tour {
 	o.offlineCommands()
 	o.localCommands()
 	o.rehearsal()
+	o.faultCommands()
 	o.schemaCommands()
 	o.migration()
 	o.replica()

@@ -1,0 +1,19 @@
+package compat_test
+
+import "strings"
+
+// faultCommands adds, lists and clears two rules that together have every field. No prerelease can.
+func (o *tour) faultCommands() {
+	if !strings.Contains(o.run(o.program, "help"), "faults") {
+		return
+	}
+	o.serve("--storage.backend=memory", "--faults")
+	admin := o.admins[len(o.admins)-1]
+	note := func(command string, args ...string) {
+		o.noteJSON(command, o.run(o.program, command, append(args, "--json", "--admin", "http://"+admin)...))
+	}
+	note("faults add", "OffsetCommit", "--topic=orders", "--group=billing", "--client-id=shop", "--skip=1", "--times=1", "--error=NOT_COORDINATOR")
+	note("faults add", "Produce", "--delay=1s", "--close", "--after")
+	note("faults list")
+	note("faults clear")
+}
