@@ -172,7 +172,8 @@ func (f *faultClient) newRequest(ctx context.Context, method, path string, rule 
 	if rule != nil {
 		body, _ = json.Marshal(rule) // no field can fail
 	}
-	req, err := http.NewRequestWithContext(ctx, method, base.JoinPath(faults.Path+path).String(), bytes.NewReader(body))
+	target := base.JoinPath(faults.Path + path) // #nosec G125 -- path is empty, or a slash and a number
+	req, err := http.NewRequestWithContext(ctx, method, target.String(), bytes.NewReader(body))
 	if err != nil || f.user == "" {
 		return req, err
 	}
