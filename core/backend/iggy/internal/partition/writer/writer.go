@@ -23,7 +23,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
-	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/backoff"
@@ -467,64 +466,5 @@ func (w *Writer) Publish(batches []record.Batch, buffers ...*batchcache.Buffer) 
 	wasSending := w.Bounds.EndSend() // EndSend wakes the readers itself if a send was in flight
 	if !wasSending {
 		w.Watchers.Wake()
-	}
-}
-
-// DescribeProducers implements backend.Logs. It waits for the send in flight, and
-// reads the part of the log's tail that no batch has needed yet.
-func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
-	return w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
-		if err := w.state.recoverProducers(ctx, func() bool { return true }); err != nil {
-			return nil, err
-		}
-		return w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()), nil
-	})
-}
-
-// AllProducers returns copies of the producers that DescribeProducers describes.
-func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, error) {
-	var all []*producerstate.Producer
-	_, err := w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
-		err := w.state.recoverProducers(ctx, func() bool { return true })
-		for _, described := range w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()) {
-			copied := *w.state.table.Get(described.ID)
-			all = append(all, &copied)
-		}
-		return nil, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return all, nil
-}
-
-// ask runs the function answer in the writer's goroutine, where it may use w.state, and returns its result. The
-// function runs when the outcome of every earlier send is known.
-func (w *Writer) ask(ctx context.Context, answer func(context.Context) ([]backend.ProducerState, error)) ([]backend.ProducerState, error) {
-	asked := &query{answer: answer, result: make(chan queryResult, 1)}
-	if err := w.queue.pushQuery(asked); err != nil {
-		return nil, err
-	}
-	select {
-	case result := <-asked.result:
-		return result.producers, result.err
-	case <-ctx.Done():
-		w.queue.withdrawQuery(asked)
-		return nil, ctx.Err()
-	}
-}
-
-// answer brings the writer's state up to date, and then runs the queries that ask has queued.
-func (w *Writer) answer(ctx context.Context, queries []*query) {
-	if len(queries) == 0 {
-		return
-	}
-	err := w.prepare(ctx, nil)
-	for _, asked := range queries {
-		result := queryResult{err: err}
-		if err == nil {
-			result.producers, result.err = asked.answer(ctx)
-		}
-		asked.result <- result
 	}
 }
