@@ -88,9 +88,6 @@ func (c *conn) begin() {
 	c.watch.timer.Stop()
 }
 
-// HungUp implements requests.Socket.
-func (c *conn) HungUp() bool { return hungUp(c.socket.Conn) }
-
 // setCallerAddress sets the address that handlers, ACLs and the audit log see.
 func (c *conn) setCallerAddress() {
 	c.caller.Host = kafkaHost(c.socket.RemoteAddr())

@@ -61,3 +61,6 @@ func (w *watch) looks(now func() time.Duration) bool {
 		}
 	}
 }
+
+// HungUp implements requests.Socket.
+func (c *conn) HungUp() bool { return hungUp(c.socket.Conn) }
