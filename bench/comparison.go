@@ -43,7 +43,8 @@ type comparisonRow struct {
 }
 
 func (d *comparison) warmUpKafka(ctx context.Context, address string, rows []comparisonRow) (err error) {
-	if d.kafka, err = newTarget(kafkaName, address, "", d.login); err != nil {
+	d.kafka, err = newTarget(kafkaName, address, "", d.login)
+	if err != nil {
 		return err
 	}
 	d.kafka.find()

@@ -52,7 +52,7 @@ type Topic struct {
 	hidden bool
 	// mismatch is true if a comparison has found records that differ, so that Complete must stay zero.
 	mismatch bool
-	// copy is the topic's entry in the state. If the next verdict sees another pointer, the topic is being copied anew.
+	// copy is the topic's entry in the state. If the next verdict sees another pointer, the topic is being copied again.
 	copy *state.Topic
 	// next is the mark that the copy has to reach before Complete advances.
 	next *mark
