@@ -16,7 +16,7 @@ var partitionMutants = []mutant{
 	},
 	{
 		"a displaced batch is acknowledged", "Store",
-		"if at.Base != r.Base {", "if at.Base < r.Base {",
+		"if at.First != r.PlannedFirst {", "if at.First < r.PlannedFirst {",
 		batchFormat, misread,
 	},
 }

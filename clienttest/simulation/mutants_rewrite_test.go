@@ -35,7 +35,7 @@ var rewriteMutants = []mutant{
 	},
 	{
 		missingPin, "store",
-		"err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, pin.Offset())", "err := ctx.Err()",
+		"err := s.Caps.Segments.Pin(ctx, s.Partition.IggyTopic, s.Partition.Index, pin.Offset())", "err := ctx.Err()",
 		always, lostKeys,
 	},
 	{

@@ -10,8 +10,8 @@ var storageMutants = []mutant{
 		batchFormat, "unreadable: ",
 	},
 	{
-		"an accepted loss forgets how a transaction ended", "settle",
-		"t.losses[0].At <= offset", "t.losses[0].At < 0",
+		"an accepted loss forgets how a transaction ended", "applyLostOutcomes",
+		"t.pendingLosses[0].At <= offset", "t.pendingLosses[0].At < 0",
 		both(storesBatches, singleServer), "aborted read: ",
 	},
 	{

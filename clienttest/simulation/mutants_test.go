@@ -84,12 +84,12 @@ var generalMutants = []mutant{
 		with("ACLs"), "wrong access: ",
 	},
 	{
-		"late writes visible", "Voids",
+		"late writes visible", "IsLateWrite",
 		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
 		func(p plan) bool { return p.Gateways > 1 && recordFormat(p) }, "duplicated: |reordered: |skipped: |aborted read: ",
 	},
 	{
-		"a late batch counts at its expected position", "Voids",
+		"a late batch counts at its expected position", "IsLateWrite",
 		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
 		both(batchFormat, fenced), misread,
 	},

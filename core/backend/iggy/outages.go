@@ -64,7 +64,7 @@ func (r reporter) ProbeWrite(ctx context.Context, id backend.Partition) error {
 	switch {
 	case err != nil:
 		return err
-	case p.Resends.Load() > outageResends:
+	case p.ResendCount.Load() > outageResends:
 		return problem.ErrOnlyWritesFail
 	case p.SendFailed.Load():
 		return problem.ErrUntested

@@ -293,7 +293,7 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 		r.collected = err == nil
 	case rewrite.Drop:
 		r.collected = false
-		err = r.save(ctx, r.state.On(r.state.Base().Dropped()))
+		err = r.save(ctx, r.state.WithBase(r.state.Base().Dropped()))
 	}
 	return err
 }
@@ -340,7 +340,7 @@ func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
 		r.segments = nil
 	}
 	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // it has been collected
-		return r.save(ctx, r.state.On(rewrite.Base{}))
+		return r.save(ctx, r.state.WithBase(rewrite.Base{}))
 	}
 	return nil
 }

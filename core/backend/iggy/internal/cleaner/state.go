@@ -130,8 +130,8 @@ func (s *State) Base() rewrite.Base {
 	return s.base
 }
 
-// On returns the state with another base.
-func (s *State) On(base rewrite.Base) *State {
+// WithBase returns the state with another base.
+func (s *State) WithBase(base rewrite.Base) *State {
 	if base == s.Base() {
 		return s
 	}
@@ -157,8 +157,8 @@ func (s *State) HiddenEnd() int64 {
 	return s.end
 }
 
-// Hiding returns the state with one more hidden range, and without a count of the kept records.
-func (s *State) Hiding(first, next int64) (*State, error) {
+// WithHidden returns the state with one more hidden range, and without a count of the kept records.
+func (s *State) WithHidden(first, next int64) (*State, error) {
 	b := newBuilder(s, s.Start())
 	b.hide(first, next)
 	return b.finish(header{horizons: s.progress().horizons})
@@ -172,9 +172,9 @@ func (s *State) rewritten(base rewrite.Base) (*State, error) {
 	return b.finish(s.progress())
 }
 
-// Covers returns a log end offset that the log has reached. The state is wrong for a
+// ReachedOffset returns a log end offset that the log has reached. The state is wrong for a
 // log that ends before it.
-func (s *State) Covers() int64 { return max(s.End(), s.progress().clean) }
+func (s *State) ReachedOffset() int64 { return max(s.End(), s.progress().clean) }
 
 func (s *State) progress() header {
 	if s == nil {
@@ -337,7 +337,7 @@ func (b *builder) finish(h header) (*State, error) {
 		head = appendInts(head, z.before, z.at)
 	}
 	s, err := Decode(append(append(make([]byte, 0, len(head)+len(b.encoded)), head...), b.encoded...))
-	return s.On(b.base), err
+	return s.WithBase(b.base), err
 }
 
 func appendInts(b []byte, values ...int64) []byte {

@@ -69,8 +69,8 @@ func (c *Clock) Sync(ctx context.Context) error {
 	return nil
 }
 
-// Skew returns how far the server's clock is ahead. It is negative if that is behind.
-func (c *Clock) Skew() time.Duration {
+// ServerAhead returns how far the server's clock is ahead. It is negative if that is behind.
+func (c *Clock) ServerAhead() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.skew()
@@ -93,9 +93,9 @@ func (c *Clock) Reliable() bool {
 	return !c.synced.IsZero() && (c.running || c.skew().Abs() < negligible)
 }
 
-// Before returns an append time in µs that the server's clock had passed at a moment, or 0 if that is
+// ServerTimeBefore returns an append time in µs that the server's clock had passed at a moment, or 0 if that is
 // unknown.
-func (c *Clock) Before(ctx context.Context, moment time.Time) uint64 {
+func (c *Clock) ServerTimeBefore(ctx context.Context, moment time.Time) uint64 {
 	if !c.Confirm(ctx) {
 		return 0
 	}
@@ -108,7 +108,7 @@ func (c *Clock) Precedes(appended uint64, moment time.Time) bool {
 }
 
 func (c *Clock) before(moment time.Time) uint64 {
-	return uint64(c.now().Add(c.Skew() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970
+	return uint64(c.now().Add(c.ServerAhead() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970
 }
 
 // Confirm is Reliable, after a Sync if that is needed.
@@ -116,8 +116,10 @@ func (c *Clock) Confirm(ctx context.Context) bool {
 	return c.Reliable() || c.Sync(ctx) == nil && c.Reliable()
 }
 
-// BehindMs returns how far the server's clock is behind in ms, or 0 if it is not.
-func (c *Clock) BehindMs() int64 { return max(0, -c.Skew().Milliseconds()) }
+// ServerBehindMs returns how far the server's clock is behind in ms, or 0 if it is not.
+func (c *Clock) ServerBehindMs() int64 { return max(0, -c.ServerAhead().Milliseconds()) }
 
 // LocalMs converts an append time in µs to the gateway's time in ms.
-func (c *Clock) LocalMs(appended uint64) int64 { return int64(appended/1000) - c.Skew().Milliseconds() }
+func (c *Clock) LocalMs(appended uint64) int64 {
+	return int64(appended/1000) - c.ServerAhead().Milliseconds()
+}

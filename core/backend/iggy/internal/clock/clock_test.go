@@ -46,10 +46,10 @@ func TestSkew(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			j := newJournal()
 			j.write(t, c.writer, c.server)
-			require.Equal(t, c.want, j.Skew(), name)
+			require.Equal(t, c.want, j.ServerAhead(), name)
 			time.Sleep(time.Minute)
 			require.NoError(t, j.Sync(t.Context()))
-			require.Equal(t, c.want, j.Skew(), "%s, and the journal is idle", name)
+			require.Equal(t, c.want, j.ServerAhead(), "%s, and the journal is idle", name)
 		})
 	}
 }
@@ -63,7 +63,7 @@ func TestOutageIsNoSkew(t *testing.T) {
 		require.Error(t, j.Sync(t.Context()))
 		j.err = nil
 		require.NoError(t, j.Sync(t.Context()))
-		require.Zero(t, j.Skew())
+		require.Zero(t, j.ServerAhead())
 	})
 }
 
@@ -74,7 +74,7 @@ func TestEmptyJournalIsNoSkew(t *testing.T) {
 		j.write(t, 0, -time.Hour)
 		j.last = Write{}
 		require.NoError(t, j.Sync(t.Context()))
-		require.Equal(t, -time.Hour, j.Skew())
+		require.Equal(t, -time.Hour, j.ServerAhead())
 	})
 }
 

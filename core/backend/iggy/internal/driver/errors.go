@@ -189,9 +189,9 @@ func Unreadable(err error) bool {
 	return code == ierror.InvalidOffsetCode || code == ierror.InvalidMessageChecksumCode || errors.Is(err, ErrPartialMessage)
 }
 
-// Withheld reports whether a poll failed although the messages exist: the server
+// UnreadableOrTooLarge reports whether a poll failed although the messages exist: the server
 // cannot read them, or the response is too large.
-func Withheld(err error) bool { return Unreadable(err) || errors.Is(err, ErrReplyTooLarge) }
+func UnreadableOrTooLarge(err error) bool { return Unreadable(err) || errors.Is(err, ErrReplyTooLarge) }
 
 // ErrFailedRead means that a log has messages that the server does not return at the moment,
 // as after an I/O error or a wrong checksum. It comes with backend.ErrUnavailable. Unlike

@@ -100,15 +100,15 @@ func (t *Term) Filter(l List) Filter {
 	return Filter{l, t.journal}
 }
 
-// Writer returns what new messages carry: the epoch of the latest fence.
-func (f Filter) Writer() message.Writer { return f.writer(f.Latest()) }
+// LatestWriter returns what new messages carry: the epoch of the latest fence.
+func (f Filter) LatestWriter() message.Writer { return f.writer(f.Latest()) }
 
 func (f Filter) writer(of Fence) message.Writer {
 	return message.Writer{Journal: f.journal, Epoch: uint64(of.Epoch)}
 }
 
-// Voids reports whether a polled message is a late write.
-func (f Filter) Voids(m *message.Message) bool {
+// IsLateWrite reports whether a polled message is a late write.
+func (f Filter) IsLateWrite(m *message.Message) bool {
 	n := f.count(message.PositionOf(m))
 	return n > 0 && message.WrittenBefore(m, f.writer(f.List[n-1]))
 }
@@ -120,7 +120,7 @@ func (f Filter) Drop(messages []message.Message) []message.Message {
 	}
 	kept := 0
 	for i := range messages {
-		if f.Voids(&messages[i]) {
+		if f.IsLateWrite(&messages[i]) {
 			continue
 		}
 		if kept < i {

@@ -18,7 +18,7 @@ var term = NewTerm("cluster", 1, true)
 func written(t require.TestingT, epoch Epoch, offset int64) message.Message {
 	m, err := message.Encode(&message.Record{Timestamp: 1, Value: []byte("v")}, message.RandomID())
 	require.NoError(t, err)
-	m = message.WithWriterEpoch([]message.Message{m}, term.Filter(List{{Epoch: epoch}}).Writer())[0]
+	m = message.WithWriterEpoch([]message.Message{m}, term.Filter(List{{Epoch: epoch}}).LatestWriter())[0]
 	m.Header.Offset = uint64(offset)
 	return m
 }
@@ -42,7 +42,7 @@ func TestListAgreesWithAllFences(t *testing.T) {
 		for _, f := range all {
 			void = void || f.Position <= message.PositionOf(&m) && message.WrittenBefore(&m, message.Writer{Journal: term.journal, Epoch: uint64(f.Epoch)})
 		}
-		require.Equal(t, void, term.Filter(list).Voids(&m))
+		require.Equal(t, void, term.Filter(list).IsLateWrite(&m))
 	})
 }
 

@@ -78,9 +78,9 @@ func skip(ranges []Range, offset message.Position) (outside, next message.Positi
 	return offset, math.MaxInt64
 }
 
-// Before returns the start of the missing range that contains the offset before end.
+// SkipBackward returns the start of the missing range that contains the offset before end.
 // Without such a range it returns end.
-func (s *Set) Before(end message.Position) message.Position {
+func (s *Set) SkipBackward(end message.Position) message.Position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.missing {

@@ -35,8 +35,8 @@
 //     the response must show them, however late it comes.
 //  2. A response that reaches this floor goes to [Machine.Observe]. stored.Log makes that comparison.
 //  3. In a cluster, a shorter response may be from a node that lags. stored.Log waits for a barrier, and polls again.
-//  4. Package loss judges a response that is still too short, or has other messages than the lineage. recovery.Loss
-//     passes its verdict to [Machine.RecordLoss] and [Machine.Refuse].
+//  4. Package loss judges a response that is still too short, or has other messages than the lineage.
+//     recovery.LossHandler passes its verdict to [Machine.RecordLoss] and [Machine.Refuse].
 //
 // For example, a log ends at 3 when poll A begins. A send then moves the end and the floor to 5, and poll B begins.
 // Both responses show an end of 3. A's floor is 3, so its response is only late, and changes nothing. B's floor is 5,

@@ -49,18 +49,18 @@ type Lineage struct {
 	Last Landmark `json:"last,omitzero"`
 	// Lost is true from the detection of a loss until it is accepted, or until the records are back.
 	Lost bool `json:"lost,omitempty"`
-	// From is the first lost position.
-	From message.Position `json:"from,omitempty"`
-	// Noticed is a time of the server in µs from before the log was first seen to end at From, or 0.
+	// FirstLost is the first lost position.
+	FirstLost message.Position `json:"from,omitempty"`
+	// NoticedAt is a time of the server in µs from before the log was first seen to end at FirstLost, or 0.
 	// Any message that replaces a lost one is appended later.
-	Noticed uint64 `json:"noticed,omitempty"`
+	NoticedAt uint64 `json:"noticed,omitempty"`
 }
 
 // Witness returns one of the lost messages, if any is known. Last comes second, because it may be
 // from the log that has replaced the lost one.
 func (l Lineage) Witness() Landmark {
 	for _, m := range []Landmark{l.First, l.Last} {
-		if m.Known() && m.Position >= l.From {
+		if m.Known() && m.Position >= l.FirstLost {
 			return m
 		}
 	}
@@ -72,7 +72,7 @@ func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Las
 
 // Truncated returns the lineage of a log that continues at an offset.
 func (l Lineage) Truncated(end message.Position) Lineage {
-	if l.First.Position >= end || l.Lost && l.First.Position >= l.From { // padding may have moved the end
+	if l.First.Position >= end || l.Lost && l.First.Position >= l.FirstLost { // padding may have moved the end
 		return Lineage{}
 	}
 	return Lineage{First: l.First}

@@ -66,42 +66,42 @@ func (m *Machine) KeepLatest() {
 }
 
 // RecordLoss adds a loss from a position on to the lineage, and returns where all that is lost so far begins.
-// noticed is for Lineage.Noticed.
+// noticed is for Lineage.NoticedAt.
 func (m *Machine) RecordLoss(from message.Position, noticed uint64) message.Position {
 	m.KeepLatest()
 	if !m.Lineage.Lost {
 		m.Lineage.Lost = true
-		m.Lineage.From, m.Lineage.Noticed = from, noticed
+		m.Lineage.FirstLost, m.Lineage.NoticedAt = from, noticed
 	}
-	m.Lineage.From = min(m.Lineage.From, from)
-	return m.Lineage.From
+	m.Lineage.FirstLost = min(m.Lineage.FirstLost, from)
+	return m.Lineage.FirstLost
 }
 
 // Refuse takes the error that readers get for a loss, and reports whether the log was served until now.
 func (m *Machine) Refuse(refusal error, now time.Time) (news bool) {
 	news = m.State() != Lost
-	m.Loss, m.LossAt = refusal, now
+	m.Refusal, m.RefusedAt = refusal, now
 	return news
 }
 
 // RestoreUpTo limits a loss to the positions from end on, unless the lineage has changed since before.
 func (m *Machine) RestoreUpTo(before Lineage, end message.Position) {
 	if m.Lineage == before {
-		m.Lineage.From = end
+		m.Lineage.FirstLost = end
 	}
 }
 
 // Restore ends a loss whose records are back.
-func (m *Machine) Restore() { m.Lineage, m.Loss = m.Lineage.Restored(), nil }
+func (m *Machine) Restore() { m.Lineage, m.Refusal = m.Lineage.Restored(), nil }
 
 // Rewind keeps later checkpoints from storing more than the end of a truncation that is being committed.
 func (m *Machine) Rewind(end message.Position) { m.Durable, m.Earlier = end, end }
 
 // Truncate ends a loss that is accepted. The log continues at a mark.
 func (m *Machine) Truncate(at message.Mark) Actions {
-	m.Truncations++
+	m.TruncationCount++
 	m.End, m.floor = at.Position, at.Position
-	m.EndAt, m.Loss = time.Time{}, nil
+	m.EndAt, m.Refusal = time.Time{}, nil
 	m.Rewind(at.Position) // again, because another poll may have raised it
 	m.Lineage, m.latest = m.Lineage.Truncated(at.Position), Landmark{}
 	m.offsets = offsets{numbering: m.offsets.numbering, tail: Tail{Mark: at}, loaded: m.offsets.loaded}

@@ -32,10 +32,10 @@ type Machine struct {
 	// Earlier is what that was one checkpoint interval ago.
 	Durable, Earlier message.Position
 
-	// Loss is the error for a loss that nobody has accepted, as last seen at LossAt.
-	Loss        error
-	LossAt      time.Time
-	Truncations int // accepted ones
+	// Refusal is the error for a loss that nobody has accepted, as last seen at RefusedAt.
+	Refusal         error
+	RefusedAt       time.Time
+	TruncationCount int // accepted ones
 	// Lineage is stored in the journal. latest, the last message that is known, is not.
 	Lineage Lineage
 	latest  Landmark
@@ -65,7 +65,7 @@ func New(n Numbering, lineage Lineage, stored Tail) Machine {
 // State returns the current state.
 func (m *Machine) State() State {
 	switch {
-	case m.Loss != nil:
+	case m.Refusal != nil:
 		return Lost
 	case m.EndAt.IsZero():
 		return Unknown
@@ -89,26 +89,26 @@ func (m *Machine) Foreign(end message.Position) bool { return end > m.End && !m.
 
 // PollStart is what was known about the log when a request began.
 type PollStart struct {
-	Floor       message.Position
-	Truncations int
-	Lineage     Lineage
-	Began       time.Time
+	Floor           message.Position
+	TruncationCount int
+	Lineage         Lineage
+	Began           time.Time
 	// Synced is true if a barrier has ruled out a stale response.
 	Synced bool
 }
 
 // BeginPoll returns what the response to a request that begins now has to be compared with.
 func (m *Machine) BeginPoll(now time.Time) PollStart {
-	return PollStart{Floor: m.floor, Truncations: m.Truncations, Lineage: m.Lineage, Began: now}
+	return PollStart{Floor: m.floor, TruncationCount: m.TruncationCount, Lineage: m.Lineage, Began: now}
 }
 
 // Observe takes the end in the response to a poll, which has reached its floor. Unless it is certain, the log may
 // be longer. counts is false if a loss was found or accepted since the poll began.
 func (m *Machine) Observe(poll PollStart, end message.Position, certain bool) (todo Actions, counts bool) {
-	if m.outdated(poll.Truncations) {
+	if m.outdated(poll.TruncationCount) {
 		return todo, false
 	}
-	m.Loss = nil
+	m.Refusal = nil
 	if m.advance(end) {
 		m.ObserveDurable(end)
 		todo.Wake = !m.Sending
@@ -127,7 +127,7 @@ func (m *Machine) Observe(poll PollStart, end message.Position, certain bool) (t
 
 // outdated reports whether the results of a request that began after a number of truncations must be dropped.
 func (m *Machine) outdated(truncations int) bool {
-	return m.Truncations != truncations || m.Lineage.Lost
+	return m.TruncationCount != truncations || m.Lineage.Lost
 }
 
 // Confirm takes an end that is certain at this moment, such as that of a send, and that readers may see.

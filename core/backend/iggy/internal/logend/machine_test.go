@@ -31,7 +31,7 @@ func TestInvariants(t *testing.T) {
 			case 0, 1, 2, 3:
 				poll := polls[max(0, len(polls)-1-r.IntN(3))]
 				_, counts := m.Observe(poll, max(near, poll.Floor), true)
-				require.Equal(t, poll.Truncations == m.Truncations && !m.Lineage.Lost, counts, "seed %d", seed)
+				require.Equal(t, poll.TruncationCount == m.TruncationCount && !m.Lineage.Lost, counts, "seed %d", seed)
 				if !counts {
 					require.Equal(t, before, m, "seed %d", seed)
 				}
@@ -68,7 +68,7 @@ func TestInvariants(t *testing.T) {
 }
 
 func checkChange(t *testing.T, seed uint64, before, after *Machine) {
-	truncated := after.Truncations != before.Truncations
+	truncated := after.TruncationCount != before.TruncationCount
 	switch {
 	case after.floor < after.End:
 		t.Fatalf("seed %d: the floor is below the end", seed)

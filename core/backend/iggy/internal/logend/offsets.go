@@ -86,7 +86,7 @@ func (m *Machine) Native() int64 { return m.offsets.tail.Native }
 func (m *Machine) ObserveTail(truncations int, more Tail, proven int64) (_ Actions, plausible bool) {
 	tail := &m.offsets.tail
 	switch {
-	case m.Truncations != truncations, more.Position <= tail.Position, more.Position > m.End:
+	case m.TruncationCount != truncations, more.Position <= tail.Position, more.Position > m.End:
 		return Actions{}, true
 	case more.Offset < m.offsets.reached(proven):
 		m.raiseFloor(more.Position + 1)
@@ -99,7 +99,7 @@ func (m *Machine) ObserveTail(truncations int, more Tail, proven int64) (_ Actio
 
 // ObserveReadable takes the last mark before a hole that hides the end of the log.
 func (m *Machine) ObserveReadable(truncations int, last message.Mark) {
-	if m.Truncations == truncations && last.Position > m.offsets.tail.Position {
+	if m.TruncationCount == truncations && last.Position > m.offsets.tail.Position {
 		m.offsets.tail.Mark = last
 	}
 }

@@ -12,12 +12,12 @@ import (
 const transactionsVersion = 1
 
 // TransactionCheckpoint is a partition's transaction index, without its aborted transactions.
-// It is stored as the version, Active (1 byte), Covered (8) and Producers.
+// It is stored as the version, Active (1 byte), AppliedEnd (8) and Producers.
 type TransactionCheckpoint struct {
-	// Active is true if the log may have transactional messages at or after Covered.
+	// Active is true if the log may have transactional messages at or after AppliedEnd.
 	Active bool
-	// Covered is the offset before which the index has applied the log.
-	Covered int64
+	// AppliedEnd is the offset before which the index has applied the log.
+	AppliedEnd int64
 	// Producers is the result of txnindex.Index.AppendProducers.
 	Producers []byte
 }
@@ -28,7 +28,7 @@ func SetTransactions(p backend.Partition, c TransactionCheckpoint) journal.Chang
 	if c.Active {
 		value[1] = 1
 	}
-	value = append(binary.BigEndian.AppendUint64(value, uint64(c.Covered)), c.Producers...)
+	value = append(binary.BigEndian.AppendUint64(value, uint64(c.AppliedEnd)), c.Producers...)
 	return journal.Change{Key: PartitionKey(KeyTransactions, p), Value: value}
 }
 
@@ -52,14 +52,14 @@ func (s *Store) Transactions(p backend.Partition) (c TransactionCheckpoint, abor
 	if len(b) < fixed || b[0] != transactionsVersion || b[1] > 1 || int64(binary.BigEndian.Uint64(b[2:])) < 0 {
 		return c, nil, true, Corrupt(key)
 	}
-	c = TransactionCheckpoint{Active: b[1] == 1, Covered: int64(binary.BigEndian.Uint64(b[2:])), Producers: b[fixed:]}
+	c = TransactionCheckpoint{Active: b[1] == 1, AppliedEnd: int64(binary.BigEndian.Uint64(b[2:])), Producers: b[fixed:]}
 	prefix := PartitionKey(KeyAborted, p)
 	for key, value := range s.Scan(prefix) {
 		a, ok := decodeAborted(key[len(prefix):], value)
 		if !ok {
 			return c, nil, true, Corrupt(key)
 		}
-		if a.MarkerOffset < c.Covered { // a later one belongs to an unfinished checkpoint
+		if a.MarkerOffset < c.AppliedEnd { // a later one belongs to an unfinished checkpoint
 			aborted = append(aborted, a)
 		}
 	}

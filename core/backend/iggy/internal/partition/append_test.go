@@ -37,7 +37,7 @@ func TestAppend(t *testing.T) {
 	require.Equal(t, []string{"a", "b", "d"}, f.values(0))
 	require.Equal(t, []string{"c"}, f.values(1))
 	f.freed(0)
-	require.EqualValues(t, 3, f.part(0).bounds.KnownEnd())
+	require.EqualValues(t, 3, f.part(0).bounds.HighestEnd())
 }
 
 // What waits while a request is on its way goes in the next one, in order.
@@ -173,7 +173,7 @@ func TestNativesBetween(t *testing.T) {
 	f.writes.before = slices.Repeat([]string{"n"}, 12_000)
 	require.Equal(t, storedAt(24_008), f.append(0, by(1, 3, "f")))
 	require.Equal(t, twice(3), f.append(0, by(1, 1, "b", "c")))
-	require.EqualValues(t, 24_009, f.part(0).bounds.KnownEnd())
+	require.EqualValues(t, 24_009, f.part(0).bounds.HighestEnd())
 }
 
 // With iggy.sole_writer nobody is asked.

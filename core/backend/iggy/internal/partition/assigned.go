@@ -119,7 +119,7 @@ func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats)
 		return nil
 	}
 	p := (&tenure{term: h.term, epochs: &h.epoch, acquired: true, tasks: a.env.Tasks.Subgroup()}).open(a.env, id, stats)
-	remediesOf(&a.env.caps).cache.Invalidate(p.At, p.Index)
+	remediesOf(&a.env.caps).cache.Invalidate(p.IggyTopic, p.Index)
 	a.unfenced[id.Topic] = true
 	select {
 	case a.acquired <- struct{}{}:
@@ -171,7 +171,7 @@ func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
 	waiting, cancel := context.WithTimeout(ctx, releaseWait)
 	defer cancel()
 	for _, p := range partitions {
-		_ = p.gate.Attempt.Await(waiting)
+		_ = p.gate.AttemptLock.Await(waiting)
 	}
 	a.checkpoint(ctx, partitions)
 
@@ -213,7 +213,7 @@ func (a *Assigned) Drain(ctx context.Context, topic uuid.UUID) error {
 // Maintainable reports whether retention and compaction may use a partition. One of several
 // gateways has to fence it first: an earlier poll could show an end that is stale or unsaved.
 func (p *Partition) Maintainable() bool {
-	return !p.env.tenure.acquired || p.fencer.ready.Load() && p.NotServed() == nil
+	return !p.env.tenure.acquired || p.fencer.ready.Load() && p.CheckServed() == nil
 }
 
 // refuse fails the queued batches and all later requests.

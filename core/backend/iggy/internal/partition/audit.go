@@ -45,7 +45,7 @@ type auditor struct {
 	sizes  *bounds.Sizes
 	audits *bounds.Audits
 	saved  *bounds.Checkpoint
-	loss   *recovery.Loss
+	loss   *recovery.LossHandler
 	sparse bool
 	// keepStart is that of the Partition.
 	keepStart func(ctx context.Context, start int64, truncations int) error
@@ -69,11 +69,11 @@ func (a *auditor) configure(t *catalog.Topic) {
 // facts returns those that need no request, unless the log is not known well enough.
 func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 	s, t := a.bounds.Snapshot(), a.who.Topic()
-	if t == nil || !s.Known() || !s.Numbered() {
+	if t == nil || !s.BoundsKnown() || !s.OffsetsKnown() {
 		return logstart.Facts{}, false
 	}
 	// What allows a deletion is read after the bounds, because it precedes the deletion.
-	state, now := a.hidden.Compacted.Load(), a.env.Now()
+	state, now := a.hidden.Compaction.Load(), a.env.Now()
 	f := logstart.Facts{
 		Seen: s.Seen, Now: now, Sparse: a.sparse, End: s.Tail.Offset, EndAt: now.Add(-time.Since(a.bounds.EndConfirmedAt(s))),
 	}
@@ -86,7 +86,7 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 		return f, true
 	}
 	f.Pin = a.status().Pin
-	f.Needed = state.NextVisible(max(audit.Offset, a.hidden.Trimmed.Load(), state.Start()))
+	f.Needed = state.NextVisible(max(audit.Offset, a.hidden.TrimmedStart.Load(), state.Start()))
 	// A gap has no records, and package loss judges whether a base reaches the log.
 	if readable, _ := a.hidden.Gaps.After(audit.Position); readable >= s.Start || state.Base() != (rewrite.Base{}) {
 		f.Needed = s.Head.Offset
@@ -94,7 +94,7 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 	return f, true
 }
 
-func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Meta, a.who.ID) }
+func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Journal, a.who.ID) }
 
 // advance lets the audit pass the known start, or returns the offsets that keep it from doing so. more may add
 // facts. It sends no request.
@@ -142,7 +142,7 @@ func (a *auditor) check(ctx context.Context) error {
 	if err := a.save(ctx); err != nil { // or the next leader would pass the same loss on the node that still has it
 		return err
 	}
-	return a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
+	return a.who.Journal.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
 }
 
 // keepExpiredStart stores the start that a cluster's node shows, once its first record has expired. The missing
@@ -152,19 +152,19 @@ func (a *auditor) keepExpiredStart(ctx context.Context) error {
 		return nil
 	}
 	s, t, clock := a.bounds.Snapshot(), a.who.Topic(), a.env.cfg.Clock
-	if t == nil || !s.Known() || !s.Numbered() || s.First.Appended == 0 || s.Head.Offset <= a.hidden.Trimmed.Load() {
+	if t == nil || !s.BoundsKnown() || !s.OffsetsKnown() || s.First.Appended == 0 || s.Head.Offset <= a.hidden.TrimmedStart.Load() {
 		return nil
 	}
 	limit := catalog.RetentionMs(t.Retention)
 	if limit < 0 || !clock.Confirm(ctx) || a.env.Now().UnixMilli()-clock.LocalMs(s.First.Appended) <= limit {
 		return nil
 	}
-	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.Truncations) // a base has records before the head
+	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.TruncationCount) // a base has records before the head
 }
 
 // save stores the audit without waiting for the next checkpoint.
 func (a *auditor) save(ctx context.Context) error {
-	return a.env.checkpointing.Exclusively(ctx, func() error { return a.who.Meta.CommitAll(ctx, a.saved.UnsavedLineage()) })
+	return a.env.checkpointing.Exclusively(ctx, func() error { return a.who.Journal.CommitAll(ctx, a.saved.UnsavedLineage()) })
 }
 
 var errMissing = errors.New("compaction waits until the partition's first records are restored, or given up with topics accept-loss")
@@ -182,13 +182,13 @@ func (a *auditor) admitCleaner(ctx context.Context) error {
 // restored reports whether the log has the missing records again, from a backup or on another node.
 func (a *auditor) restored() bool {
 	s, missing := a.bounds.Snapshot(), a.status().Missing
-	return s.KnowsHead() && missing.Restored(s.Head.Offset, a.hidden.Trimmed.Load())
+	return s.KnowsHead() && missing.Restored(s.Head.Offset, a.hidden.TrimmedStart.Load())
 }
 
 // examine asks the server for whatever else can explain missing records, and otherwise stores their loss.
 func (a *auditor) examine(ctx context.Context) error {
 	// A native client may have lowered the limits, and the journal may have lost the commit of a base.
-	if err := cmp.Or(a.loss.Confirm(ctx), a.loss.CheckBase(ctx), a.loss.PollBounds(ctx)); err != nil {
+	if err := cmp.Or(a.loss.CheckTopicExists(ctx), a.loss.CheckBase(ctx), a.loss.PollBounds(ctx)); err != nil {
 		return err
 	}
 	s := a.bounds.Snapshot()
@@ -197,7 +197,7 @@ func (a *auditor) examine(ctx context.Context) error {
 		return err
 	}
 	if a.env.caps.StaleReads && size.full && s.KnowsHead() { // the next leader's cleaner may not have run yet
-		if err := a.keepStart(ctx, s.Head.Offset, s.Truncations); err != nil {
+		if err := a.keepStart(ctx, s.Head.Offset, s.TruncationCount); err != nil {
 			return err
 		}
 	}
@@ -221,7 +221,7 @@ func (a *auditor) serverPin(ctx context.Context) (offset uint64, stored bool, er
 	if a.env.caps.Segments == nil {
 		return 0, false, nil
 	}
-	return a.env.caps.Segments.Pinned(ctx, a.who.At, a.who.Index)
+	return a.env.caps.Segments.Pinned(ctx, a.who.IggyTopic, a.who.Index)
 }
 
 // logSize is what the server's statistics say about a log whose start has moved.
@@ -242,7 +242,7 @@ func (a *auditor) measure(ctx context.Context, start message.Position) (logSize,
 	case a.env.caps.RetentionFaults && t.Info.Partitions > 1: // the limit is for all partitions, whose past sizes are unknown
 		return logSize{before: math.MaxInt64}, nil
 	}
-	details, err := a.env.Server.Topic(ctx, a.who.At)
+	details, err := a.env.Server.Topic(ctx, a.who.IggyTopic)
 	if err != nil {
 		return logSize{}, err
 	}
@@ -272,7 +272,7 @@ func leftByCleaner(t *catalog.Topic, segment int64) int64 {
 // report stores a loss, and then lets the audit pass it.
 func (a *auditor) report(ctx context.Context, missing logstart.Missing) error {
 	now := a.env.Now()
-	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) {
+	err := a.who.Journal.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) {
 		if !a.who.Deleted() {
 			c.Missing, c.Overrun = c.Missing.With(missing), now
 		}
@@ -292,7 +292,7 @@ func (a *auditor) reportOverrun(ctx context.Context) {
 	if a.status().RecentlyOverrun(now) {
 		return
 	}
-	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Overrun = now })
+	err := a.who.Journal.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Overrun = now })
 	a.who.Log.Error("Iggy has deleted segments that the gateway's consumer offset should have kept, so records may be lost; that offset was lost or removed. Restore a backup",
 		zap.Int64("first_position", int64(a.bounds.Snapshot().Start)), zap.Error(err))
 }
@@ -321,7 +321,7 @@ func (a *auditor) accept(ctx context.Context, principal string) (none backend.Lo
 	if err := a.save(ctx); err != nil {
 		return none, err
 	}
-	err := a.who.Meta.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing, c.Overrun = logstart.Missing{}, time.Time{} })
+	err := a.who.Journal.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing, c.Overrun = logstart.Missing{}, time.Time{} })
 	if err != nil {
 		return none, err
 	}

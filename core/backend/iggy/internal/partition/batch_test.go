@@ -411,14 +411,14 @@ func gapBatches(t testing.TB, next int64) (all []record.Batch) {
 func (f *txnFakes) importTogether(in backend.Import) backend.Imported {
 	f.Helper()
 	w := f.part(0).Writer
-	require.NoError(f, w.Gate.Attempt.Lock(f.Context()))
+	require.NoError(f, w.Gate.AttemptLock.Lock(f.Context()))
 	go w.Import(f.Context(), backend.Import{Batches: in.Batches[:1]})
 	synctest.Wait()
 
 	done := make(chan backend.Imported)
 	go func() { done <- w.Import(f.Context(), in) }()
 	synctest.Wait()
-	w.Gate.Attempt.Unlock()
+	w.Gate.AttemptLock.Unlock()
 	return <-done
 }
 

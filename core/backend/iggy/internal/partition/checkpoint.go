@@ -134,7 +134,7 @@ func (l *Logs) checkpointTransactions(ctx context.Context) {
 		p.txns.Save(ctx)
 	})
 	n, limit := l.Aborted(), l.env.txns.MaxAborted
-	if before := l.env.txns.Aborted.Swap(n); before < limit && n >= limit {
+	if before := l.env.txns.AbortedCount.Swap(n); before < limit && n >= limit {
 		l.env.Log.Error("new transactions are rejected, because the logs hold too many aborted ones; shorten the retention of their topics, or delete records",
 			zap.Int64("aborted", n), zap.Int64("limit", limit))
 	}

@@ -28,17 +28,17 @@ func TestEnds(t *testing.T) {
 		return p
 	}
 	endsAt := func(end message.Position) error { // as if a send had got that position
-		return at(0).loss.Examine(t.Context(), loss.Reuse{Before: at(0).bounds.BeginPoll(), First: end, End: end})
+		return at(0).loss.Examine(t.Context(), loss.ReusedPosition{BeforeRequest: at(0).bounds.BeginPoll(), First: end, End: end})
 	}
-	require.Zero(t, at(0).bounds.KnownEnd())
+	require.Zero(t, at(0).bounds.HighestEnd())
 	at(0).bounds.ObserveDurable(5)
 	at(0).bounds.ObserveDurable(4)
-	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
+	require.EqualValues(t, 5, at(0).bounds.HighestEnd())
 	require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
 	at(1).bounds.ObserveDurable(7)
 	f.restart()
-	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
-	require.EqualValues(t, 7, at(1).bounds.KnownEnd(), "the end of the store writes the last ones")
+	require.EqualValues(t, 5, at(0).bounds.HighestEnd())
+	require.EqualValues(t, 7, at(1).bounds.HighestEnd(), "the end of the store writes the last ones")
 	require.NoError(t, endsAt(5))
 	err := endsAt(3)
 	require.ErrorIs(t, err, backend.ErrStorage)
@@ -51,7 +51,7 @@ func TestEnds(t *testing.T) {
 	require.NoError(t, endsAt(3))
 	require.NoError(t, endsAt(3))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
-	require.EqualValues(t, 3, at(0).bounds.KnownEnd())
+	require.EqualValues(t, 3, at(0).bounds.HighestEnd())
 	f.cfg.AcceptTruncation = false
 	f.restart()
 	require.NoError(t, endsAt(3), "the lower end has taken its place")
@@ -91,7 +91,7 @@ func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.ID, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
 	p.bounds.ObserveDurable(9)
 	f.Checkpoint(t.Context())
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.At.Stream, Name: p.At.Name}))
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.IggyTopic.Stream, Name: p.IggyTopic.Name}))
 	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	second, err := f.find("t")
 	require.NoError(t, err)

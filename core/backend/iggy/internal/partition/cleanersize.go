@@ -22,7 +22,7 @@ func (l cleanerLog) Size(ctx context.Context, from, to, enough int64, throttle *
 		return size, err
 	}
 	span, err := format.Span(ctx, p.format, from, to)
-	for at := max(span.Start, p.bounds.Stored().Start); err == nil && at < span.End && size < enough; {
+	for at := max(span.Start, p.bounds.Positions().Start); err == nil && at < span.End && size < enough; {
 		known, gap := p.bounds.Sizes.Profile.Bytes(at, span.End)
 		if size += known; gap.Start == gap.End || size >= enough {
 			break

@@ -27,7 +27,7 @@ func (p *Partition) Hidden() int64 {
 	if s.StartAt.IsZero() {
 		return 0
 	}
-	return p.hidden.Compacted.Load().Hidden(p.hidden.Trimmed.Load(), s.Head.Offset)
+	return p.hidden.Compaction.Load().Hidden(p.hidden.TrimmedStart.Load(), s.Head.Offset)
 }
 
 // OffsetsPerMessage returns how many offsets a stored message holds on average. It sends no request.
@@ -43,8 +43,8 @@ type cleanerLog struct{ p *Partition }
 
 func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	p := l.p
-	if s := p.bounds.Snapshot(); s.StartAt.IsZero() || !s.Numbered() || s.Loss != nil { // only a poll shows that the records are back
-		if _, err := p.Bounds(ctx); err != nil && s.Loss == nil {
+	if s := p.bounds.Snapshot(); s.StartAt.IsZero() || !s.OffsetsKnown() || s.Refusal != nil { // only a poll shows that the records are back
+		if _, err := p.Bounds(ctx); err != nil && s.Refusal == nil {
 			return cleaner.Extent{}, err
 		}
 	}
@@ -52,8 +52,8 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served: %v", backend.ErrUnavailable, err)
 	}
 	// The end may lack the latest messages of native clients. They have no keys.
-	b, s := p.txns.StableAt()
-	if s.Loss != nil || s.Frozen {
+	b, s := p.txns.StableWithSnapshot()
+	if s.Refusal != nil || s.Frozen {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
 	}
 	if err := p.auditor.admitCleaner(ctx); err != nil {
@@ -95,7 +95,7 @@ func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner
 	}
 	var undecodable error
 	outcome := outcomes(p.txns.Stable())
-	err = p.scanner.Scan(ctx, max(span.Start, p.bounds.Stored().Start), span.End, func(m *message.Message) (more bool) {
+	err = p.scanner.Scan(ctx, max(span.Start, p.bounds.Positions().Start), span.End, func(m *message.Message) (more bool) {
 		r.Outcome, r.Appended = outcome(p.format.Transactional(m)), int64(m.Header.Timestamp)
 		more, undecodable = p.format.Keys(ctx, m, visitKey)
 		return more
@@ -134,14 +134,14 @@ func (l cleanerLog) AppendedSince(ctx context.Context, ms int64) (int64, error) 
 	return max(offset, cut), err
 }
 
-func (l cleanerLog) State() *cleaner.State { return l.p.hidden.Compacted.Load() }
+func (l cleanerLog) State() *cleaner.State { return l.p.hidden.Compaction.Load() }
 
 // SaveState relies on the journal's order. A truncation replaces the state before it
 // commits, so this change is either not made or deleted by the truncation's commit.
 func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) error {
 	p := l.p
-	err := p.Meta.Amend(ctx, func() []journal.Change {
-		if p.Deleted() || p.hidden.Compacted.Load() != old {
+	err := p.Journal.Amend(ctx, func() []journal.Change {
+		if p.Deleted() || p.hidden.Compaction.Load() != old {
 			return nil
 		}
 		// The journal may have another base than old, if the outcome of a commit was unknown.
@@ -150,7 +150,7 @@ func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) err
 	if err != nil {
 		return err
 	}
-	if p.Deleted() || !p.hidden.Compacted.CompareAndSwap(old, next) {
+	if p.Deleted() || !p.hidden.Compaction.CompareAndSwap(old, next) {
 		return cleaner.ErrStale
 	}
 	p.bounds.Watchers.Wake() // the log start offset may have moved
@@ -210,7 +210,7 @@ func (l *retentionLog) KnownStart() int64 { return l.p.CachedBounds().Start }
 // NotBefore needs known bounds, so that the first round after a start polls them and finds a loss.
 func (l *retentionLog) NotBefore() (ms int64, ok bool) {
 	s, t := l.p.bounds.Snapshot(), l.p.Topic()
-	if t == nil || !s.Known() {
+	if t == nil || !s.BoundsKnown() {
 		return 0, false
 	}
 	return l.p.env.cfg.Clock.LocalMs(cmp.Or(s.First.Appended, t.CreatedAt())), true
@@ -218,7 +218,7 @@ func (l *retentionLog) NotBefore() (ms int64, ok bool) {
 
 func (l *retentionLog) Scan(ctx context.Context, from, to int64, visit func(retention.Message) bool) error {
 	span := extent(from, to)
-	return l.p.scanner.ScanAround(ctx, max(span.Start, l.p.bounds.Stored().Start), span.End, func(m *message.Message) bool {
+	return l.p.scanner.ScanAround(ctx, max(span.Start, l.p.bounds.Positions().Start), span.End, func(m *message.Message) bool {
 		return visit(retention.Message{Offset: int64(message.PositionOf(m)), Size: format.StoredSize(m)})
 	}, func(bounds.Hole) {})
 }
@@ -249,7 +249,7 @@ func (l *retentionLog) DeleteBefore(ctx context.Context, position int64) error {
 func (p *Partition) firstAppended(ctx context.Context, span bounds.Extent) (ms int64, found bool, err error) {
 	s := p.bounds.Snapshot()
 	from := max(span.Start, s.Start)
-	if readable, _ := p.hidden.Gaps.After(from); readable == s.Start && from < span.End && s.Known() && s.First.Appended > 0 {
+	if readable, _ := p.hidden.Gaps.After(from); readable == s.Start && from < span.End && s.BoundsKnown() && s.First.Appended > 0 {
 		return p.env.cfg.Clock.LocalMs(s.First.Appended), true, nil
 	}
 	m, err := p.scanner.FirstMessage(ctx, from, span.End)
@@ -266,7 +266,7 @@ func (p *Partition) appendedSince(ctx context.Context, ms int64) (message.Positi
 	if err != nil {
 		return 0, err
 	}
-	span.Start = min(max(span.Start, p.bounds.Stored().Start), span.End)
+	span.Start = min(max(span.Start, p.bounds.Positions().Start), span.End)
 	span.End = max(span.Start, min(span.End, message.Position(p.Appends.Since(ms))))
-	return p.scanner.AppendedSince(ctx, span, ms+p.env.cfg.Clock.Skew().Milliseconds())
+	return p.scanner.AppendedSince(ctx, span, ms+p.env.cfg.Clock.ServerAhead().Milliseconds())
 }

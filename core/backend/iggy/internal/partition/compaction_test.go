@@ -47,7 +47,7 @@ func TestReadsSkipHiddenOffsets(t *testing.T) {
 		for _, offset := range rapid.SliceOfN(rapid.Int64Range(0, batches*size-1), 0, 80).Draw(rt, "hidden") {
 			hidden[offset] = true
 		}
-		f.part(0).hidden.Compacted.Store(hidden.state(rt))
+		f.part(0).hidden.Compaction.Store(hidden.state(rt))
 		from := rapid.Int64Range(0, batches*size).Draw(rt, "from")
 		var want []int64
 		for offset := hidden.NextVisible(from); offset < batches*size; offset = hidden.NextVisible(offset + 1) {
@@ -59,7 +59,7 @@ func TestReadsSkipHiddenOffsets(t *testing.T) {
 		if first := hidden.NextVisible(0); first < batches*size {
 			require.Equal(rt, first, found.Offset)
 		}
-		f.part(0).hidden.Compacted.Store(nil)
+		f.part(0).hidden.Compaction.Store(nil)
 		require.Len(rt, f.consume(0, 0, manyBytes), batches*size)
 	})
 }

@@ -22,7 +22,7 @@ import (
 // their end or their transactions lie in a hole.
 func (l *Logs) Refused() (n int64) {
 	for p := range l.all() {
-		if p.loss.Known().Refused {
+		if p.loss.KnownLoss().Refused {
 			n++
 		}
 	}
@@ -78,14 +78,14 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 			return p.auditor.accept(ctx, principal)
 		}
 		accepted, err := p.loss.Accept(ctx, found, principal)
-		if recovery.Outdated(err) {
+		if recovery.IsFindingOutdated(err) {
 			opened = nil
 			continue
 		}
 		if err == nil && found.Refused {
 			err = poll() // what the loss has interrupted
 		}
-		if err != nil && !stored.AtHole(err) {
+		if err != nil && !stored.IsHoleError(err) {
 			return backend.Loss{}, err
 		}
 		return accepted.Loss, nil
@@ -96,7 +96,7 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 // base, or a hole. Without any, it returns the error of use.
 func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() error) (p *Partition, found loss.Finding, err error) {
 	if p = l.find(id); p != nil {
-		p.loss.DoubtBase(ctx)
+		p.loss.RecheckBase(ctx)
 	}
 	used := use()
 	refusal, refused := errors.AsType[loss.Refusal](used)
@@ -119,10 +119,10 @@ func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() er
 
 // findHole measures the pending holes, and returns the first.
 func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) {
-	if err := p.loss.Measuring.Lock(ctx); err != nil {
+	if err := p.loss.HolesLock.Lock(ctx); err != nil {
 		return found, err
 	}
-	defer p.loss.Measuring.Unlock()
+	defer p.loss.HolesLock.Unlock()
 	err := p.checkHoles(ctx, true)
 	if h, ok := p.hidden.Holes.First(func(h bounds.Hole) bool { return !h.Accepted && h.To > 0 }); ok {
 		found = loss.OfHole(h)
@@ -136,7 +136,7 @@ func (l *Logs) checkAllHoles(ctx context.Context) {
 	for p := range l.all() {
 		page, damaged := p.loss.DamagedPage()
 		holes := len(p.hidden.Holes.Pending()) > 0
-		if (damaged || holes) && p.Maintainable() && p.loss.Measuring.TryLock() {
+		if (damaged || holes) && p.Maintainable() && p.loss.HolesLock.TryLock() {
 			ctx, cancel := context.WithTimeout(ctx, l.env.cfg.RequestTimeout)
 			if damaged {
 				_, _ = page.Persists(ctx)
@@ -144,7 +144,7 @@ func (l *Logs) checkAllHoles(ctx context.Context) {
 			if holes {
 				_ = p.checkHoles(ctx, false)
 			}
-			p.loss.Measuring.Unlock()
+			p.loss.HolesLock.Unlock()
 			cancel()
 		}
 	}
@@ -152,7 +152,7 @@ func (l *Logs) checkAllHoles(ctx context.Context) {
 
 // checkHoles forgets the pending holes that have become readable, and reports the offsets of the
 // others. Unless thorough is true, a hole is measured again only if one of its ends is readable.
-// p.loss.Measuring is held.
+// p.loss.HolesLock is held.
 func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 	if err := p.followLog(ctx); err != nil && !errors.Is(err, driver.ErrFailedRead) {
 		return err

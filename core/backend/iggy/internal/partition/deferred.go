@@ -33,7 +33,7 @@ func (l *Logs) deferMarker(ctx context.Context, m backend.Marker, cause error) e
 	if p := l.find(m.Partition); p != nil { // the topic has returned, or is about to go
 		p.deferred.unchecked.Add(1)
 	}
-	return part.NotSent(err)
+	return part.TranslateUnsent(err)
 }
 
 // writeDeferredMarkers returns nil if the partition has none left, or takes no writes because of a loss.
@@ -46,7 +46,7 @@ func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 	}
 	defer p.deferred.writing.Unlock()
 	seen := p.deferred.unchecked.Load()
-	markers, deletions, err := metastore.DeferredMarkers(p.Meta, p.ID)
+	markers, deletions, err := metastore.DeferredMarkers(p.Journal, p.ID)
 	if err != nil {
 		return err
 	}
@@ -56,11 +56,11 @@ func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 		case errors.As(err, new(loss.Refusal)):
 			return nil // the caller may be about to accept it
 		case err != nil && !errors.Is(err, backend.ErrInvalidProducerEpoch) && !errors.Is(err, backend.ErrCoordinatorFenced):
-			return part.NotSent(err)
+			return part.TranslateUnsent(err)
 		}
 	}
-	if err := p.Meta.CommitAll(ctx, deletions); err != nil {
-		return part.NotSent(err)
+	if err := p.Journal.CommitAll(ctx, deletions); err != nil {
+		return part.TranslateUnsent(err)
 	}
 	p.deferred.unchecked.CompareAndSwap(seen, 0)
 	return nil

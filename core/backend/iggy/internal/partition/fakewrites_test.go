@@ -333,10 +333,10 @@ func (f *writerFakes) freed(index int32) {
 	for other := range f.topic.Partitions {
 		f.idle(other)
 	}
-	require.True(f, (*field[*semaphore.Weighted](f.env.writers, "queued")).TryAcquire(writer.MaxQueuedBytes), "all is given back")
-	(*field[*semaphore.Weighted](f.env.writers, "queued")).Release(writer.MaxQueuedBytes)
+	require.True(f, (*field[*semaphore.Weighted](f.env.writers, "queuedBytes")).TryAcquire(writer.MaxQueuedBytes), "all is given back")
+	(*field[*semaphore.Weighted](f.env.writers, "queuedBytes")).Release(writer.MaxQueuedBytes)
 	w := f.part(index).Writer
-	own, capacity := *field[*semaphore.Weighted](w, "queue.own"), *field[int64](w, "queue.capacity")
+	own, capacity := *field[*semaphore.Weighted](w, "queue.ownLimit"), *field[int64](w, "queue.capacity")
 	require.True(f, own.TryAcquire(capacity))
 	own.Release(capacity)
 }

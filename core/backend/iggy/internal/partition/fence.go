@@ -28,7 +28,7 @@ const fenceWorkers = 8
 
 // fenceBounds is what a fencer needs of a bounds.Tracker.
 type fenceBounds interface {
-	Stored() bounds.Extent
+	Positions() bounds.Extent
 	SetFencing(fencing bool) bounds.Extent
 }
 
@@ -41,7 +41,7 @@ type fencer struct {
 	bounds     fenceBounds
 	hidden     *bounds.Hidden
 	log        *stored.Log
-	loss       *recovery.Loss
+	loss       *recovery.LossHandler
 	suspension *recovery.Suspension
 	term       *fence.Term
 	barrier    driver.Barrier
@@ -76,10 +76,10 @@ func (f *fencer) fence(ctx context.Context, another bool) error {
 
 // commit stores and applies the pending list.
 func (f *fencer) commit(ctx context.Context) error {
-	list := f.pending.Truncate(f.bounds.Stored().End)
+	list := f.pending.Truncate(f.bounds.Positions().End)
 	changes := append(f.loss.UnsavedIdentity(), journal.Change{Key: f.who.Key(metastore.KeyFences), Value: list.Encode()})
-	if err := f.who.Meta.Commit(ctx, changes); err != nil {
-		return part.NotSent(err)
+	if err := f.who.Journal.Commit(ctx, changes); err != nil {
+		return part.TranslateUnsent(err)
 	}
 	f.hidden.Fences.Store(&list)
 	f.pending = nil
@@ -112,14 +112,14 @@ func (f *fencer) findEnd(ctx context.Context) error {
 	}
 	if f.acquired { // for a single gateway, the start has done it
 		if err := f.suspension.Restore(ctx); err != nil {
-			return part.NotSent(err)
+			return part.TranslateUnsent(err)
 		}
 	}
 	// The first fence must not lie below what a predecessor has acknowledged.
-	if err := f.barrier.Sync(ctx, f.who.At, f.who.Index); err != nil {
+	if err := f.barrier.Sync(ctx, f.who.IggyTopic, f.who.Index); err != nil {
 		return f.log.PollError(err)
 	}
-	_, err := f.log.Probe(ctx)
+	_, err := f.log.PollStartAndEnd(ctx)
 	return err
 }
 

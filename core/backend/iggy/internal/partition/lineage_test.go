@@ -28,7 +28,7 @@ func (f *writerFakes) pendingLoss() backend.Loss {
 	f.Helper()
 	p := f.Logs.find(f.id(0)) // a partition that has lost records cannot get its first fence
 	p.expire()
-	_, _ = p.log.Probe(f.Context())
+	_, _ = p.log.PollStartAndEnd(f.Context())
 	loss, err := f.Logs.PendingLoss(f.Context(), f.id(0))
 	require.NoError(f, err)
 	return loss
@@ -154,7 +154,7 @@ func TestAnotherStreamIsNoLossToAccept(t *testing.T) {
 	var whole fakeLog
 	f.records.change(0, func(l *fakeLog) { whole, l.last = *l, -1 })
 	f.server.RenameStream("kafka", "other")
-	_, err = f.part(0).log.Probe(t.Context())
+	_, err = f.part(0).log.PollStartAndEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
 
 	f.records.change(0, func(l *fakeLog) { *l = whole })

@@ -87,7 +87,7 @@ type resources struct {
 	readers       *reader.Shared
 	writers       *writer.Shared
 	txns          *txn.Settings
-	checkpointing *recovery.Checkpoints
+	checkpointing *recovery.CheckpointLock
 
 	skipped atomic.Int64 // messages that could not be read
 	resent  atomic.Int64 // batches that were sent again because of a torn write
@@ -131,8 +131,8 @@ func New(cfg Config, deps Deps) *Logs {
 		formats:       &format.Shared{Config: cfg},
 		readers:       reader.NewShared(cfg, deps.Cache),
 		writers:       writer.NewShared(cfg, deps.Now),
-		txns:          &txn.Settings{Now: deps.Now, Clock: cfg.Clock, Expiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
-		checkpointing: recovery.NewCheckpoints(),
+		txns:          &txn.Settings{Now: deps.Now, Clock: cfg.Clock, ProducerExpiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
+		checkpointing: recovery.NewCheckpointLock(),
 	}
 	l := &Logs{env: env}
 	l.topics.Store(&map[uuid.UUID]*Topic{})
@@ -244,20 +244,20 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if p == nil {
 		return nil, backend.ErrNotLeader
 	}
-	if err := p.NotServed(); err != nil {
+	if err := p.CheckServed(); err != nil {
 		return nil, err
 	}
 	if err := p.fencer.fence(ctx, false); err != nil {
-		return nil, cmp.Or(p.NotServed(), err)
+		return nil, cmp.Or(p.CheckServed(), err)
 	}
 	if err := p.loss.CheckBase(ctx); err != nil {
-		return nil, cmp.Or(p.NotServed(), err)
+		return nil, cmp.Or(p.CheckServed(), err)
 	}
 	if err := p.completeTransition(ctx); err != nil {
-		return nil, cmp.Or(p.NotServed(), err)
+		return nil, cmp.Or(p.CheckServed(), err)
 	}
 	if err := p.writeDeferredMarkers(ctx); err != nil {
-		return nil, cmp.Or(p.NotServed(), err)
+		return nil, cmp.Or(p.CheckServed(), err)
 	}
 	return p, nil
 }
@@ -291,7 +291,7 @@ func (l *Logs) Resent() int64 { return l.env.resent.Load() }
 // CompactionStateBytes returns the size of the lists of offsets that compaction hides.
 func (l *Logs) CompactionStateBytes() (n int64) {
 	for p := range l.all() {
-		n += int64(len(p.hidden.Compacted.Load().Bytes()))
+		n += int64(len(p.hidden.Compaction.Load().Bytes()))
 	}
 	return n
 }

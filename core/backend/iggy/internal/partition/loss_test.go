@@ -57,7 +57,7 @@ func TestConsentEndsWithAFailedCall(t *testing.T) {
 	cancel()
 	_, err := f.Logs.AcceptLoss(ctx, f.id(0), "User:admin")
 	require.Error(t, err)
-	_, err = f.part(0).log.Probe(t.Context())
+	_, err = f.part(0).log.PollStartAndEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrStorage)
 }
 
@@ -86,12 +86,12 @@ func TestOutdatedFindingIsNotAccepted(t *testing.T) {
 			f.records.change(0, func(l *fakeLog) { whole, l.last = *l, 1 })
 			var refusal loss.Refusal
 			require.ErrorAs(t, p.loss.PollBounds(t.Context()), &refusal)
-			require.Equal(t, loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: 2, To: 4}, Refused: true}, p.loss.Known())
+			require.Equal(t, loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: 2, To: 4}, Refused: true}, p.loss.KnownLoss())
 			outdate(f, whole)
-			end := p.bounds.KnownEnd()
+			end := p.bounds.HighestEnd()
 			_, err := p.loss.Accept(t.Context(), refusal.Finding, "User:admin")
-			require.True(t, recovery.Outdated(err), err)
-			require.Equal(t, end, p.bounds.KnownEnd())
+			require.True(t, recovery.IsFindingOutdated(err), err)
+			require.Equal(t, end, p.bounds.HighestEnd())
 		})
 	}
 }
@@ -108,7 +108,7 @@ func TestSendIsRefusedWhileItsLossGrows(t *testing.T) {
 	f.records.change(0, func(l *fakeLog) { l.last = 1 })
 	require.ErrorIs(t, p.loss.PollBounds(t.Context()), backend.ErrStorage)
 	var refusal loss.Refusal
-	require.ErrorAs(t, p.loss.Examine(t.Context(), loss.Reuse{Before: before, First: 1, End: 2}), &refusal)
+	require.ErrorAs(t, p.loss.Examine(t.Context(), loss.ReusedPosition{BeforeRequest: before, First: 1, End: 2}), &refusal)
 	require.Equal(t, backend.Loss{From: 1, To: 4}, refusal.Finding.Loss)
 }
 
@@ -118,12 +118,12 @@ func TestHealedHoleIsNotAccepted(t *testing.T) {
 		f.damagePairs(1)
 		f.requireReadable(2, false)
 		f.checkAllHoles(t.Context())
-		found := f.part(0).loss.Known()
+		found := f.part(0).loss.KnownLoss()
 		require.Equal(t, backend.Loss{From: 2, To: 4, Unreadable: true}, found.Loss)
 		f.heal()
 		f.checkAllHoles(t.Context())
 		_, err := f.part(0).loss.Accept(t.Context(), found, "User:admin")
-		require.True(t, recovery.Outdated(err), err)
+		require.True(t, recovery.IsFindingOutdated(err), err)
 		f.requireReadable(2, true)
 	}, noCache)
 }
@@ -143,11 +143,11 @@ func TestOnlyMessageIsLostUnlessRetentionExplainsIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			batchTest(t, func(t *testing.T, f *txnFakes) {
 				require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
-				_, err := f.part(0).log.Probe(t.Context())
+				_, err := f.part(0).log.PollStartAndEnd(t.Context())
 				require.NoError(t, err)
 				time.Sleep(c.age)
 				f.records.change(0, func(l *fakeLog) { l.first = 1 })
-				_, err = f.part(0).log.Probe(t.Context())
+				_, err = f.part(0).log.PollStartAndEnd(t.Context())
 				require.ErrorIs(t, err, c.want)
 			}, configured(c.configs...), func(f *fakes) {
 				f.cfg.Clock = clock.New(time.Now, func(context.Context) (clock.Write, error) {

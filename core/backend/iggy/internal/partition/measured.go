@@ -23,7 +23,7 @@ func (w *rewriter) Remember(ctx context.Context, m cleaner.Measured) (cleaner.Me
 	if appended == 0 || w.p.bounds.TruncationCount() != m.Truncations {
 		return m, cleaner.ErrStale
 	}
-	err = w.p.Meta.ChangeCleanup(ctx, w.p.ID, func(c *metastore.Cleanup) {
+	err = w.p.Journal.ChangeCleanup(ctx, w.p.ID, func(c *metastore.Cleanup) {
 		if !w.p.Deleted() {
 			c.Measured = metastore.Measured{First: m.Sample.First, End: m.Sample.End, Count: m.Sample.Count, Offset: m.End, Rolled: m.Rolled, Appended: appended}
 		}
@@ -36,7 +36,7 @@ func (w *rewriter) Remember(ctx context.Context, m cleaner.Measured) (cleaner.Me
 
 func (w *rewriter) Recall(ctx context.Context) (*cleaner.Measured, error) {
 	truncations, stored := w.p.bounds.TruncationCount(), w.p.Cleanup().Measured
-	if stored.Appended == 0 || stored.First != w.p.bounds.Stored().Start {
+	if stored.Appended == 0 || stored.First != w.p.bounds.Positions().Start {
 		return nil, nil
 	}
 	if appended, err := w.lastAppended(ctx, stored.End); err != nil || appended != stored.Appended {
@@ -50,7 +50,7 @@ func (w *rewriter) Recall(ctx context.Context) (*cleaner.Measured, error) {
 // measured interprets a sample of a log that ended at an offset.
 func (w *rewriter) measured(sample cleaner.Sample, end int64, truncations int) cleaner.Measured {
 	m := cleaner.Measured{Segments: rewrite.Segments{Sealed: int64(sample.Count), End: end}, Sample: sample, Truncations: truncations}
-	if !w.p.format.Conditional() && m.Sealed > 0 { // see Delete
+	if !w.p.format.IsBatchFormat() && m.Sealed > 0 { // see Delete
 		m.Sealed, m.Kept = m.Sealed-1, true
 	}
 	return m

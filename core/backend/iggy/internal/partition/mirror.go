@@ -82,12 +82,12 @@ func (p *Partition) completeTransition(ctx context.Context) error {
 
 // drainImports returns when no import into a promoted partition can take effect any more.
 func (p *Partition) drainImports(ctx context.Context) error {
-	if _, err := p.log.Probe(ctx); err != nil { // AcceptLoss needs the finding of a new poll
+	if _, err := p.log.PollStartAndEnd(ctx); err != nil { // AcceptLoss needs the finding of a new poll
 		return err
 	}
 	// The writer refuses this import once it knows the outcome of all earlier ones.
 	if got := p.Writer.Import(ctx, backend.Import{Partition: p.ID}); !errors.Is(got.Err, backend.ErrNotMirror) {
-		return part.NotSent(got.Err)
+		return part.TranslateUnsent(got.Err)
 	}
 	return p.trimming.Await(ctx)
 }
@@ -99,7 +99,7 @@ func (p *Partition) raiseEpoch(ctx context.Context, above int32) error {
 		if p.bounds.History.Current() > above {
 			return nil
 		}
-		return part.NotSent(p.env.raiseEpoch(ctx, p.ID, above))
+		return part.TranslateUnsent(p.env.raiseEpoch(ctx, p.ID, above))
 	})
 }
 

@@ -34,7 +34,7 @@ var undeleted = map[cleaner.Problem]problem.Cause{
 // Outages returns the partitions that cannot take or serve records, or free their disk space, without a request.
 func (l *Logs) Outages() (outages []problem.Outage) {
 	for p := range l.all() {
-		if found := p.loss.Known(); found.Cause != "" {
+		if found := p.loss.KnownLoss(); found.Cause != "" {
 			outages = append(outages, problem.Outage{Cause: causeOf(found), Partition: p.ID})
 		}
 		status := p.Cleanup()

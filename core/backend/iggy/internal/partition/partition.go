@@ -30,7 +30,7 @@ type Partition struct {
 	bounds   *bounds.Tracker
 	hidden   *bounds.Hidden
 	txns     *txn.Index
-	loss     *recovery.Loss
+	loss     *recovery.LossHandler
 	log      *stored.Log
 	scanner  *stored.Scanner
 	format   format.Format
@@ -52,25 +52,25 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	at, index, caps, t := stats.At, uint32(id.Index), &env.caps, env.tenure
 	remedy := remediesOf(caps)
 	who := &part.Identity{
-		ID: id, At: at, Index: index, Meta: env.Meta, Refused: t.refused, Invalidate: func() { env.Catalog.Invalidate(id.Topic) },
+		ID: id, IggyTopic: at, Index: index, Journal: env.Meta, WhyReleased: t.refused, InvalidateTopic: func() { env.Catalog.Invalidate(id.Topic) },
 		Log: env.Log.WithLazy(zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.Uint32("partition", index)),
 	}
 	b := bounds.New(who, stats.kind.Numbering, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
 	p := &Partition{
 		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b, b.Hidden, b.Watchers, env.txns),
-		gate: &recovery.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
+		gate: &recovery.Gate{AttemptLock: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
 	}
-	p.loss = &recovery.Loss{
+	p.loss = &recovery.LossHandler{
 		Partition: who, Bounds: b, Checkpoint: b.Checkpoint, Hidden: b.Hidden, Watchers: b.Watchers,
 		Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
-		Checkpoints: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() }, SaveState: cleanerLog{p}.SaveState,
-		Confirm: func(ctx context.Context) error {
-			who.Invalidate()
+		CheckpointLock: env.checkpointing, DropCachedRecords: func() { p.DropCachedRecords() }, ReplaceCompaction: cleanerLog{p}.SaveState,
+		CheckTopicExists: func(ctx context.Context) error {
+			who.InvalidateTopic()
 			return env.Catalog.CheckPartition(ctx, id)
 		},
 		RaiseEpoch: func(ctx context.Context) error { return env.raiseEpoch(ctx, id, 0) },
 	}
-	p.loss.Open()
+	p.loss.Init()
 	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{
@@ -78,28 +78,28 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
 	}
 	damage := &stored.Damage{
-		Partition: who, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
+		Partition: who, Hidden: b.Hidden, IggyLog: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
-	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
+	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, IggyLog: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
 	p.format = stats.kind.New(format.Deps{
 		Shared: env.formats, Bounds: b, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
-		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
+		IggyLog: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
 	})
 	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases}
 	if caps.StaleReads {
 		p.bases.Barrier = remedy.barrier
 	}
 	p.segments = &reclaim.Segments{
-		Partition: who, Server: env.Server, Caps: *caps, Bounds: b, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
+		Partition: who, Server: env.Server, Caps: *caps, Bounds: b, Hidden: b.Hidden, IggyLog: p.log, Offsets: p.format, Gate: p.gate,
 		Generation: env.Generation, Now: env.Now,
 	}
 	p.auditor = &auditor{
 		who: who, env: env, bounds: b, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,
-		sparse: caps.SparseOffsets && !p.format.Conditional(), keepStart: p.keepStart, busy: part.NewMutex(),
+		sparse: caps.SparseOffsets && !p.format.IsBatchFormat(), keepStart: p.keepStart, busy: part.NewMutex(),
 	}
-	p.loss.Stored, p.loss.Format, p.loss.Bases, p.loss.ReportOverrun = p.log, p.format, p.bases, p.auditor.reportOverrun
-	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
+	p.loss.IggyLog, p.loss.Format, p.loss.Bases, p.loss.WarnOfDeletedSegments = p.log, p.format, p.bases, p.auditor.reportOverrun
+	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, DiskGuard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		who: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
 		term: t.term, barrier: remedy.barrier, acquired: t.acquired, busy: part.NewMutex(),
@@ -108,14 +108,14 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.Reader = reader.New(reader.Deps{
 		Partition: who, Format: p.format, Shared: env.readers,
 		Bounds: b, Hidden: b.Hidden, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers, Stats: stats.Stats,
-		Stored: p.log, Scanner: p.scanner, Bases: p.bases, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
+		IggyLog: p.log, Scanner: p.scanner, Bases: p.bases, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
 	})
 	p.Writer = writer.New(writer.Deps{
 		Shared: env.writers, Format: p.format, Bases: p.bases, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
-		Bounds: b, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
+		Bounds: b, LeaderEpochs: b.History, TimestampSkew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
 		Deps: recovery.Deps{
-			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,
-			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && !t.term.Fences(), Resent: &env.resent,
+			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, IggyLog: p.log, Scanner: p.scanner, Suspension: suspension,
+			Gate: p.gate, Cache: p.cache, EnsureFence: p.fencer.fence, StampsEpoch: t.term.Stamps(), SoleAppender: env.cfg.SoleWriter && !t.term.Fences(), TornResendCount: &env.resent,
 		},
 	})
 	return p
@@ -139,5 +139,5 @@ func (p *Partition) close(deleted bool) {
 		t.end()
 	}
 	p.env.Guard.Resume(p.ID)
-	p.ForgetRecords()
+	p.DropCachedRecords()
 }

@@ -155,7 +155,7 @@ func newConsumer(t *testing.T, topics int, partitions int32, prepare ...func(*fa
 
 func (c *consumer) part(i int) (*Partition, *fakeRecords) {
 	p := (*c.topics.Load())[c.ids[i].Topic].Partitions[c.ids[i].Index]
-	return p, c.iggy.records[p.At.Name]
+	return p, c.iggy.records[p.IggyTopic.Name]
 }
 
 func (c *consumer) writeNatively(i int, values ...string) {
@@ -343,7 +343,7 @@ func TestWrongStatisticsAreNotBelieved(t *testing.T) {
 				c.run(time.Second)
 				p, _ := c.part(0)
 				require.NoError(t, c.errs[0])
-				require.EqualValues(t, 2, p.bounds.KnownEnd())
+				require.EqualValues(t, 2, p.bounds.HighestEnd())
 				c.writeNatively(0, "c")
 				c.run(pollInterval)
 				require.Equal(t, backend.Bounds{End: 3}, c.bounds[0])

@@ -43,8 +43,8 @@ func (p *Partition) queue() queueState {
 	mu.Lock()
 	defer mu.Unlock()
 	return queueState{
-		came: *field[int64](w, "queue.taken") + int64(fieldValue(w, "queue.batches").Len()), queries: fieldValue(w, "queue.queries").Len(),
-		running: *field[bool](w, "queue.running"), rejection: *field[error](w, "queue.rejecting"),
+		came: *field[int64](w, "queue.takenCount") + int64(fieldValue(w, "queue.batches").Len()), queries: fieldValue(w, "queue.queries").Len(),
+		running: *field[bool](w, "queue.running"), rejection: *field[error](w, "queue.rejectErr"),
 	}
 }
 

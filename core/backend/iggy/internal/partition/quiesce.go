@@ -27,20 +27,20 @@ func (l *Logs) Quiesce(ctx context.Context, topic uuid.UUID) (release func(), er
 	var locked, blocked []*recovery.Gate
 	release = func() {
 		for _, g := range locked {
-			g.Attempt.Unlock()
+			g.AttemptLock.Unlock()
 		}
 		for _, g := range blocked {
-			g.AddDeleters(-1)
+			g.UnblockSends()
 		}
 	}
 	for _, p := range t.Partitions {
 		g := p.gate
-		if g.Attempt.Lock(ctx) == nil {
+		if g.AttemptLock.Lock(ctx) == nil {
 			locked = append(locked, g)
 			continue
 		}
 		blocked = append(blocked, g)
-		if !g.AddDeleters(1) {
+		if !g.BlockSends() {
 			release()
 			return nil, fmt.Errorf("%w: topic %s cannot be deleted while a send to partition %d is in flight", backend.ErrUnavailable, t.Info.Name, p.Index)
 		}

@@ -60,12 +60,12 @@ func TestStartIsNotBehindTheEnd(t *testing.T) {
 	f := newReaderFakes(t, 1, soleReader)
 	f.records.add(0, 1, natives("a", "b")...)
 	f.bounds(0)
-	f.part(0).bounds.Hold()
+	f.part(0).bounds.HideNewMessages()
 	f.records.add(0, 1, natives("c", "d")...)
 	f.records.change(0, func(l *fakeLog) { l.first = 4 })
 	f.part(0).expire()
 	require.Equal(t, backend.Bounds{Start: 2, End: 2}, f.bounds(0))
-	f.part(0).bounds.Unhold()
+	f.part(0).bounds.ShowNewMessages()
 	require.Equal(t, backend.Bounds{Start: 4, End: 4}, f.bounds(0))
 }
 
@@ -193,7 +193,7 @@ func TestEndOfTopicIsForAllPartitions(t *testing.T) {
 		held := 0
 		f.wire.Admin = &deleteHook{f.server, func() {
 			for _, p := range all {
-				held += len(p.gate.Attempt)
+				held += len(p.gate.AttemptLock)
 			}
 		}}
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))

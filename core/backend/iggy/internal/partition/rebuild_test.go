@@ -89,13 +89,13 @@ func TestNewProducerIsFoundAfterAReset(t *testing.T) {
 		f.env.ProducerIDs = ids
 		f.topic = f.create("other", 1)
 		w := f.part(0)
-		require.True(t, *field[bool](w.Writer, "state.inherited"))
+		require.True(t, *field[bool](w.Writer, "state.logPredatesIssuedIDs"))
 		id, err := ids.Next(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, storedAt(0), f.append(0, by(id, 0, "a")))
 		f.idle(0)
-		(*field[recovery.State](w.sender(), "state")).Reset()
+		(*field[recovery.WriterState](w.sender(), "writerState")).ForgetEndAndProducers()
 		require.Equal(t, twice(0), f.append(0, by(id, 0, "a")))
-		require.False(t, *field[bool](writer.New(w.Writer.Deps), "state.inherited"), "a topic that appears later may have been renamed")
+		require.False(t, *field[bool](writer.New(w.Writer.Deps), "state.logPredatesIssuedIDs"), "a topic that appears later may have been renamed")
 	})
 }

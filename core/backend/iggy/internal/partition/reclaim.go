@@ -14,7 +14,7 @@ func (l cleanerLog) DeleteSegments(ctx context.Context, state *cleaner.State, st
 	p := l.p
 	s := p.bounds.Snapshot()
 	end, err := p.format.Locate(ctx, before)
-	if err != nil || !s.Numbered() || s.Head.Offset != stored {
+	if err != nil || !s.OffsetsKnown() || s.Head.Offset != stored {
 		return cmp.Or(err, cleaner.ErrStale)
 	}
 	return p.segments.Delete(ctx, cleaner.Sample{First: s.Start, End: end.Position, Count: count}, func() bool { return l.State() == state })
@@ -24,7 +24,7 @@ func (l cleanerLog) TendPin(ctx context.Context) error { return l.p.segments.Ten
 
 func (l cleanerLog) Report(ctx context.Context, problem cleaner.Problem, cause error) {
 	p, now := l.p, l.p.env.Now()
-	_ = p.Meta.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next round reports again
+	_ = p.Journal.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next round reports again
 		switch {
 		case p.Deleted(), c.Problem == string(problem):
 		case cause == nil:
@@ -36,7 +36,7 @@ func (l cleanerLog) Report(ctx context.Context, problem cleaner.Problem, cause e
 }
 
 // Cleanup returns the stored status of compaction. It sends no request.
-func (p *Partition) Cleanup() metastore.Cleanup { return metastore.ReadCleanup(p.Meta, p.ID) }
+func (p *Partition) Cleanup() metastore.Cleanup { return metastore.ReadCleanup(p.Journal, p.ID) }
 
 // EvictedKeys returns how many records that compaction had kept this process has removed for retention.bytes.
 func (t *Topic) EvictedKeys() int64 { return t.stats.evicted.Load() }
@@ -45,18 +45,18 @@ func (t *Topic) EvictedKeys() int64 { return t.stats.evicted.Load() }
 // consumers had less than the limit.
 func (l *retentionLog) Evicted(ctx context.Context, before int64) {
 	p, from, now := l.p, l.start, l.p.env.Now()
-	state, t := p.hidden.Compacted.Load(), p.Topic()
+	state, t := p.hidden.Compaction.Load(), p.Topic()
 	if t == nil || !t.Info.Config.Compact || state.End() == 0 {
 		return
 	}
 	next, err := p.format.OffsetAt(ctx, message.Position(before))
-	next = min(next, state.Covers())
+	next = min(next, state.ReachedOffset())
 	live := next - from - (state.Count(from) - state.Count(next))
 	if err != nil || live <= 0 {
 		return
 	}
 	p.stats.evicted.Add(live)
-	_ = p.Meta.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next eviction stores it
+	_ = p.Journal.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next eviction stores it
 		if now.Sub(c.Evicted) > time.Hour && !p.Deleted() {
 			c.Evicted = now
 		}

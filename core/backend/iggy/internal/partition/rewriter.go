@@ -21,7 +21,7 @@ const maxFillerBytes = 1 << 20
 // Rewritten reports whether the partition is rewritten or has a base. The cleaner then applies its retention.
 func (p *Partition) Rewritten() bool {
 	t := p.Topic()
-	return p.hidden.Compacted.Load().Base().Exists() || t != nil && t.Info.Config.Rewrite
+	return p.hidden.Base().Exists() || t != nil && t.Info.Config.Rewrite
 }
 
 // ForRewrites returns the partition as one round of the cleaner rewrites it.
@@ -70,12 +70,12 @@ func (w *rewriter) Roll(ctx context.Context, segmentSize int64, throttle *compac
 }
 
 func (w *rewriter) Oldest(ctx context.Context) (int64, error) {
-	ms, _, err := w.p.firstAppended(ctx, w.p.bounds.Stored())
+	ms, _, err := w.p.firstAppended(ctx, w.p.bounds.Positions())
 	return ms, err
 }
 
 func (w *rewriter) Trim(ctx context.Context, state *cleaner.State, before int64) error {
-	if w.p.hidden.Compacted.Load() != state {
+	if w.p.hidden.Compaction.Load() != state {
 		return cleaner.ErrStale
 	}
 	_, err := w.p.DeleteRecords(ctx, before)
@@ -120,7 +120,7 @@ func (w *rewriter) copy(ctx context.Context, state *cleaner.State, estimate int6
 	if err == nil {
 		err = p.txns.SaveUpTo(ctx, cut)
 	}
-	if err == nil && p.hidden.Compacted.Load() != state { // a copy of lost records must never be complete
+	if err == nil && p.hidden.Compaction.Load() != state { // a copy of lost records must never be complete
 		err = cleaner.ErrStale
 	}
 	if err != nil {
@@ -148,7 +148,7 @@ func (w *rewriter) confirm(ctx context.Context, state *cleaner.State) error {
 	if b := state.Base(); err == nil && b.Exists() {
 		_, err = w.p.bases.Describe(ctx, b.Name)
 	}
-	if err == nil && w.p.hidden.Compacted.Load() != state {
+	if err == nil && w.p.hidden.Compaction.Load() != state {
 		return cleaner.ErrStale
 	}
 	return err
@@ -161,15 +161,15 @@ func (w *rewriter) Delete(ctx context.Context, state *cleaner.State, m cleaner.M
 	}
 	// A message has to stay. It shows where the log continues, and that nothing is missing before it.
 	switch {
-	case p.format.Conditional() && p.bounds.Stored().End <= sample.End:
+	case p.format.IsBatchFormat() && p.bounds.Positions().End <= sample.End:
 		if err := p.Fill(ctx, 0); err != nil {
 			return err
 		}
-	case !p.format.Conditional() && state.Base().Cut <= m.End:
+	case !p.format.IsBatchFormat() && state.Base().Cut <= m.End:
 		sample.End, sample.Count = sample.End-1, sample.Count-1
 	}
 	return p.segments.Delete(ctx, sample, func() bool {
-		return p.hidden.Compacted.Load() == state && p.bounds.TruncationCount() == m.Truncations
+		return p.hidden.Compaction.Load() == state && p.bounds.TruncationCount() == m.Truncations
 	})
 }
 
@@ -181,7 +181,7 @@ func (w *rewriter) Collect(ctx context.Context, state *cleaner.State) error {
 	}
 	b, err := p.Bounds(ctx)
 	if err == nil {
-		err = cmp.Or(w.confirm(ctx, state), p.Meta.Current(ctx)) // so no name is that of a later leader
+		err = cmp.Or(w.confirm(ctx, state), p.Journal.Current(ctx)) // so no name is that of a later leader
 	}
 	if err != nil {
 		return err

@@ -72,8 +72,8 @@ func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backen
 // followLog brings the index up to the known end of the log. It sends no request if the bounds
 // are known and the index is current. After a stored.HoleError, the index has reached the hole.
 func (p *Partition) followLog(ctx context.Context) (err error) {
-	if s := p.bounds.Snapshot(); !s.Known() || !s.Numbered() {
-		if _, err = p.Bounds(ctx); err != nil && !stored.AtHole(err) {
+	if s := p.bounds.Snapshot(); !s.BoundsKnown() || !s.OffsetsKnown() {
+		if _, err = p.Bounds(ctx); err != nil && !stored.IsHoleError(err) {
 			return err
 		}
 	}
@@ -82,7 +82,7 @@ func (p *Partition) followLog(ctx context.Context) (err error) {
 
 // Stable implements backend.Transactions. Its bounds are those of the latest request.
 func (p *Partition) Stable(ctx context.Context) (backend.Stable, error) {
-	if err := p.followLog(ctx); err != nil && !stored.AtHole(err) {
+	if err := p.followLog(ctx); err != nil && !stored.IsHoleError(err) {
 		return backend.Stable{}, err
 	}
 	return p.txns.Stable(), nil
@@ -118,7 +118,7 @@ func (l *Logs) OpenTransactions(ctx context.Context) ([]backend.TransactionalPro
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(catchUpWorkers)
 	for i, p := range partitions {
-		if _, active := p.txns.Open(); !active {
+		if _, active := p.txns.OpenTransactions(); !active {
 			continue
 		}
 		workers.Go(func() error {
@@ -127,8 +127,8 @@ func (l *Logs) OpenTransactions(ctx context.Context) ([]backend.TransactionalPro
 				err = p.followLog(ctx)
 			}
 			if err == nil {
-				open[i], _ = p.txns.Open()
-			} else if part.IsGone(err) || stored.AtHole(err) || errors.Is(err, backend.ErrStorage) {
+				open[i], _ = p.txns.OpenTransactions()
+			} else if part.IsGone(err) || stored.IsHoleError(err) || errors.Is(err, backend.ErrStorage) {
 				return nil
 			}
 			return err

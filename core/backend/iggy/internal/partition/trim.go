@@ -34,12 +34,12 @@ func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, err
 		p.trimming.Unlock()
 		return b.Start, err
 	}
-	return p.trimAndUnlock(ctx, before, s.Truncations)
+	return p.trimAndUnlock(ctx, before, s.TruncationCount)
 }
 
 // storedStart returns the start that the journal has, whatever Iggy has deleted.
 func (p *Partition) storedStart() int64 {
-	return max(p.hidden.Trimmed.Load(), p.hidden.Compacted.Load().Start())
+	return max(p.hidden.TrimmedStart.Load(), p.hidden.Compaction.Load().Start())
 }
 
 // keepStart stores a start that Iggy has shown after a number of truncations, so that it does not move back.
@@ -58,7 +58,7 @@ func (p *Partition) keepStart(ctx context.Context, start int64, truncations int)
 // trimAndUnlock runs trim, and waits for it as long as clients wait for a commit. The trim
 // continues without its caller, so that readers end up seeing what the journal has.
 func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations int) (int64, error) {
-	ctx, cancel := p.Meta.WithTimeout(ctx)
+	ctx, cancel := p.Journal.WithTimeout(ctx)
 	defer cancel()
 	done := make(chan error, 1)
 	started := p.env.Tasks.Go(func(ctx context.Context) {
@@ -85,7 +85,7 @@ func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations
 func (p *Partition) trim(ctx context.Context, before int64, truncations int) error {
 	key := p.Key(metastore.KeyStart)
 	// With the lineage, the start cannot pass to a log that replaces this one.
-	if err := p.Meta.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.Checkpoint.UnsavedLineage()...)); err != nil {
+	if err := p.Journal.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.Checkpoint.UnsavedLineage()...)); err != nil {
 		return err
 	}
 	outdated := p.loss.BetweenTruncations(func() error {
@@ -95,7 +95,7 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 		case p.bounds.TruncationCount() != truncations:
 			return backend.ErrOutcomeUnknown
 		}
-		p.hidden.Trimmed.Store(before)
+		p.hidden.TrimmedStart.Store(before)
 		return nil
 	})
 	if outdated == nil {
@@ -104,9 +104,9 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 		return nil
 	}
 	// Undo the commit. If that fails, the next start or the next truncation does it.
-	err := p.Meta.Amend(ctx, func() []journal.Change {
-		switch trimmed := p.hidden.Trimmed.Load(); {
-		case errors.Is(outdated, backend.ErrUnknownTopic) && !p.Meta.HasTopic(p.ID.Topic): // otherwise the topic may return
+	err := p.Journal.Amend(ctx, func() []journal.Change {
+		switch trimmed := p.hidden.TrimmedStart.Load(); {
+		case errors.Is(outdated, backend.ErrUnknownTopic) && !p.Journal.HasTopic(p.ID.Topic): // otherwise the topic may return
 			return []journal.Change{{Key: key}, p.bounds.Checkpoint.LineageChange(logend.Lineage{})}
 		case trimmed > 0:
 			return append(p.bounds.Checkpoint.UnsavedLineage(), metastore.SetNumber(key, trimmed))

@@ -191,12 +191,12 @@ func TestTruncatedWhileTrimming(t *testing.T) {
 	f.bounds(0)
 	p := f.part(0)
 	field[sync.Mutex](p.bounds, "mu").Lock()
-	*field[message.Position](p.bounds, "end.End"), *field[message.Position](p.bounds, "end.floor"), *field[int](p.bounds, "end.Truncations") = 4, 4, 1
+	*field[message.Position](p.bounds, "end.End"), *field[message.Position](p.bounds, "end.floor"), *field[int](p.bounds, "end.TruncationCount") = 4, 4, 1
 	field[sync.Mutex](p.bounds, "mu").Unlock()
 	p.trimming <- struct{}{}
 	_, err := p.trimAndUnlock(t.Context(), 8, 0)
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
-	require.Zero(t, p.hidden.Trimmed.Load())
+	require.Zero(t, p.hidden.TrimmedStart.Load())
 	require.Zero(t, f.journal.Keys(metastore.KeyStart))
 }
 

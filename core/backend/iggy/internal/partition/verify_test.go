@@ -291,7 +291,7 @@ func TestMessageThatCannotBeReadBackYetIsUnavailable(t *testing.T) {
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), recovery.MissDuration/2)
 		defer cancel()
-		_, err = f.part(0).sender().Store(ctx, &recovery.Request{Runs: []*driver.Run{run}, Base: 1, End: 2})
+		_, err = f.part(0).sender().Store(ctx, &recovery.Request{Runs: []*driver.Run{run}, PlannedFirst: 1, PlannedEnd: 2})
 		require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 		require.ErrorIs(t, err, backend.ErrUnavailable)
 	})
@@ -364,14 +364,14 @@ func TestHold(t *testing.T) {
 	p := f.part(0)
 	woken, stop := f.Watch([]backend.Partition{f.id(0)})
 	defer stop()
-	p.bounds.Hold()
+	p.bounds.HideNewMessages()
 	f.records.add(0, f.writes.micros(), natives("b")...)
 	_, err := p.log.RefreshEnd(context.Background())
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.bounds(0).End)
 	require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))
 	<-woken
-	p.bounds.Unhold()
+	p.bounds.ShowNewMessages()
 	<-woken
 	require.Equal(t, map[int64]string{0: "a", 1: "b"}, f.consumed(0))
 }

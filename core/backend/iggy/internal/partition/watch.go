@@ -30,7 +30,7 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 			continue
 		}
 		p.bounds.Watchers.Add(w)
-		if p.NotServed() != nil { // since the lookup
+		if p.CheckServed() != nil { // since the lookup
 			w.Wake()
 		}
 		p.stats.Follow()

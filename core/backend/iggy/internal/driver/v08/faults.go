@@ -31,7 +31,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 	if offset > logStart {
 		// Poll from just after the previous message.
 		polled, err := w.Poll(ctx, t, partition, iggcon.OffsetPollingStrategy(offset-1), 1)
-		if err != nil && !driver.Withheld(err) {
+		if err != nil && !driver.UnreadableOrTooLarge(err) {
 			return m, false, err
 		}
 		if len(polled.Messages) != 1 || polled.Messages[0].Header.Offset != offset-1 {
@@ -40,7 +40,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 		micros = polled.Messages[0].Header.Timestamp + 1
 	}
 	polled, err := w.Poll(ctx, t, partition, iggcon.TimestampPollingStrategy(micros), 1)
-	if err != nil && !driver.Withheld(err) && !errors.Is(err, driver.ErrBadReply) {
+	if err != nil && !driver.UnreadableOrTooLarge(err) && !errors.Is(err, driver.ErrBadReply) {
 		return m, false, err
 	}
 	m, found = lastOfDuplicates(polled.Messages, offset)

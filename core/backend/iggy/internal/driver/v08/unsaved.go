@@ -98,7 +98,7 @@ func (t Tail) header(offset uint64) (*iggcon.MessageHeader, error) {
 // poll returns no messages, and no error, for a range that cannot be read.
 func (t Tail) poll(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := t(from, count)
-	if driver.Withheld(err) {
+	if driver.UnreadableOrTooLarge(err) {
 		return driver.Polled{}, nil
 	}
 	return polled, err

@@ -79,7 +79,7 @@ func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([
 			case writes && isMissingPartition(err): // this node may not have created it yet
 				missing = err
 				continue
-			case driver.IsUnreachable(err) && !driver.Withheld(err):
+			case driver.IsUnreachable(err) && !driver.UnreadableOrTooLarge(err):
 				failure = err
 				continue
 			}

@@ -81,7 +81,7 @@ func (d server010) atPrimary(ctx context.Context, p partition, request node.Requ
 // blamesRoute reports whether a request may have failed because its route is out of date.
 func blamesRoute(err error) bool {
 	return driver.AsUnanswered(err) != nil || driver.Code(err) == codec.OtherIncarnation || isMissingPartition(err) ||
-		driver.IsUnreachable(err) && !driver.Withheld(err)
+		driver.IsUnreachable(err) && !driver.UnreadableOrTooLarge(err)
 }
 
 // routeOf returns a partition's route, and looks it up if necessary. A refusedError means that the

@@ -45,7 +45,7 @@ func (s *Store) checkEncryption(ctx context.Context, stream string) error {
 	if encryption == nil || s.Listing.private.Load() {
 		return nil
 	}
-	needed, err := encryption.Encrypted(ctx, s.Partition.At.Stream)
+	needed, err := encryption.Encrypted(ctx, s.Partition.IggyTopic.Stream)
 	if err == nil && needed {
 		var encrypted bool
 		if encrypted, err = encryption.Encrypted(ctx, stream); err == nil && !encrypted {

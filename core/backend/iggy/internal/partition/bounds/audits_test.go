@@ -12,7 +12,7 @@ import (
 
 // Releases up to 0.8.0 read the lineage's own fields from the same object.
 func TestLineageWithAuditFixture(t *testing.T) {
-	stored, err := json.Marshal(storedLineage{Lineage: logend.Lineage{Lost: true, From: 3}, Audit: &logstart.Audit{Begun: true, Position: 1}})
+	stored, err := json.Marshal(storedLineage{Lineage: logend.Lineage{Lost: true, FirstLost: 3}, Audit: &logstart.Audit{Begun: true, Position: 1}})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"lost":true,"from":3,"audit":{"begun":true,"position":1}}`, string(stored))
 }

@@ -45,7 +45,7 @@ type Tracker struct {
 	numbering logend.Numbering
 	stats     *Stats
 
-	// The lock order is that of recovery.Loss, the mutex of txn.Index, Audits.mu, mu, History.mu.
+	// The lock order is that of recovery.LossHandler, the mutex of txn.Index, Audits.mu, mu, History.mu.
 	mu    sync.Mutex
 	start logstart.Seen
 	end   logend.Machine
@@ -65,10 +65,10 @@ func New(who *part.Identity, numbering logend.Numbering, stats *Stats, term *fen
 		who: who, numbering: numbering, stats: stats, end: logend.New(numbering, lineage, loadTail(who)),
 	}
 	t.Checkpoint, t.Sizes = &Checkpoint{of: t}, &Sizes{of: t}
-	if t.Hidden.Compacted.Load().Base().Native { // no pass reads those messages again
+	if t.Hidden.Base().Native { // no pass reads those messages again
 		t.end.ObserveNative()
 	}
-	profile, _ := who.Meta.Get(who.Key(metastore.KeyProfile))
+	profile, _ := who.Journal.Get(who.Key(metastore.KeyProfile))
 	t.Sizes.Profile.Load(profile)
 	return t
 }
@@ -80,17 +80,22 @@ type Extent struct{ Start, End message.Position }
 type Snapshot struct {
 	logstart.Seen
 	logend.Machine
-	// Tail is the mark at Shown if Numbered is true, and otherwise the last one that was known.
+	// Tail is the mark at Shown if OffsetsKnown is true, and otherwise the last one that was known.
 	Tail message.Mark
 	// While Sending is true, Sent is closed when the batches are in the cache, or the send has failed.
 	Sent <-chan struct{}
 }
 
-// Known reports whether polls have shown both bounds of a log that has lost nothing.
-func (s Snapshot) Known() bool { return !s.StartAt.IsZero() && s.EndKnown() }
+// BoundsKnown reports whether polls have shown both bounds of a log that has lost nothing.
+func (s Snapshot) BoundsKnown() bool { return !s.StartAt.IsZero() && s.EndKnown() }
 
-// Numbered reports whether the offsets of both bounds are known.
-func (s Snapshot) Numbered() bool { return s.Head.Position == s.Start && s.Tail.Position >= s.Shown() }
+// OffsetsKnown reports whether the offsets of both bounds are known.
+func (s Snapshot) OffsetsKnown() bool {
+	return s.Head.Position == s.Start && s.Tail.Position >= s.Shown()
+}
+
+// EndOffsetKnown reports whether Tail is at the log's end, including any messages that readers may not get yet.
+func (s Snapshot) EndOffsetKnown() bool { return s.Tail.Position >= s.End }
 
 // Snapshot returns a copy of the state.
 func (t *Tracker) Snapshot() Snapshot {
@@ -102,7 +107,7 @@ func (t *Tracker) Snapshot() Snapshot {
 }
 
 // TruncationCount returns the number of accepted truncations.
-func (t *Tracker) TruncationCount() int { return t.Snapshot().Truncations }
+func (t *Tracker) TruncationCount() int { return t.Snapshot().TruncationCount }
 
 // NativeMessages returns the number of native messages that are known.
 func (t *Tracker) NativeMessages() int64 {
@@ -110,8 +115,8 @@ func (t *Tracker) NativeMessages() int64 {
 	return s.Native()
 }
 
-// Stored returns the last known bounds of the log in Iggy.
-func (t *Tracker) Stored() Extent {
+// Positions returns the last known bounds of the log in Iggy.
+func (t *Tracker) Positions() Extent {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return Extent{Start: t.start.Start, End: t.end.End}
@@ -125,14 +130,14 @@ func (t *Tracker) VisibleAt(s Snapshot) backend.Bounds {
 	return backend.Bounds{Start: min(t.Hidden.logStart(s.Head.Offset), s.Tail.Offset), End: s.Tail.Offset}
 }
 
-// KnownEnd returns the highest position that this process or the journal knows the log to have reached, or 0.
-func (t *Tracker) KnownEnd() message.Position {
-	end, _ := t.Reached()
+// HighestEnd returns the highest position that this process or the journal knows the log to have reached, or 0.
+func (t *Tracker) HighestEnd() message.Position {
+	end, _ := t.HighestEndAndOffset()
 	return end
 }
 
-// Reached is KnownEnd, and returns the highest such offset too.
-func (t *Tracker) Reached() (message.Position, int64) {
+// HighestEndAndOffset is HighestEnd, and returns the highest such offset too.
+func (t *Tracker) HighestEndAndOffset() (message.Position, int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.end.Reached(t.proof())

@@ -64,14 +64,14 @@ func (c *Checkpoint) UnsavedTail(end message.Position) []journal.Change {
 	if latest.Position == 0 {
 		return nil
 	}
-	if saved, _ := metastore.LoadBatchEnd(c.of.who.Meta, c.of.who.ID); latest.Position <= saved.Position {
+	if saved, _ := metastore.LoadBatchEnd(c.of.who.Journal, c.of.who.ID); latest.Position <= saved.Position {
 		return nil
 	}
 	return c.TailChanges(latest)
 }
 
 func loadTail(who *part.Identity) logend.Tail {
-	end, err := metastore.LoadBatchEnd(who.Meta, who.ID)
+	end, err := metastore.LoadBatchEnd(who.Journal, who.ID)
 	if err != nil {
 		who.Log.Error("ignoring the stored log end offset of a partition", zap.Error(err))
 	}
@@ -109,14 +109,14 @@ func ReadLineage(view journal.View, p backend.Partition) (logend.Lineage, error)
 
 func readLineage(view journal.View, p backend.Partition) (_ logend.Lineage, audit logstart.Audit, _ error) {
 	key, l := metastore.LineageKey(p), storedLineage{Audit: &audit}
-	if b, ok := view.Get(key); ok && (json.Unmarshal(b, &l) != nil || l.From < 0) {
+	if b, ok := view.Get(key); ok && (json.Unmarshal(b, &l) != nil || l.FirstLost < 0) {
 		return logend.Lineage{}, logstart.Audit{}, metastore.Corrupt(key)
 	}
 	return l.Lineage, audit, nil
 }
 
 func loadLineage(who *part.Identity) (logend.Lineage, logstart.Audit) {
-	l, audit, err := readLineage(who.Meta, who.ID)
+	l, audit, err := readLineage(who.Journal, who.ID)
 	if err != nil {
 		who.Log.Error("ignoring what is stored to recognize the log of a partition; a purge may go unnoticed", zap.Error(err))
 	}

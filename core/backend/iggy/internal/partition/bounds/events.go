@@ -114,7 +114,7 @@ func (t *Tracker) Unwatch(w watch.Watcher) {
 func (t *Tracker) ObserveHead(truncations int, head message.Mark) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.end.Truncations == truncations {
+	if t.end.TruncationCount == truncations {
 		t.start.Number(head)
 	}
 }
@@ -180,11 +180,11 @@ func (t *Tracker) SetFencing(fencing bool) Extent {
 	return Extent{Start: t.start.Start, End: t.end.End}
 }
 
-// Hold hides from readers what is appended from now on.
-func (t *Tracker) Hold() { t.change(t.end.Hold) }
+// HideNewMessages hides from readers what is appended from now on.
+func (t *Tracker) HideNewMessages() { t.change(t.end.Hold) }
 
-// Unhold ends Hold.
-func (t *Tracker) Unhold() { t.step(t.end.Unhold) }
+// ShowNewMessages ends HideNewMessages.
+func (t *Tracker) ShowNewMessages() { t.step(t.end.Unhold) }
 
 // NextInterval ends an interval between checkpoints.
 func (t *Tracker) NextInterval() { t.change(t.end.NextInterval) }

@@ -38,8 +38,8 @@ func (t *Tracker) Freshness(offset int64, asked time.Time) (visible backend.Boun
 	s := t.Snapshot()
 	visible = t.VisibleAt(s)
 	lost := s.State() == logend.Lost
-	if lost && time.Since(s.LossAt) < LossTTL {
-		return visible, false, false, s.Loss
+	if lost && time.Since(s.RefusedAt) < LossTTL {
+		return visible, false, false, s.Refusal
 	}
 	followed := t.stats.current.Load()
 	startAt, trusted := t.stats.confirmedAt(s.StartAt, s.StartDoubted())
@@ -67,7 +67,7 @@ func (t *Tracker) Freshness(offset int64, asked time.Time) (visible backend.Boun
 // check: a fetch counts all its partitions, and its reads check the few that it has room for.
 func (t *Tracker) CountedAt(offset int64) time.Time {
 	s := t.Snapshot()
-	if v := t.VisibleAt(s); v.Start <= offset && offset < v.End && s.Known() && !s.StartDoubted() && !t.stats.failed.Load() {
+	if v := t.VisibleAt(s); v.Start <= offset && offset < v.End && s.BoundsKnown() && !s.StartDoubted() && !t.stats.failed.Load() {
 		return s.StartAt
 	}
 	return time.Now()
@@ -88,9 +88,9 @@ func (t *Tracker) Confirm(ctx context.Context, offset int64, asked time.Time) {
 	}
 }
 
-// EndWithin reports whether the end is confirmed within an age. If the ends of many partitions are not,
+// EndConfirmedWithin reports whether the end is confirmed within an age. If the ends of many partitions are not,
 // it describes the topic.
-func (t *Tracker) EndWithin(ctx context.Context, age time.Duration) bool {
+func (t *Tracker) EndConfirmedWithin(ctx context.Context, age time.Duration) bool {
 	s, needed := t.Snapshot(), time.Now().Add(-age)
 	at, trusted := t.stats.confirmedAt(s.EndAt, s.EndDoubted())
 	if at.Before(needed) && trusted && !t.stats.StaleReads && t.stats.misses.add(needed, len(t.stats.partitions())) {

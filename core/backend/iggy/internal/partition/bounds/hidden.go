@@ -33,8 +33,8 @@ type Hidden struct {
 	Holes Holes
 
 	// These records were deleted. Only Kafka clients do not see them.
-	Trimmed   atomic.Int64                  // the log start offset of DeleteRecords or retention, or 0
-	Compacted atomic.Pointer[cleaner.State] // what compaction has removed, and the base
+	TrimmedStart atomic.Int64                  // the log start offset of DeleteRecords or retention, or 0
+	Compaction   atomic.Pointer[cleaner.State] // what compaction has removed, and the base
 }
 
 // loadHidden reads the journal. A corrupt value hides nothing.
@@ -45,19 +45,19 @@ func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
 			h.who.Log.Error(text, zap.Error(err))
 		}
 	}
-	h.Trimmed.Store(h.who.StoredNumber(metastore.KeyStart, "log start offset"))
+	h.TrimmedStart.Store(h.who.StoredNumber(metastore.KeyStart, "log start offset"))
 
 	ranges, err := h.storedDiscarded()
 	report(err, "ignoring the stored list of records that were sent again; consumers may see them twice")
 	h.Gaps.Discard(0, ranges...)
 
-	h.Holes.list, err = metastore.LoadHoles(who.Meta, who.ID)
+	h.Holes.list, err = metastore.LoadHoles(who.Journal, who.ID)
 	report(err, "ignoring the stored list of messages that Iggy cannot read")
 
 	var list fence.List
-	b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyFences))
+	b, ok := h.who.Journal.Get(h.who.Key(metastore.KeyFences))
 	if !ok {
-		b, ok = h.who.Meta.Get(metastore.TopicKey(metastore.KeyFences, h.who.ID.Topic))
+		b, ok = h.who.Journal.Get(metastore.TopicKey(metastore.KeyFences, h.who.ID.Topic))
 	}
 	if ok {
 		list, err = fence.Decode(b)
@@ -66,24 +66,29 @@ func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
 	h.Fences.Store(&list)
 
 	var state *cleaner.State
-	base, err := metastore.LoadBase(who.Meta, who.ID)
-	if b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyCompacted)); ok && err == nil {
+	base, err := metastore.LoadBase(who.Journal, who.ID)
+	if b, ok := h.who.Journal.Get(h.who.Key(metastore.KeyCompacted)); ok && err == nil {
 		state, err = cleaner.Decode(b)
 	}
 	report(err, "ignoring the stored compaction state of a partition") // the cleaner starts over
-	h.Compacted.Store(state.On(base))
+	h.Compaction.Store(state.WithBase(base))
 	return h
 }
+
+// Base returns the base of the current compaction state, or the zero value.
+func (h *Hidden) Base() rewrite.Base { return h.Compaction.Load().Base() }
 
 func (h *Hidden) FenceList() fence.Filter { return h.term.Filter(*h.Fences.Load()) }
 
 // logStart returns the start that Kafka clients see of a log that starts at stored in Iggy.
 func (h *Hidden) logStart(stored int64) int64 {
-	return h.Compacted.Load().LogStart(h.Trimmed.Load(), stored)
+	return h.Compaction.Load().LogStart(h.TrimmedStart.Load(), stored)
 }
 
 // reachedOffset returns an offset that the log must have reached for these records to be deleted.
-func (h *Hidden) reachedOffset() int64 { return max(h.Trimmed.Load(), h.Compacted.Load().Covers()) }
+func (h *Hidden) reachedOffset() int64 {
+	return max(h.TrimmedStart.Load(), h.Compaction.Load().ReachedOffset())
+}
 
 func (h *Hidden) DiscardedChange() []journal.Change {
 	return []journal.Change{{Key: h.who.Key(metastore.KeyDiscarded), Value: gaps.Encode(h.Gaps.Discarded())}}
@@ -102,18 +107,18 @@ func (h *Hidden) UnsavedHoles() []journal.Change {
 }
 
 func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
-	b, _ := h.who.Meta.Get(h.who.Key(metastore.KeyDiscarded))
+	b, _ := h.who.Journal.Get(h.who.Key(metastore.KeyDiscarded))
 	return gaps.Decode(b)
 }
 
 // Truncate limits everything to a log that has lost its records from a mark on, and returns the changes
 // for the journal. Fences are limited to length, which includes the messages written since.
-// The journal may hide more than memory does, if an earlier commit failed. Only recovery.Loss.Accept leads here.
+// The journal may hide more than memory does, if an earlier commit failed. Only recovery.LossHandler.Accept leads here.
 func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []journal.Change) {
 	key := h.who.Key(metastore.KeyStart)
-	trimmed, end := h.Trimmed.Load(), at.Offset
-	if stored, _ := h.who.Meta.Number(key); max(trimmed, stored) > end {
-		h.Trimmed.Store(min(trimmed, end))
+	trimmed, end := h.TrimmedStart.Load(), at.Offset
+	if stored, _ := h.who.Journal.Number(key); max(trimmed, stored) > end {
+		h.TrimmedStart.Store(min(trimmed, end))
 		changes = append(changes, metastore.SetNumber(key, min(trimmed, end)))
 	}
 	if stored, _ := h.storedDiscarded(); h.Gaps.Truncate(at.Position) || gaps.ReachPast(stored, at.Position) {
@@ -127,8 +132,8 @@ func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []j
 	changes = append(changes, h.UnsavedHoles()...)
 	// Compacted offsets below the end are shown again too: the records that superseded them may be lost.
 	// A base has those records itself, so it stays.
-	base := h.Compacted.Load().Base().Limited(end)
-	h.Compacted.Store(new(cleaner.State).On(base))
+	base := h.Base().Limited(end)
+	h.Compaction.Store(new(cleaner.State).WithBase(base))
 	if t := h.who.Topic(); base != (rewrite.Base{}) || t != nil && topicconfig.Rewrites(t.Info.Overrides) { // the commit of another may be in flight
 		changes = append(changes, metastore.SetBase(h.who.ID, base))
 	}

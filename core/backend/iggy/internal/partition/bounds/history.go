@@ -30,7 +30,7 @@ type History struct {
 
 func loadHistory(who *part.Identity, current func() int32) *History {
 	e := &History{who: who, Current: current}
-	if b, ok := e.who.Meta.Get(e.who.Key(metastore.KeyHistory)); ok {
+	if b, ok := e.who.Journal.Get(e.who.Key(metastore.KeyHistory)); ok {
 		h, err := epochs.DecodeHistory(b)
 		if err != nil {
 			e.who.Log.Error("ignoring the leader epoch history of a partition", zap.Error(err))
@@ -95,7 +95,7 @@ func (e *History) Save(ctx context.Context, start int64) error {
 	if h == nil {
 		return nil
 	}
-	if err := e.who.Meta.Commit(ctx, []journal.Change{e.Change(h)}); err != nil {
+	if err := e.who.Journal.Commit(ctx, []journal.Change{e.Change(h)}); err != nil {
 		return err
 	}
 	e.SetSaved(h)
@@ -136,7 +136,7 @@ func (s *Skew) Raise(ctx context.Context, ms int64) error {
 	if ms < 1<<62 {
 		ms = 1 << bits.Len64(uint64(ms-1))
 	}
-	if err := s.who.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(s.who.Key(metastore.KeySkew), ms)}); err != nil {
+	if err := s.who.Journal.Commit(ctx, []journal.Change{metastore.SetNumber(s.who.Key(metastore.KeySkew), ms)}); err != nil {
 		return err
 	}
 	for {

@@ -155,12 +155,12 @@ func (t *Tracker) statistics(ctx context.Context) ([]iggcon.PartitionContract, e
 	}
 	if last := stats.statistics.Load(); last != nil {
 		i, ok := part.Search(*last, int64(t.who.Index), func(d iggcon.PartitionContract) uint32 { return d.Id })
-		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).End >= t.Stored().End {
+		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).End >= t.Positions().End {
 			return *last, nil
 		}
 	}
 	backend.Waiting(ctx)
-	details, err := stats.Server.Topic(driver.WithCause(ctx, driver.CauseStatistics), t.who.At)
+	details, err := stats.Server.Topic(driver.WithCause(ctx, driver.CauseStatistics), t.who.IggyTopic)
 	if err == nil {
 		stats.statistics.Store(&details.Partitions)
 	}

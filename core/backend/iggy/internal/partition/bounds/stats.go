@@ -232,7 +232,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	}
 	expected := t.described.MessagesCount
 	for i, p := range partitions {
-		expected += uint64(max(p.Stored().End-t.reports[i].End, 0))
+		expected += uint64(max(p.Positions().End-t.reports[i].End, 0))
 	}
 	return listed.MessagesCount == expected
 }
@@ -242,14 +242,14 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 	began, generation := time.Now(), t.Generation()
 	known := make([]message.Position, len(partitions))
 	for i, p := range partitions {
-		known[i] = p.Stored().End
+		known[i] = p.Positions().End
 	}
 	details, err := t.Server.Topic(ctx, t.At)
 	if err != nil {
 		return false, err
 	}
 	if t.reports != nil && details.CreatedAt != t.described.CreatedAt {
-		partitions[0].who.Invalidate() // it may be another topic of the same name
+		partitions[0].who.InvalidateTopic() // it may be another topic of the same name
 	}
 	reports := slices.Repeat([]report{missing}, len(partitions))
 	for i := range details.Partitions {

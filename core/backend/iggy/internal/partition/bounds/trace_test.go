@@ -78,21 +78,21 @@ var events = map[string]func(s *story, a, b message.Position){
 		s.log.CheckContinuity(end, landmark(first), s.clock)
 	},
 	"messages": func(s *story, first, last message.Position) {
-		s.log.ObserveMessages(s.poll.Truncations, landmark(first), landmark(last), false)
+		s.log.ObserveMessages(s.poll.TruncationCount, landmark(first), landmark(last), false)
 	},
 	"first-messages": func(s *story, first, last message.Position) {
-		s.log.ObserveMessages(s.poll.Truncations, landmark(first), landmark(last), true)
+		s.log.ObserveMessages(s.poll.TruncationCount, landmark(first), landmark(last), true)
 	},
 
 	// The offsets that a format finds at positions.
 	"head": func(s *story, at, offset message.Position) {
-		s.log.ObserveHead(s.poll.Truncations, mark(at, offset))
+		s.log.ObserveHead(s.poll.TruncationCount, mark(at, offset))
 	},
 	"tail": func(s *story, at, offset message.Position) {
-		s.print("plausible", s.log.ObserveTail(s.poll.Truncations, mark(at, offset), int64(offset%2)))
+		s.print("plausible", s.log.ObserveTail(s.poll.TruncationCount, mark(at, offset), int64(offset%2)))
 	},
 	"readable": func(s *story, at, offset message.Position) {
-		s.log.ObserveReadable(s.poll.Truncations, mark(at, offset))
+		s.log.ObserveReadable(s.poll.TruncationCount, mark(at, offset))
 	},
 	"native": func(s *story, _, _ message.Position) { s.log.ObserveNative() },
 
@@ -101,8 +101,8 @@ var events = map[string]func(s *story, a, b message.Position){
 	"stored":     func(s *story, end, _ message.Position) { s.log.ObserveDurable(end) },
 	"confirm":    func(s *story, end, _ message.Position) { s.log.ConfirmEnd(end) },
 	"end-send":   func(s *story, _, _ message.Position) { s.print("was-sending", s.log.EndSend()) },
-	"hold":       func(s *story, _, _ message.Position) { s.log.Hold() },
-	"unhold":     func(s *story, _, _ message.Position) { s.log.Unhold() },
+	"hold":       func(s *story, _, _ message.Position) { s.log.HideNewMessages() },
+	"unhold":     func(s *story, _, _ message.Position) { s.log.ShowNewMessages() },
 	"freeze":     func(s *story, _, _ message.Position) { s.log.FreezeEnd(true) },
 	"freeze-at":  func(s *story, end, _ message.Position) { s.log.FreezeEndAt(end) },
 	"thaw":       func(s *story, _, _ message.Position) { s.log.FreezeEnd(false) },
@@ -111,7 +111,7 @@ var events = map[string]func(s *story, a, b message.Position){
 
 	// Losses.
 	"require":      func(s *story, offset, _ message.Position) { s.log.RequireOffset(int64(offset)) },
-	"trim":         func(s *story, offset, _ message.Position) { s.log.Hidden.Trimmed.Store(int64(offset)) },
+	"trim":         func(s *story, offset, _ message.Position) { s.log.Hidden.TrimmedStart.Store(int64(offset)) },
 	"forget-start": func(s *story, _, _ message.Position) { s.log.ForgetStart() },
 	"lost-from": func(s *story, from, noticed message.Position) {
 		s.print("from", s.log.RecordLoss(from, uint64(noticed)))
@@ -140,7 +140,7 @@ var events = map[string]func(s *story, a, b message.Position){
 		s.print("start-due", s.log.StartDoubted(s.poll.Began))
 	},
 	"prepare-send": func(s *story, _, _ message.Position) {
-		s.print("end-ok", s.log.EndWithin(s.Context(), time.Second))
+		s.print("end-ok", s.log.EndConfirmedWithin(s.Context(), time.Second))
 	},
 }
 
@@ -249,7 +249,7 @@ func (s *story) open() {
 	if s.td.HasArg("batches") {
 		numbering = logend.ByMessage
 	}
-	s.log = New(&part.Identity{Meta: s.meta, Log: zap.NewNop()}, numbering, s.stats, fence.NoTerm(), func() int32 { return s.epoch })
+	s.log = New(&part.Identity{Journal: s.meta, Log: zap.NewNop()}, numbering, s.stats, fence.NoTerm(), func() int32 { return s.epoch })
 	s.stats.SetPartitions([]*Tracker{s.log})
 	s.watcher = watch.New()
 }
@@ -320,12 +320,12 @@ func (s *story) changes() (changed []string) {
 		}
 	}
 	now, c := s.log.Snapshot(), s.log.Checkpoint
-	end, offset := s.log.Reached()
+	end, offset := s.log.HighestEndAndOffset()
 	show("state", stateNames[now.State()])
-	show("stored", s.log.Stored())
+	show("stored", s.log.Positions())
 	show("visible", s.log.Visible())
-	show("known", now.Known())
-	show("numbered", now.Numbered())
+	show("known", now.BoundsKnown())
+	show("numbered", now.OffsetsKnown())
 	show("start-doubted", now.StartDoubted())
 	show("start-at", s.since(s.log.StartConfirmedAt(now)))
 	show("end-at", s.since(s.log.EndConfirmedAt(now)))
@@ -340,8 +340,8 @@ func (s *story) changes() (changed []string) {
 	show("first", positionOf(now.Lineage.First))
 	show("last", positionOf(now.Lineage.Last))
 	show("lost", now.Lineage.Lost)
-	show("lost-from", now.Lineage.From)
-	show("noticed", now.Lineage.Noticed)
+	show("lost-from", now.Lineage.FirstLost)
+	show("noticed", now.Lineage.NoticedAt)
 	show("epochs", s.log.History.Get())
 	show("native", s.log.NativeMessages())
 	show("awaited", s.stats.Ends()[0])

@@ -79,7 +79,7 @@ func (f *Batches) Place(run *driver.Run, header *record.Batch, at message.Mark) 
 	return run, at.After(header)
 }
 
-func (*Batches) Conditional() bool { return true }
+func (*Batches) IsBatchFormat() bool { return true }
 
 func (f *Batches) Appended(truncations int, first, next message.Mark, bytes int64) {
 	f.Bounds.ObserveTail(truncations, next, 0)
@@ -222,11 +222,11 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 			return !ok || message.IsFiller(&b)
 		})
 		if len(response.Messages) > 0 {
-			return f.keepBefore(s.Truncations, response, until)
+			return f.keepBefore(s.TruncationCount, response, until)
 		}
 		response.Release()
 		from.Position = next
-		f.marks.addRead(s.Truncations, from) // so that no reader crosses these messages again
+		f.marks.addRead(s.TruncationCount, from) // so that no reader crosses these messages again
 	}
 	return driver.Polled{}, limit.Offset, nil
 }

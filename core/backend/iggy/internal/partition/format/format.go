@@ -46,9 +46,9 @@ type Encoder interface {
 	// Place prepares the messages of a batch for a send to the end of the log, at a mark. header is
 	// the batch's header as it is now. Place returns run or its replacement, and the mark after it.
 	Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark)
-	// Conditional reports whether messages count only where they were placed. If so, the messages of
+	// IsBatchFormat is true for the format whose messages count only where they were placed. The messages of
 	// a send that was displaced may be followed by any others, and the writer has to read them.
-	Conditional() bool
+	IsBatchFormat() bool
 	// Appended notes a send of some bytes that is stored between two marks. It was planned after a
 	// number of truncations.
 	Appended(truncations int, first, next message.Mark, bytes int64)
@@ -63,9 +63,9 @@ type Locator interface {
 	Locate(ctx context.Context, offset int64) (message.Mark, error)
 	// OffsetAt returns the offset of the first record at or after a position.
 	OffsetAt(ctx context.Context, at message.Position) (int64, error)
-	// Surviving returns the mark at the end of a log that has lost its messages from a position on.
+	// SurvivingEnd returns the mark at the end of a log that has lost its messages from a position on.
 	// Its polls do not affect the bounds.
-	Surviving(ctx context.Context, end message.Position) (message.Mark, error)
+	SurvivingEnd(ctx context.Context, end message.Position) (message.Mark, error)
 	// TimeFloor returns a position before which all timestamps are below ms, or 0.
 	TimeFloor(ctx context.Context, ms int64) (message.Position, error)
 	// SkipHidden returns a position from at on, before which compaction hides everything. It does not poll.
@@ -147,7 +147,7 @@ type Deps struct {
 	Hidden  *bounds.Hidden
 	History *bounds.History
 	Sizes   *bounds.Sizes
-	Stored  *stored.Log
+	IggyLog *stored.Log
 	Scanner *stored.Scanner
 	Layout  driver.Layout
 	// Stamps is true if messages carry their writer's epoch.

@@ -64,7 +64,7 @@ func (k *marks) around(s bounds.Snapshot, keyOf key, target int64) (low, high me
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.truncations != s.Truncations {
+	if k.truncations != s.TruncationCount {
 		return low, high
 	}
 	for _, list := range [][]message.Mark{k.read, k.written} {

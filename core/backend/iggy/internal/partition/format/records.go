@@ -35,7 +35,7 @@ func (*Records) Place(run *driver.Run, header *record.Batch, at message.Mark) (*
 	return run, markAt(at.Offset + int64(header.Count))
 }
 
-func (*Records) Conditional() bool                               { return false }
+func (*Records) IsBatchFormat() bool                             { return false }
 func (*Records) Appended(int, message.Mark, message.Mark, int64) {}
 func (*Records) Refresh(context.Context) error                   { return nil }
 
@@ -47,7 +47,7 @@ func (*Records) OffsetAt(_ context.Context, at message.Position) (int64, error) 
 	return int64(at), nil
 }
 
-func (*Records) Surviving(_ context.Context, end message.Position) (message.Mark, error) {
+func (*Records) SurvivingEnd(_ context.Context, end message.Position) (message.Mark, error) {
 	return markAt(int64(end)), nil
 }
 

@@ -103,12 +103,12 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 			count = min(count, h.First-from)
 		}
 		polled, err := s.poll(ctx, iggcon.OffsetPollingStrategy(uint64(from)), uint32(min(count, until-from))) // #nosec G115 -- at most maxProbeCount
-		if (driver.Withheld(err) || stored.Failed(err)) && count > 1 {
+		if (driver.UnreadableOrTooLarge(err) || stored.Failed(err)) && count > 1 {
 			count = 1
 			continue
 		}
 		if stored.Failed(err) {
-			h, err := s.Stored.HoleAt(ctx, s.poll, from)
+			h, err := s.IggyLog.HoleAt(ctx, s.poll, from)
 			if err != nil {
 				return before, after, false, err
 			}
@@ -125,7 +125,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 			switch b, expected, ok := message.UnwrapBatch(m); {
 			case !ok:
 				native++
-			case fences.Voids(m):
+			case fences.IsLateWrite(m):
 			case expected.Position == message.PositionOf(m):
 				if b.Count > 0 { // an imported gap says nothing about the size of records
 					s.sample(message.Size(m), int64(b.LastOffsetDelta)+1)
@@ -163,7 +163,7 @@ func (s *search) explainAbsence(ctx context.Context, err error) error {
 		}
 	}
 	if err == nil || driver.Unreadable(err) {
-		return driver.FailedRead(s.Stored.Partition.At, s.Stored.Partition.Index)
+		return driver.FailedRead(s.IggyLog.Partition.IggyTopic, s.IggyLog.Partition.Index)
 	}
 	return err
 }
@@ -172,7 +172,7 @@ func (s *search) explainAbsence(ctx context.Context, err error) error {
 func (f *Batches) seek(ctx context.Context, state bounds.Snapshot, keyOf key, target int64, low, high message.Mark) (message.Mark, error) {
 	// Each probe has to leave at most width positions on either side, and that halves each time.
 	width := message.Position(1) << min(bits.Len64(uint64(high.Position-low.Position))+interpolationSlack, 62) // #nosec G115 -- not negative
-	s := search{Batches: f, poll: f.Stored.Poll, keyOf: keyOf, target: target, aim: func(low, high message.Mark) message.Position {
+	s := search{Batches: f, poll: f.IggyLog.Poll, keyOf: keyOf, target: target, aim: func(low, high message.Mark) message.Position {
 		width /= 2
 		share := (float64(target-keyOf(low)) + 0.5) / float64(keyOf(high)-keyOf(low))
 		at := low.Position + message.Position(share*float64(high.Position-low.Position))
@@ -181,7 +181,7 @@ func (f *Batches) seek(ctx context.Context, state bounds.Snapshot, keyOf key, ta
 	}}
 	found, err := s.between(ctx, low, high)
 	if err == nil {
-		f.marks.addRead(state.Truncations, found)
+		f.marks.addRead(state.TruncationCount, found)
 	}
 	return found, err
 }
@@ -217,10 +217,10 @@ func (f *Batches) markAt(ctx context.Context, at message.Position, earlier, tail
 	if at == 0 {
 		return message.Mark{}, nil
 	}
-	s := search{Batches: f, poll: f.Stored.Poll}
+	s := search{Batches: f, poll: f.IggyLog.Poll}
 	mark, _, found, err := s.probe(ctx, at, tail.Position)
 	if _, pending := firstPending(s.probed); pending && err == nil {
-		mark, err = f.searchBack(f.Stored.Poll).between(ctx, earlier, message.Mark{Position: at})
+		mark, err = f.searchBack(f.IggyLog.Poll).between(ctx, earlier, message.Mark{Position: at})
 	} else if !found {
 		mark = tail
 	}
@@ -239,10 +239,10 @@ func (f *Batches) searchBack(poll stored.PollFunc) *search {
 	}}
 }
 
-func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.Mark, error) {
+func (f *Batches) SurvivingEnd(ctx context.Context, end message.Position) (message.Mark, error) {
 	// Not from the tail, because messages before it may have been replaced too.
 	s := f.Bounds.Snapshot()
-	back := f.searchBack(f.Stored.Peek)
+	back := f.searchBack(f.IggyLog.Peek)
 	last, err := back.between(ctx, message.Mark{}, message.Mark{Position: end})
 	if len(back.passed) > 0 {
 		if last.Offset = f.offsetAbove(last, end); s.Tail.Position >= end {
@@ -255,7 +255,7 @@ func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.
 		}
 	}
 	// The base has the offsets below its cut, even if the log has lost them.
-	last.Position, last.Offset = end, max(last.Offset, f.Hidden.Compacted.Load().Base().Cut)
+	last.Position, last.Offset = end, max(last.Offset, f.Hidden.Base().Cut)
 	return last, err
 }
 
@@ -277,7 +277,7 @@ type refresher struct {
 }
 
 func (f *Batches) Refresh(ctx context.Context) error {
-	if f.Bounds.Snapshot().Numbered() {
+	if f.Bounds.Snapshot().OffsetsKnown() {
 		f.refreshing.followed.Store(true)
 		return nil
 	}
@@ -292,11 +292,11 @@ func (f *Batches) Refresh(ctx context.Context) error {
 			f.refreshing.followed.Store(true)
 			return f.refreshHead(ctx)
 		}
-		if stored.AtHole(err) { // the batches before it are served
+		if stored.IsHoleError(err) { // the batches before it are served
 			return cmp.Or(f.refreshHead(ctx), err)
 		}
 		if err == nil {
-			_, err = f.Stored.Probe(ctx) // it reports a loss
+			_, err = f.IggyLog.PollStartAndEnd(ctx) // it reports a loss
 		}
 		if err != nil {
 			return err
@@ -312,7 +312,7 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 	if s.Tail.Position >= end {
 		return true, nil
 	}
-	back, low := f.searchBack(f.Stored.Poll), s.Tail
+	back, low := f.searchBack(f.IggyLog.Poll), s.Tail
 	low.Position = max(low.Position, min(s.Start, end))
 	tail, err := back.between(ctx, low, message.Mark{Position: end})
 	if err != nil {
@@ -323,12 +323,12 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 		known = s.Tail
 	}
 	if hole, pending := firstPending(back.passed); pending {
-		f.Bounds.ObserveReadable(s.Truncations, known)
-		return false, f.Stored.HoleError(hole)
+		f.Bounds.ObserveReadable(s.TruncationCount, known)
+		return false, f.IggyLog.HoleError(hole)
 	}
 	unseen := len(back.passed) > 0
 	if tail == low && !f.refreshing.followed.Load() {
-		now, err := f.Stored.Probe(ctx)
+		now, err := f.IggyLog.PollStartAndEnd(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -338,8 +338,8 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 			unseen = true
 			f.Hidden.Holes.Put(bounds.Hole{First: known.Position, Next: now.Start, From: known.Offset, Accepted: true})
 			// Once a batch follows the gap, nothing else shows where it begins.
-			if err := f.Stored.Partition.Meta.Amend(ctx, f.Hidden.UnsavedHoles); err != nil {
-				return false, part.NotSent(err)
+			if err := f.IggyLog.Partition.Journal.Amend(ctx, f.Hidden.UnsavedHoles); err != nil {
+				return false, part.TranslateUnsent(err)
 			}
 		}
 	}
@@ -347,7 +347,7 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 		tail.Offset = f.offsetAbove(known, end)
 	}
 	tail.Position = end
-	return f.Bounds.ObserveTail(s.Truncations, tail, back.native) && f.Bounds.TruncationCount() == s.Truncations, nil
+	return f.Bounds.ObserveTail(s.TruncationCount, tail, back.native) && f.Bounds.TruncationCount() == s.TruncationCount, nil
 }
 
 func (f *Batches) refreshHead(ctx context.Context) error {
@@ -371,7 +371,7 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 		head.Offset = h.From
 	}
 	if err == nil {
-		f.Bounds.ObserveHead(s.Truncations, head)
+		f.Bounds.ObserveHead(s.TruncationCount, head)
 	}
 	return err
 }

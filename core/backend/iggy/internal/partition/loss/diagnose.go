@@ -15,18 +15,18 @@ type Facts interface{ diagnose(*inquiry) Verdict }
 type Step int
 
 const (
-	Serve  Step = iota // nothing is lost
-	Ask                // answer the Question, and diagnose again
-	Report             // keep clients from the records of the Finding
+	NothingLost Step = iota // serve the partition
+	Ask                     // answer the Question, and diagnose again
+	ReportLoss              // keep clients from the records of the Finding
 
 	// The other steps are repairs, which give no record up.
 
-	Restore // serve a truncated log again, because its records are back
-	Pad     // add messages without records to the log, up to PadTo and at least one
-	Adopt   // commit Next, whose first commit is lost
-	Bridge  // commit Next, whose cut is behind offsets that never had a record
-	Drop    // commit Next in place of a base that retention has passed
-	Settle  // remember that the log needs no base before its first offset
+	EndRefusal   // serve a truncated log again, because its records are back
+	PadLog       // add messages without records to the log, up to PadTo and at least one
+	AdoptBase    // commit NextBase, whose first commit is lost
+	AdvanceCut   // commit NextBase, whose cut is behind offsets that never had a record
+	DropBase     // commit NextBase in place of a base that retention has passed
+	NoBaseNeeded // remember that the log needs no base before its first offset
 )
 
 // Verdict is the result of a diagnosis.
@@ -34,7 +34,7 @@ type Verdict struct {
 	Step     Step
 	Question Question
 	PadTo    message.Position
-	// Finding is that of Report. A repair has only the fields that it needs.
+	// Finding is that of ReportLoss. A repair has only the fields that it needs.
 	Finding
 }
 
@@ -42,32 +42,32 @@ type Verdict struct {
 type Subject int
 
 const (
-	FirstMessage Subject = iota // the first message of the log
-	NextMessage                 // the first message from At on
-	ServerTime                  // a time of the server from before Time
-	BaseNames                   // the partition's bases in Iggy, as listed since this gateway has got the partition
-	NewBaseNames                // the same, as listed now
-	Trailer                     // what the base with Name says about itself
+	FirstMessage    Subject = iota // the first message of the log
+	MessageFrom                    // the first message from Position on
+	ServerTime                     // a time of the server from before Time
+	CachedBaseNames                // the partition's bases in Iggy, as listed since this gateway has got the partition
+	FreshBaseNames                 // the same, as listed now
+	BaseDescription                // what the base with Name says about itself
 )
 
 // Question is a fact that takes a request.
 type Question struct {
-	About Subject
-	At    message.Position
-	Time  time.Time
-	Name  rewrite.Name
+	About    Subject
+	Position message.Position
+	Time     time.Time
+	Name     rewrite.Name
 	// Optional is true if a message that Iggy cannot read, or a list that it denies, counts as none.
 	Optional bool
 }
 
 // Answer has the fields for the subject of its Question.
 type Answer struct {
-	Message  logend.Landmark // the zero value if there is none
-	Padding  bool            // the message was added by Pad
-	Time     uint64          // in µs, or 0 if it is unknown
-	Names    []rewrite.Name  // the latest generation first
-	Base     rewrite.Base
-	Unusable error // why there is no Base
+	Message     logend.Landmark // the zero value if there is none
+	IsPadding   bool            // the message was added by PadLog
+	Time        uint64          // in µs, or 0 if it is unknown
+	Names       []rewrite.Name  // the latest generation first
+	Base        rewrite.Base
+	UnusableErr error // why there is no Base
 }
 
 // Diagnose returns the verdict on some facts, given the answers to the questions of earlier calls.

@@ -4,12 +4,12 @@
 // fails, and the server then gives the same offsets to other messages. The gateway has to find that out
 // from what it remembers, and every such discovery takes the same path:
 //
-//  1. Gather. recovery.Loss collects the [Facts] that it has at hand. That writes nothing.
-//  2. [Diagnose] returns a [Verdict]. If that is a [Question], recovery.Loss sends the one request that
+//  1. Gather. recovery.LossHandler collects the [Facts] that it has at hand. That writes nothing.
+//  2. [Diagnose] returns a [Verdict]. If that is a [Question], recovery.LossHandler sends the one request that
 //     answers it, and calls Diagnose again. So a fact costs a request only if the verdict depends on it.
-//  3. Repair. If the verdict is a [Step] that gives no record up, recovery.Loss takes it and begins again.
+//  3. Repair. If the verdict is a [Step] that gives no record up, recovery.LossHandler takes it and begins again.
 //  4. Accept. Otherwise the verdict is a [Finding], which stays until the records are back, or until it
-//     is passed to recovery.Loss.Accept with the name of whoever gives them up.
+//     is passed to recovery.LossHandler.Accept with the name of whoever gives them up.
 //
 // Errors, previews, metrics and doctor only present findings.
 //
@@ -18,20 +18,20 @@
 //  1. An offset that a client has seen never gets another record, and no consumer passes a missing
 //     record, before that loss is accepted. The journal keeps a truncation for later leaders, however long
 //     the log grows again.
-//  2. Only recovery.Loss.Accept and the functions in its file give records up. They do so for one
+//  2. Only recovery.LossHandler.Accept and the functions in its file give records up. They do so for one
 //     finding, and only while it is current. Consent is an argument, so no read can use it.
-//  3. iggy.accept_truncation accepts only the loss of a log's end: [Truncated] and [Gap].
+//  3. iggy.accept_truncation accepts only the loss of a log's end: [Truncated] and [TruncatedAfterBase].
 //  4. An unknown fact is not a sound one. If a question gets no answer, the caller gets that error.
 //
 // # Facts
 //
-//	Facts         Gathered                                  Can find
-//	[Poll]        from a response that looks unfamiliar     Truncated
-//	[Reuse]       from a send that got a used position      Truncated
-//	[Recreation]  from the driver's error                   Truncated
-//	[Shortfall]   before a truncation is accepted           the padding that limits it
-//	[Bases]       before a rewritten partition is used      UnusableBase, Overrun, Gap
-//	[Journal]     by doctor, which has no partition         Truncated, UnusableBase
+//	Facts             Gathered                                  Can find
+//	[Poll]            from a response that looks unfamiliar     Truncated
+//	[ReusedPosition]  from a send that got a used position      Truncated
+//	[Recreation]      from the driver's error                   Truncated
+//	[Shortfall]       before a truncation is accepted           the padding that limits it
+//	[BaseFacts]       before a rewritten partition is used      UnusableBase, DeletedBeforeCopy, TruncatedAfterBase
+//	[Journal]         by doctor, which has no partition         Truncated, UnusableBase
 //
 // A [Hole] and a [DamagedPage] need no diagnosis, because a reader has failed at exactly those records.
 // They stop only the consumers that reach them.

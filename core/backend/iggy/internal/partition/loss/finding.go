@@ -16,12 +16,12 @@ import (
 type Cause string
 
 const (
-	Truncated    Cause = "the log was truncated, purged or recreated"
-	Gap          Cause = "Iggy has lost the end of the log"
-	Overrun      Cause = "Iggy has deleted or lost segments that were not copied"
-	UnusableBase Cause = "the compacted records cannot be read"
-	DamagedPage  Cause = "Iggy cannot read some of the compacted records"
-	Hole         Cause = "Iggy cannot read some messages"
+	Truncated          Cause = "the log was truncated, purged or recreated"
+	TruncatedAfterBase Cause = "Iggy has lost the end of the log"
+	DeletedBeforeCopy  Cause = "Iggy has deleted or lost segments that were not copied"
+	UnusableBase       Cause = "the compacted records cannot be read"
+	DamagedPage        Cause = "Iggy cannot read some of the compacted records"
+	Hole               Cause = "Iggy cannot read some messages"
 )
 
 // Finding is one loss of a partition that nobody has accepted. The zero value is none.
@@ -34,11 +34,11 @@ type Finding struct {
 
 	// The other fields are what accepting it changes, and show whether it is still current.
 
-	Shortfall Shortfall    // of a truncated log
-	Surviving message.Mark // where that log continues
-	Hole      bounds.Hole
-	State     *cleaner.State // in which a base or a page was found lacking
-	Next      rewrite.Base   // replaces the base of that state
+	Shortfall    Shortfall    // of a truncated log
+	SurvivingEnd message.Mark // where that log continues
+	Hole         bounds.Hole
+	Compaction   *cleaner.State // in which a base or a page was found lacking
+	NextBase     rewrite.Base   // replaces the base of that state
 
 	detail error
 }
@@ -51,7 +51,7 @@ func OfHole(h bounds.Hole) Finding {
 // ContinuedAt returns the finding of a truncated log that had reached an offset, and continues at a mark.
 func (f Finding) ContinuedAt(at message.Mark, reached int64) Finding {
 	// Nothing may tell how many records the last lost messages had.
-	f.Surviving, f.Loss = at, backend.Loss{From: at.Offset, To: max(reached, at.Offset+1)}
+	f.SurvivingEnd, f.Loss = at, backend.Loss{From: at.Offset, To: max(reached, at.Offset+1)}
 	switch cut := f.Shortfall.Cut; {
 	case f.From < cut:
 		f.Note = fmt.Sprintf("a key whose latest record is lost and was before offset %d has no value any more, because compaction has erased its earlier ones", cut)
@@ -79,16 +79,16 @@ func (f Finding) Refusal(p *part.Identity) Refusal {
 	case f.Cause != Truncated:
 		return Refusal{Finding: f, error: fmt.Errorf(
 			"partition %d of topic %s lacks the offsets from %d to %d: %w; restore them from a backup, or give them up with `kafka-gateway topics accept-loss`",
-			p.ID.Index, p.At.Name, f.From, f.To-1, cmp.Or(f.detail, fmt.Errorf("%w: %s", backend.ErrStorage, f.Cause)))}
-	case f.Shortfall.From < f.Shortfall.End:
+			p.ID.Index, p.IggyTopic.Name, f.From, f.To-1, cmp.Or(f.detail, fmt.Errorf("%w: %s", backend.ErrStorage, f.Cause)))}
+	case f.Shortfall.FirstLost < f.Shortfall.LogEnd:
 		return Refusal{Finding: f, error: fmt.Errorf(
 			"%w: partition %d of topic %s has lost its records from offset %d on, and Iggy has given their offsets to other messages: it was purged, recreated or truncated; "+
 				"consumers would skip those messages; run `kafka-gateway topics accept-loss %s --partition %d` to serve them",
-			backend.ErrStorage, p.ID.Index, p.At.Name, f.From, name, p.ID.Index)}
+			backend.ErrStorage, p.ID.Index, p.IggyTopic.Name, f.From, name, p.ID.Index)}
 	}
 	return Refusal{Finding: f, error: fmt.Errorf(
 		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost or purged, or all had expired when Iggy restarted; "+
 			"the gateway does not reuse their offsets; run `kafka-gateway topics accept-loss %s --partition %d` to continue at %d, "+
 			"or, if all had expired, recreate the topic, because Iggy does not recover from that",
-		backend.ErrStorage, p.ID.Index, p.At.Name, f.From, f.To, name, p.ID.Index, f.From)}
+		backend.ErrStorage, p.ID.Index, p.IggyTopic.Name, f.From, f.To, name, p.ID.Index, f.From)}
 }

@@ -51,7 +51,7 @@ func TestScenarios(t *testing.T) {
 
 func TestQuestionWithoutAnAnswerIsNoVerdict(t *testing.T) {
 	unreachable := errors.New("unreachable")
-	_, err := Inquire(Bases{}, func(Question) (Answer, error) { return Answer{}, unreachable })
+	_, err := Inquire(BaseFacts{}, func(Question) (Answer, error) { return Answer{}, unreachable })
 	require.ErrorIs(t, err, unreachable)
 }
 
@@ -91,7 +91,7 @@ func (s *scenario) next(messages []string, from message.Position) Answer {
 		n, _ := fmt.Sscanf(text[1:], "%d@%d", &m.Position, &m.Appended)
 		require.Positive(s, n, text)
 		if m.Position >= from {
-			return Answer{Message: m, Padding: text[0] == 'p'}
+			return Answer{Message: m, IsPadding: text[0] == 'p'}
 		}
 	}
 	return Answer{}
@@ -100,7 +100,7 @@ func (s *scenario) next(messages []string, from message.Position) Answer {
 func (s *scenario) before() logend.PollStart {
 	return logend.PollStart{Floor: s.position("reached"), Lineage: logend.Lineage{
 		First: s.next(s.values("began"), 0).Message, Last: s.next(s.values("last"), 0).Message,
-		Lost: s.flag("lost-from"), From: s.position("lost-from"), Noticed: uint64(s.number("noticed")),
+		Lost: s.flag("lost-from"), FirstLost: s.position("lost-from"), NoticedAt: uint64(s.number("noticed")),
 	}}
 }
 
@@ -114,28 +114,28 @@ func (s *scenario) base() rewrite.Base {
 func (s *scenario) facts() Facts {
 	switch s.td.Cmd {
 	case "poll":
-		p := Poll{Before: s.before(), End: s.position("end")}
+		p := Poll{BeforeRequest: s.before(), End: s.position("end")}
 		if s.flag("from-start") {
 			p.First = s.next(s.log, 0).Message
 		}
 		return p
 	case "reuse":
-		return Reuse{Before: s.before(), First: s.position("first"), End: s.position("end")}
+		return ReusedPosition{BeforeRequest: s.before(), First: s.position("first"), End: s.position("end")}
 	case "recreation":
 		return Recreation{}
 	case "shortfall":
-		return Shortfall{From: s.position("from"), End: s.position("end"), Cut: s.number("cut"), Recreated: s.flag("recreated")}
+		return Shortfall{FirstLost: s.position("from"), LogEnd: s.position("end"), Cut: s.number("cut"), Recreated: s.flag("recreated")}
 	case "journal":
 		return Journal{Lineage: s.before().Lineage, Base: s.base()}
 	}
 	require.Equal(s, "bases", s.td.Cmd)
-	b := Bases{
-		Base: s.base(), Log: bounds.Extent{Start: s.position("head"), End: s.position("tail")}, Head: s.number("head"), Tail: s.number("tail"),
-		Start: s.number("start"), Deleted: s.number("deleted"), Compacted: s.number("compacted"), Settled: s.number("settled"),
-		Guessed: s.flag("guessed"), Listed: s.flag("listed"), Pads: s.flag("pads"), Expires: s.flag("expires"),
+	b := BaseFacts{
+		Base: s.base(), Positions: bounds.Extent{Start: s.position("head"), End: s.position("tail")}, HeadOffset: s.number("head"), TailOffset: s.number("tail"),
+		VisibleStart: s.number("start"), DeletedBefore: s.number("deleted"), CompactionReached: s.number("compacted"), NoBaseNeededBefore: s.number("settled"),
+		StartsAfterHole: s.flag("guessed"), BasesListed: s.flag("listed"), CanPad: s.flag("pads"), IggyMayDelete: s.flag("expires"),
 	}
 	if s.flag("unusable") {
-		b.Unusable = errors.New("missing")
+		b.UnusableErr = errors.New("missing")
 	}
 	return b
 }
@@ -157,18 +157,18 @@ func (s *scenario) answer(q Question) (a Answer, _ error) {
 	switch q.About {
 	case FirstMessage:
 		what, a = "the first message", s.next(s.log, 0)
-	case NextMessage:
-		what, a = fmt.Sprint("the message from ", q.At), s.next(s.log, q.At)
+	case MessageFrom:
+		what, a = fmt.Sprint("the message from ", q.Position), s.next(s.log, q.Position)
 	case ServerTime:
 		what, a.Time = "the time", 100
-	case BaseNames:
+	case CachedBaseNames:
 		what, a.Names = "the bases", s.names(s.complete, s.incomplete)
-	case NewBaseNames:
+	case FreshBaseNames:
 		what, a.Names = "the bases as of now", s.names(s.complete, s.incomplete)
-	case Trailer:
+	case BaseDescription:
 		what, a.Base = fmt.Sprintf("base %d:%d", q.Name.Generation, q.Name.Cut), rewrite.Base{Name: q.Name, Cut: q.Name.Cut}
 		if slices.Contains(s.names(s.incomplete), q.Name) {
-			a = Answer{Unusable: errors.New("incomplete")}
+			a = Answer{UnusableErr: errors.New("incomplete")}
 		}
 	}
 	if q.Optional {
@@ -179,24 +179,24 @@ func (s *scenario) answer(q Question) (a Answer, _ error) {
 }
 
 func describe(v Verdict) string {
-	next := fmt.Sprintf("base %d with cut %d", v.Next.Name.Generation, v.Next.Cut)
-	if !v.Next.Exists() {
-		next = fmt.Sprint("no base after generation ", v.Next.Name.Generation)
+	next := fmt.Sprintf("base %d with cut %d", v.NextBase.Name.Generation, v.NextBase.Cut)
+	if !v.NextBase.Exists() {
+		next = fmt.Sprint("no base after generation ", v.NextBase.Name.Generation)
 	}
 	switch s := v.Shortfall; {
-	case v.Step == Pad:
+	case v.Step == PadLog:
 		return fmt.Sprint("pad to ", v.PadTo)
-	case v.Step != Report:
-		return map[Step]string{Serve: "serve", Restore: "restore", Settle: "settle", Adopt: "adopt: " + next, Bridge: "bridge: " + next, Drop: "drop: " + next}[v.Step]
+	case v.Step != ReportLoss:
+		return map[Step]string{NothingLost: "serve", EndRefusal: "restore", NoBaseNeeded: "settle", AdoptBase: "adopt: " + next, AdvanceCut: "bridge: " + next, DropBase: "drop: " + next}[v.Step]
 	case v.Cause != Truncated:
 		return fmt.Sprintf("lost [%d, %d): %s\nif accepted: %s", v.From, v.To, v.Cause, next)
 	case s.PartlyRestored:
-		return fmt.Sprintf("truncated at %d, partly restored", s.From)
-	case s.Noticed > 0:
-		return fmt.Sprintf("truncated at %d, noticed at time %d", s.From, s.Noticed)
-	case s.From < s.End:
-		return fmt.Sprintf("truncated at %d, refilled to %d", s.From, s.End)
+		return fmt.Sprintf("truncated at %d, partly restored", s.FirstLost)
+	case s.NoticedAt > 0:
+		return fmt.Sprintf("truncated at %d, noticed at time %d", s.FirstLost, s.NoticedAt)
+	case s.FirstLost < s.LogEnd:
+		return fmt.Sprintf("truncated at %d, refilled to %d", s.FirstLost, s.LogEnd)
 	default:
-		return fmt.Sprint("truncated at ", s.From)
+		return fmt.Sprint("truncated at ", s.FirstLost)
 	}
 }

@@ -54,15 +54,15 @@ type Config struct {
 
 // Identity names a partition in Iggy, in the journal and in the log, and says whether it is served.
 type Identity struct {
-	ID    backend.Partition
-	At    driver.Topic
-	Index uint32
-	Meta  *metastore.Store
-	Log   *zap.Logger // its lines name the partition
-	// Refused returns why this gateway has given the partition up, or nil.
-	Refused func() error
-	// Invalidate makes the next lookup of the partition ask the server about its topic.
-	Invalidate func()
+	ID        backend.Partition
+	IggyTopic driver.Topic
+	Index     uint32
+	Journal   *metastore.Store
+	Log       *zap.Logger // its lines name the partition
+	// WhyReleased returns why this gateway has given the partition up, or nil.
+	WhyReleased func() error
+	// InvalidateTopic makes the next lookup of the partition ask the server about its topic.
+	InvalidateTopic func()
 
 	topic atomic.Pointer[catalog.Topic]
 }
@@ -79,15 +79,15 @@ func (p *Identity) Deleted() bool { return p.topic.Load() == nil }
 // errDeleting is for a topic whose name may already mean a new one.
 var errDeleting = fmt.Errorf("%w: the topic is being deleted", backend.ErrUnavailable)
 
-// NotServed returns why the partition serves no request, or nil.
-func (p *Identity) NotServed() error {
+// CheckServed returns why the partition serves no request, or nil.
+func (p *Identity) CheckServed() error {
 	switch t := p.topic.Load(); {
 	case t == nil:
 		return backend.ErrUnknownTopic
 	case t.Deleting:
 		return errDeleting
 	}
-	return p.Refused()
+	return p.WhyReleased()
 }
 
 func (p *Identity) LogAppendTime() bool {
@@ -99,7 +99,7 @@ func (p *Identity) Key(prefix string) string { return metastore.PartitionKey(pre
 
 // Unsaved returns a change, unless the journal has its value.
 func (p *Identity) Unsaved(change journal.Change) []journal.Change {
-	if stored, _ := p.Meta.Get(change.Key); bytes.Equal(stored, change.Value) {
+	if stored, _ := p.Journal.Get(change.Key); bytes.Equal(stored, change.Value) {
 		return nil
 	}
 	return []journal.Change{change}
@@ -107,7 +107,7 @@ func (p *Identity) Unsaved(change journal.Change) []journal.Change {
 
 // StoredNumber reads a number from the journal. It logs a corrupt one, and returns 0.
 func (p *Identity) StoredNumber(prefix, what string) int64 {
-	n, err := p.Meta.Number(p.Key(prefix))
+	n, err := p.Journal.Number(p.Key(prefix))
 	if err != nil {
 		p.Log.Error("ignoring the stored "+what+" of a partition", zap.Error(err))
 	}
@@ -142,8 +142,8 @@ func GoneError(err error) error {
 	return nil
 }
 
-// NotSent translates the error of a step before a send, when no record has been written.
-func NotSent(err error) error {
+// TranslateUnsent translates the error of a step before a send, when no record has been written.
+func TranslateUnsent(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -129,7 +129,7 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 			b.Class = batchcache.Ahead
 		}
 	}
-	if p.Partition.NotServed() == nil { // otherwise they may be those of a new topic of the same name
+	if p.Partition.CheckServed() == nil { // otherwise they may be those of a new topic of the same name
 		p.Cache.AddRebuilt(r.view, response.generation, batches)
 	}
 	for _, b := range batches {

@@ -47,7 +47,7 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 			return nil, p.Bounds.Visible(), err
 		}
 	}
-	if err := p.Partition.NotServed(); err != nil { // the messages may be those of a new topic of the same name
+	if err := p.Partition.CheckServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
 	}
 	if again, err := p.overtaken(r.view); err != nil {
@@ -59,7 +59,7 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 		r.prepareNext()
 	}
 	if errors.Is(err, backend.ErrOffsetOutOfRange) {
-		if b = p.Bounds.Visible(); req.Offset < b.Start || p.Hidden.Compacted.Load() == r.view.Compacted {
+		if b = p.Bounds.Visible(); req.Offset < b.Start || p.Hidden.Compaction.Load() == r.view.Compacted {
 			return nil, b, err
 		}
 		err = nil // the cleaner has hidden and deleted these offsets since the read began
@@ -91,7 +91,7 @@ func (p *Reader) Lend(offset int64, maxBytes int) (_ rangelog.Batches, ok bool) 
 		// A batch with gaps may have no record for the consumer, which then needs a gap marker.
 		return b.Count > b.LastOffsetDelta && b.LeaderEpoch == r.history.At(b.LastOffset())
 	})
-	if !ok || p.Partition.NotServed() != nil {
+	if !ok || p.Partition.CheckServed() != nil {
 		loan.Release()
 		return rangelog.Batches{}, false
 	}

@@ -61,7 +61,7 @@ type Deps struct {
 	Hidden    *bounds.Hidden
 	Sizes     *bounds.Sizes
 	Stats     *bounds.Stats
-	Stored    *stored.Log
+	IggyLog   *stored.Log
 	Scanner   *stored.Scanner
 	Bases     *base.Store
 	Txns      *txn.Index
@@ -83,7 +83,7 @@ type Reader struct {
 func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex()} }
 
 func (p *Reader) view() batchcache.View {
-	return batchcache.View{Compacted: p.Hidden.Compacted.Load(), LogAppendTime: p.Partition.LogAppendTime()}
+	return batchcache.View{Compacted: p.Hidden.Compaction.Load(), LogAppendTime: p.Partition.LogAppendTime()}
 }
 
 // overtaken reports whether a rewrite has replaced the base since a view was taken. The reader has to
@@ -91,7 +91,7 @@ func (p *Reader) view() batchcache.View {
 // segments are missing for another reason, which the partition's next request finds out.
 func (p *Reader) overtaken(v batchcache.View) (bool, error) {
 	s := p.Bounds.Snapshot()
-	switch b := p.Hidden.Compacted.Load().Base(); {
+	switch b := p.Hidden.Base(); {
 	case b != v.Compacted.Base():
 		return true, nil
 	case b.Exists() && !b.Reaches(p.Bounds.VisibleAt(s).Start, s.Head.Offset):
@@ -100,8 +100,8 @@ func (p *Reader) overtaken(v batchcache.View) (bool, error) {
 	return false, nil
 }
 
-// ForgetRecords drops what is cached about the log's content, and wakes its watchers.
-func (p *Reader) ForgetRecords() {
+// DropCachedRecords drops what is cached about the log's content, and wakes its watchers.
+func (p *Reader) DropCachedRecords() {
 	p.Cache.Clear()
 	p.tailed.Store(0)
 	p.Hidden.Gaps.Reset()
@@ -116,7 +116,7 @@ func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, bac
 	if err != nil || offset == b.End || limit <= 0 {
 		return 0, b, err
 	}
-	readable, _ := p.Format.SkipGaps(p.Hidden.Compacted.Load().NextVisible(offset))
+	readable, _ := p.Format.SkipGaps(p.Hidden.Compaction.Load().NextVisible(offset))
 	size := p.Format.OffsetSize()
 	n := p.Cache.EstimateBytes(readable, b.End, size, limit)
 	// A read gets no more room than this, and needs it for whole messages.
@@ -156,15 +156,15 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64, asked time.Time) (
 	case err != nil || startOK && endOK:
 		return b, err
 	case !startOK:
-		_, err = p.Stored.Probe(ctx)
+		_, err = p.IggyLog.PollStartAndEnd(ctx)
 	default:
-		_, err = p.Stored.RefreshEnd(ctx)
+		_, err = p.IggyLog.RefreshEnd(ctx)
 	}
 	if err == nil {
 		err = p.Format.Refresh(ctx)
 	}
-	if err != nil && (!stored.AtHole(err) || offset >= p.Bounds.Visible().End) { // a hole hides only the end
-		return backend.Bounds{}, cmp.Or(p.Partition.Refused(), err)
+	if err != nil && (!stored.IsHoleError(err) || offset >= p.Bounds.Visible().End) { // a hole hides only the end
+		return backend.Bounds{}, cmp.Or(p.Partition.WhyReleased(), err)
 	}
 	b, _, _, err = p.Bounds.Freshness(offset, asked)
 	return b, err
@@ -178,7 +178,7 @@ func (p *Reader) boundsAround(ctx context.Context, offset int64, asked time.Time
 	if errors.Is(err, backend.ErrUnavailable) {
 		if p.Cache.Has(p.view(), offset) {
 			s := p.Bounds.Snapshot()
-			b, err = p.Bounds.VisibleAt(s), s.Loss
+			b, err = p.Bounds.VisibleAt(s), s.Refusal
 		}
 	}
 	if err == nil && (offset < b.Start || offset > b.End) {
@@ -219,7 +219,7 @@ func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
 // EpochEnd implements backend.LeaderEpochs.
 func (p *Reader) EpochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
 	b, err := p.CurrentBounds(ctx)
-	if stored.AtHole(err) { // a consumer has to get past this check, and would take a low end for a truncation
+	if stored.IsHoleError(err) { // a consumer has to get past this check, and would take a low end for a truncation
 		b = backend.Bounds{Start: p.Bounds.Visible().Start, End: backend.UnknownEnd}
 	} else if err != nil {
 		return backend.EpochEnd{}, err

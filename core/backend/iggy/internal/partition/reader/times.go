@@ -58,9 +58,9 @@ func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
 func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	for range lookupTries {
 		// The stored skew does not cover native clients and earlier releases.
-		skew := max(p.Skew.Get(), bounds.AssumedSkew+p.Clock.BehindMs())
+		skew := max(p.Skew.Get(), bounds.AssumedSkew+p.Clock.ServerBehindMs())
 		l := &timeLookup{p: p, skew: skew, view: p.view()}
-		if l.Bounds, err = p.CurrentBounds(ctx); stored.AtHole(err) {
+		if l.Bounds, err = p.CurrentBounds(ctx); stored.IsHoleError(err) {
 			l.Bounds, l.unknownEnd = p.Bounds.Visible(), err
 		} else if err != nil {
 			return NotFound, err
@@ -169,7 +169,7 @@ func (l *timeLookup) largest(ctx context.Context) (backend.Found, error) {
 		if here.Offset >= 0 && int64(oldest/1000) < found.Timestamp-l.skew {
 			break
 		}
-		high = l.p.Hidden.Gaps.Before(low)
+		high = l.p.Hidden.Gaps.SkipBackward(low)
 	}
 	return found, nil
 }

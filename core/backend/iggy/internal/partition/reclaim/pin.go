@@ -14,12 +14,12 @@ import (
 
 // pin returns what the journal has.
 func (s *Segments) pin() logstart.Pin {
-	return metastore.ReadCleanup(s.Partition.Meta, s.Partition.ID).Pin
+	return metastore.ReadCleanup(s.Partition.Journal, s.Partition.ID).Pin
 }
 
 // changePin changes it in the journal, if valid still returns true.
 func (s *Segments) changePin(ctx context.Context, valid func() bool, change func(*logstart.Pin)) error {
-	return s.Partition.Meta.ChangeCleanup(ctx, s.Partition.ID, func(c *metastore.Cleanup) {
+	return s.Partition.Journal.ChangeCleanup(ctx, s.Partition.ID, func(c *metastore.Cleanup) {
 		if valid() {
 			change(&c.Pin)
 		}
@@ -33,7 +33,7 @@ func (s *Segments) raise(ctx context.Context, keep message.Position, valid func(
 	}
 	// A deletion that has to wait comes here in every round. More writes would leave a node that lags further behind.
 	if pin := s.pin(); s.confirmed == (confirmation{pin.Keep, s.Generation()}) {
-		offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.At, s.Partition.Index)
+		offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.IggyTopic, s.Partition.Index)
 		if err != nil || present && offset == pin.Offset() {
 			return err
 		}
@@ -46,7 +46,7 @@ func (s *Segments) store(ctx context.Context, valid func() bool) error {
 	s.confirmed = confirmation{}
 	return s.request(ctx, valid, func() error {
 		pin, generation := s.pin(), s.Generation()
-		err := s.Caps.Segments.Pin(ctx, s.Partition.At, s.Partition.Index, pin.Offset())
+		err := s.Caps.Segments.Pin(ctx, s.Partition.IggyTopic, s.Partition.Index, pin.Offset())
 		if err == nil {
 			end := s.Bounds.Snapshot().End
 			s.confirmed = confirmation{pin.Keep, generation}
@@ -60,7 +60,7 @@ func (s *Segments) store(ctx context.Context, valid func() bool) error {
 // that respond some time to apply it.
 func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica, error) {
 	for checks := 1; ; checks++ {
-		replicas, err := s.Caps.Segments.Pins(ctx, s.Partition.At, s.Partition.Index, uint64(s.pinnedAt)) // #nosec G115 -- not negative
+		replicas, err := s.Caps.Segments.Pins(ctx, s.Partition.IggyTopic, s.Partition.Index, uint64(s.pinnedAt)) // #nosec G115 -- not negative
 		lags := slices.ContainsFunc(replicas, func(r logstart.Replica) bool { return r.Known && !r.Stored })
 		if err != nil || !first || !lags || checks == deletionChecks {
 			return replicas, err
@@ -111,7 +111,7 @@ func (s *Segments) announce(ctx context.Context, first message.Position, replica
 // loss, and keeps it out of the way of Iggy's own retention. It usually sends no request.
 func (s *Segments) Tend(ctx context.Context) error {
 	pin := s.pin()
-	if !pin.Pinned || s.Caps.Segments == nil || s.Bounds.Snapshot().Loss != nil {
+	if !pin.Pinned || s.Caps.Segments == nil || s.Bounds.Snapshot().Refusal != nil {
 		return nil
 	}
 	if s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
@@ -124,7 +124,7 @@ func (s *Segments) Tend(ctx context.Context) error {
 
 // restore stores the pin again, because the server may have restarted without it, or have another one.
 func (s *Segments) restore(ctx context.Context) error {
-	offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.At, s.Partition.Index)
+	offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.IggyTopic, s.Partition.Index)
 	if err != nil {
 		return err
 	}
@@ -145,12 +145,12 @@ func (s *Segments) restore(ctx context.Context) error {
 func (s *Segments) followRetention(ctx context.Context) error {
 	state := s.Bounds.Snapshot()
 	start := s.Bounds.VisibleAt(state).Start
-	if !s.limited() || !state.Known() || start <= state.Head.Offset {
+	if !s.limited() || !state.BoundsKnown() || start <= state.Head.Offset {
 		return nil
 	}
 	at, err := s.Offsets.Locate(ctx, start)
 	if err != nil || at.Position <= s.pin().Keep {
 		return err
 	}
-	return s.raise(ctx, at.Position, func() bool { return s.Bounds.Snapshot().Truncations == state.Truncations })
+	return s.raise(ctx, at.Position, func() bool { return s.Bounds.Snapshot().TruncationCount == state.TruncationCount })
 }

@@ -56,7 +56,7 @@ type Segments struct {
 	Caps      driver.Capabilities
 	Bounds    Bounds
 	Hidden    *bounds.Hidden
-	Stored    *stored.Log
+	IggyLog   *stored.Log
 	Offsets   format.Locator
 	Gate      *recovery.Gate
 	// Generation is driver.Driver.Generation.
@@ -80,9 +80,9 @@ func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
 	if err != nil || before.End == 0 {
 		return cleaner.Sample{}, err
 	}
-	details, err := s.Server.Topic(ctx, s.Partition.At)
+	details, err := s.Server.Topic(ctx, s.Partition.IggyTopic)
 	if err != nil {
-		return cleaner.Sample{}, s.Stored.PollError(err)
+		return cleaner.Sample{}, s.IggyLog.PollError(err)
 	}
 	after, err := s.probe(ctx) // the statistics can count a segment before they show its last offset
 	if err != nil {
@@ -149,7 +149,7 @@ func (s *Segments) send(ctx context.Context, first message.Position, count uint3
 	sent := false
 	err := s.request(ctx, valid, func() error {
 		sent = true
-		return s.Caps.Segments.DeleteSegments(ctx, s.Partition.At, s.Partition.Index, count)
+		return s.Caps.Segments.DeleteSegments(ctx, s.Partition.IggyTopic, s.Partition.Index, count)
 	})
 	if err != nil && driver.AsUnanswered(err) == nil {
 		if sent && (ctx.Err() != nil || errors.Is(err, backend.ErrOutcomeUnknown)) {
@@ -196,7 +196,7 @@ func (s *Segments) limited() bool {
 
 // probe returns the bounds in Iggy, if the server has just shown both.
 func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
-	_, err := s.Stored.Probe(ctx)
+	_, err := s.IggyLog.PollStartAndEnd(ctx)
 	if err == nil {
 		err = s.Offsets.Refresh(ctx)
 	}
@@ -204,8 +204,8 @@ func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
 	switch hole, unreadable := s.Hidden.Holes.At(state.Start); {
 	case err != nil:
 	case unreadable:
-		err = s.Stored.HoleError(hole)
-	case state.Frozen || state.Fencing || state.Loss != nil:
+		err = s.IggyLog.HoleError(hole)
+	case state.Frozen || state.Fencing || state.Refusal != nil:
 		err = errUnsettled
 	}
 	return bounds.Extent{Start: state.Start, End: state.End}, err
@@ -213,14 +213,14 @@ func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
 
 // request sends one that names the topic, which must not be recreated meanwhile.
 func (s *Segments) request(ctx context.Context, valid func() bool, send func() error) error {
-	if err := s.Partition.Meta.Current(ctx); err != nil {
+	if err := s.Partition.Journal.Current(ctx); err != nil {
 		return err
 	}
-	if err := s.Gate.Attempt.Lock(ctx); err != nil {
+	if err := s.Gate.AttemptLock.Lock(ctx); err != nil {
 		return err
 	}
-	defer s.Gate.Attempt.Unlock()
-	if err := s.Partition.NotServed(); err != nil {
+	defer s.Gate.AttemptLock.Unlock()
+	if err := s.Partition.CheckServed(); err != nil {
 		return err
 	}
 	if !valid() {

@@ -11,17 +11,16 @@ import (
 // Gate keeps a partition from sending while its topic is being deleted. Requests to Iggy name the topic, so a late send
 // would reach a new topic of the same name.
 //
-// A deletion (partition.Logs.Quiesce) normally just locks Attempt, and so waits for the writer. But the writer can hold
-// that lock for long, while it finds out what became of a send. The deletion then calls AddDeleters instead. That
-// blocks further sends, and reports whether the server has finished with the last one. Only then may the deletion
-// proceed.
+// A deletion (partition.Logs.Quiesce) normally just takes AttemptLock, and so waits for the writer. But the writer can
+// hold that lock for long, while it finds out what became of a send. The deletion then calls BlockSends instead, and
+// may proceed only if the server has finished with the last send.
 type Gate struct {
-	// Attempt is held by the writer while it plans and makes one send, and by a deletion until that has finished.
-	Attempt part.Mutex
+	// AttemptLock is held by the writer while it plans and makes one send, and by a deletion until that has finished.
+	AttemptLock part.Mutex
 
-	mu       sync.Mutex
-	inFlight bool // the server may still execute a send
-	deleters int  // deletions that did not get Attempt, and block sends instead
+	mu            sync.Mutex
+	inFlight      bool // the server may still execute a send
+	deletionCount int  // deletions that did not get AttemptLock, and block sends instead
 }
 
 // beginSend records that a send is in flight. If the topic is being deleted, it returns false, and the Sender must not
@@ -29,7 +28,7 @@ type Gate struct {
 func (g *Gate) beginSend() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.deleters > 0 {
+	if g.deletionCount > 0 {
 		return false
 	}
 	g.inFlight = true
@@ -43,11 +42,17 @@ func (g *Gate) endSend() {
 	g.inFlight = false
 }
 
-// AddDeleters adds n to the number of deletions that block sends. A deletion passes 1 when it begins, and -1 when it
-// ends. The result is true if no send is in flight.
-func (g *Gate) AddDeleters(n int) (idle bool) {
+// BlockSends prevents further sends until the caller calls UnblockSends. It reports whether no send is in flight.
+func (g *Gate) BlockSends() (idle bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.deleters += n
+	g.deletionCount++
 	return !g.inFlight
+}
+
+// UnblockSends undoes one call of BlockSends.
+func (g *Gate) UnblockSends() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.deletionCount--
 }

@@ -24,16 +24,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// This file defines Loss, with its locks and the requests that it makes for package loss. That package does no I/O:
-// when it needs to know more, such as the log's first message, it returns a question, and Loss.answer asks the server.
-// Package partition creates a Loss for each partition, and supplies its callbacks.
+// This file defines LossHandler, with its locks and the requests that it makes for package loss. That package does no
+// I/O: when it needs to know more, such as the log's first message, it returns a question, and LossHandler.answer asks
+// the server. Package partition creates a LossHandler for each partition, and supplies its callbacks.
 
-// LossBounds is what a Loss needs of a bounds.Tracker.
+// LossBounds is what a LossHandler needs of a bounds.Tracker.
 type LossBounds interface {
 	Snapshot() bounds.Snapshot
 	Visible() backend.Bounds
-	KnownEnd() message.Position
-	Reached() (message.Position, int64)
+	HighestEnd() message.Position
+	HighestEndAndOffset() (message.Position, int64)
 	RequireOffset(end int64)
 	ObserveDurable(message.Position)
 	ConfirmEnd(message.Position)
@@ -45,86 +45,85 @@ type LossBounds interface {
 	Rewind(message.Position)
 }
 
-// Loss finds out whether one partition has lost records, and acts on that. It sends the requests, and package
+// LossHandler finds out whether one partition has lost records, and acts on that. It sends the requests, and package
 // loss decides from their results; read that package's comment first. tail.go handles a truncated log,
 // bases.go a missing or damaged base, and accept.go an operator's consent to a loss.
 //
-// Only Loss accepts a truncation, which resets state in the journal, such as the log end offset. If other code read
-// that state before the truncation and stored it afterwards, it would bring the lost offsets back. So such code runs
-// within BetweenTruncations, Checkpoints.Exclusively or txn.Index.BetweenCheckpoints. A truncation holds all three
-// locks.
+// Only LossHandler accepts a truncation, which resets state in the journal, such as the log end offset. If other code
+// read that state before the truncation and stored it afterwards, it would bring the lost offsets back. So such code
+// runs within BetweenTruncations, CheckpointLock.Exclusively or txn.Index.BetweenCheckpoints. A truncation holds all
+// three locks.
 //
-// Locks are taken in this order: Measuring or base.busy, recreating, truncating, txn.Index's, Checkpoints'.
-type Loss struct {
+// Locks are taken in this order: HolesLock or baseCheck.lock, recreationLock, truncationLock, txn.Index's,
+// CheckpointLock.
+type LossHandler struct {
 	Partition        *part.Identity
 	Bounds           LossBounds
 	Checkpoint       *bounds.Checkpoint
 	Hidden           *bounds.Hidden // what readers skip: holes, discarded and compacted records
 	Watchers         *watch.List    // the consumers that wait for records
 	Txns             *txn.Index
-	Stored           *stored.Log // polls the log in Iggy
+	IggyLog          *stored.Log
 	Format           format.Format
 	Bases            *base.Store
 	Incarnations     driver.Incarnations
 	AcceptTruncation bool // iggy.accept_truncation: a lost end needs no operator's consent
-	Checkpoints      *Checkpoints
+	CheckpointLock   *CheckpointLock
 	// RaiseEpoch gives the partition a new leader epoch, by which clients detect a truncation.
 	RaiseEpoch func(context.Context) error
-	// Confirm returns an error if the topic was deleted. Iggy's responses may then be about a new topic of the same
-	// name.
-	Confirm       func(context.Context) error
-	ForgetRecords func() // drops what is cached about the log's content
-	// SaveState replaces the compaction state old with next, in the journal and in memory.
-	SaveState     func(ctx context.Context, old, next *cleaner.State) error
-	ReportOverrun func(context.Context) // warns that Iggy has deleted segments which no base has copied
+	// CheckTopicExists returns an error if the topic was deleted. Iggy's responses may then be about a new topic of the
+	// same name.
+	CheckTopicExists  func(context.Context) error
+	DropCachedRecords func()
+	// ReplaceCompaction replaces the compaction state old with next, in the journal and in memory.
+	ReplaceCompaction     func(ctx context.Context, old, next *cleaner.State) error
+	WarnOfDeletedSegments func(context.Context) // for those that no base has copied
 
-	Measuring  part.Mutex   // held while holes are measured or accepted
-	recreating iolock.Mutex // held while a new incarnation is handled
-	truncating iolock.Mutex // held during a truncation, and by BetweenTruncations
-	base       baseCheck
+	HolesLock      part.Mutex   // held while holes are measured or accepted
+	recreationLock iolock.Mutex // held while a new incarnation is handled
+	truncationLock iolock.Mutex // held during a truncation, and by BetweenTruncations
+	baseCheck      baseCheck
 }
 
-// Open must be called before any other method. It passes the incarnation that the journal has to the driver. The driver
+// Init must be called before any other method. It passes the incarnation that the journal has to the driver. The driver
 // compares that with the server's, and so notices if the partition has been recreated.
-func (r *Loss) Open() {
-	r.Measuring = part.NewMutex()
-	r.base.busy = part.NewMutex()
-	r.base.opened = time.Now()
-	if r.storedIncarnation() != 0 { // the journal has one
-		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
+func (l *LossHandler) Init() {
+	l.HolesLock = part.NewMutex()
+	l.baseCheck.lock = part.NewMutex()
+	l.baseCheck.openedAt = time.Now()
+	if l.storedIncarnation() != 0 { // the journal has one
+		l.Incarnations.SetIncarnation(l.Partition.IggyTopic, l.Partition.Index, l.storedIncarnation())
 	}
 }
 
 // diagnose returns the verdict of package loss on some facts, and answers that package's questions on the way. It only
 // reads: no record changes, and nothing that is known about the log's bounds.
-func (r *Loss) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
-	return loss.Inquire(f, func(q loss.Question) (loss.Answer, error) { return r.answer(ctx, q) })
+func (l *LossHandler) diagnose(ctx context.Context, f loss.Facts) (loss.Verdict, error) {
+	return loss.Inquire(f, func(q loss.Question) (loss.Answer, error) { return l.answer(ctx, q) })
 }
 
 // answer sends the request that answers a question of the diagnosis.
-func (r *Loss) answer(ctx context.Context, q loss.Question) (a loss.Answer, err error) {
+func (l *LossHandler) answer(ctx context.Context, q loss.Question) (a loss.Answer, err error) {
 	switch q.About {
 	case loss.FirstMessage:
-		return r.peek(ctx, iggcon.FirstPollingStrategy(), q.Optional)
-	case loss.NextMessage: // the first from the position At on
-		return r.peek(ctx, iggcon.OffsetPollingStrategy(uint64(q.At)), q.Optional) // #nosec G115 -- a wrong position only finds nothing
+		return l.peek(ctx, iggcon.FirstPollingStrategy(), q.Optional)
+	case loss.MessageFrom:
+		return l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(q.Position)), q.Optional) // #nosec G115 -- a wrong position only finds nothing
 	case loss.ServerTime: // a time that the server's clock had passed at q.Time
-		a.Time = r.Stored.Clock.Before(ctx, q.Time)
-	case loss.BaseNames, loss.NewBaseNames: // the partition's bases in Iggy
-		// ListAfter may reuse a list that was made after the given time. BaseNames is content with any list since this
-		// gateway got the partition, while NewBaseNames needs a fresh one.
-		after := r.base.opened
-		if q.About == loss.NewBaseNames {
+		a.Time = l.IggyLog.Clock.ServerTimeBefore(ctx, q.Time)
+	case loss.CachedBaseNames, loss.FreshBaseNames:
+		after := l.baseCheck.openedAt // ListAfter may reuse any list that was made after this time
+		if q.About == loss.FreshBaseNames {
 			after = time.Now()
 		}
-		a.Names, err = r.Bases.ListAfter(ctx, after)
+		a.Names, err = l.Bases.ListAfter(ctx, after)
 		if q.Optional && errors.Is(err, backend.ErrStorage) {
 			return a, nil // the diagnosis can do without this list, so a denied one counts as empty
 		}
-	case loss.Trailer: // the description that is stored in the base with that name
-		a.Base, err = r.Bases.Describe(ctx, q.Name)
+	case loss.BaseDescription:
+		a.Base, err = l.Bases.Describe(ctx, q.Name)
 		if errors.Is(err, base.ErrUnusable) {
-			a.Unusable = err
+			a.UnusableErr = err
 			return a, nil
 		}
 	}
@@ -133,12 +132,12 @@ func (r *Loss) answer(ctx context.Context, q loss.Question) (a loss.Answer, err 
 
 // peek answers a question about a message by polling just that one. If the question is optional, and the message is
 // unreadable, the answer is the same as if there were none.
-func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional bool) (loss.Answer, error) {
-	polled, err := r.Stored.Peek(ctx, from, 1)
+func (l *LossHandler) peek(ctx context.Context, from iggcon.PollingStrategy, optional bool) (loss.Answer, error) {
+	polled, err := l.IggyLog.Peek(ctx, from, 1)
 	defer polled.Release()
 	if len(polled.Messages) > 0 {
 		m := &polled.Messages[0]
-		return loss.Answer{Message: logend.LandmarkOf(m), Padding: isPadding(m)}, nil // a landmark identifies a message
+		return loss.Answer{Message: logend.LandmarkOf(m), IsPadding: isPadding(m)}, nil // a landmark identifies a message
 	}
 	if optional && driver.Unreadable(err) {
 		return loss.Answer{}, nil
@@ -146,44 +145,41 @@ func (r *Loss) peek(ctx context.Context, from iggcon.PollingStrategy, optional b
 	return loss.Answer{}, err
 }
 
-// Known returns the most serious loss that has been found so far, or the zero Finding. It sends no request.
-func (r *Loss) Known() (found loss.Finding) {
-	s := r.Bounds.Snapshot()
+// KnownLoss returns the most serious loss that has been found so far, or the zero Finding. It sends no request.
+func (l *LossHandler) KnownLoss() (found loss.Finding) {
+	s := l.Bounds.Snapshot()
 	if s.Lineage.Lost {
-		// s.Loss is the error with which the partition is refused. After a restart, the lost offsets are unknown
-		// until the first poll.
-		last, _ := errors.AsType[loss.Refusal](s.Loss)
+		// After a restart, the lost offsets are unknown until the first poll.
+		last, _ := errors.AsType[loss.Refusal](s.Refusal)
 		return loss.Finding{Cause: loss.Truncated, Loss: backend.Loss{From: last.Finding.From, To: last.Finding.To}, Refused: true}
 	}
-	if refused := r.base.refusal.Load(); refused != nil { // CheckBase has refused the partition
+	if refused := l.baseCheck.refusal.Load(); refused != nil { // CheckBase has refused the partition
 		return refused.Finding
 	}
-	if holes := r.Hidden.Holes.Pending(); len(holes) > 0 { // those that are not accepted
+	if holes := l.Hidden.Holes.Pending(); len(holes) > 0 { // those that are not accepted
 		found = loss.OfHole(holes[0])
-		// A hole stops writes to the partition in three cases:
-		//   - Polls have not shown both bounds of the log (!s.Known).
-		//   - The log end offset is unknown, because offsets are known only up to s.Tail, which is before the end.
-		//   - The transaction index has not reached the end (Lags), so the hole may hide a transaction marker.
-		hidesEnd := !s.Known() || s.Tail.Position < s.End
-		found.Refused = hidesEnd || r.Txns.Lags()
+		// A hole stops writes to the partition if it hides the log's end. It also does if the transaction index has not
+		// reached the end, because the hole may then hide a transaction marker.
+		hidesEnd := !s.BoundsKnown() || !s.EndOffsetKnown()
+		found.Refused = hidesEnd || l.Txns.LagsBehindLog()
 		return found
 	}
-	if page, damaged := r.DamagedPage(); damaged { // an unreadable part of the base
+	if page, damaged := l.DamagedPage(); damaged { // an unreadable part of the base
 		return loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}
 	}
 	return found
 }
 
-// Checkpoints is a lock that all partitions share. The periodic checkpoint holds it while it reads their log end
+// CheckpointLock is a lock that all partitions share. The periodic checkpoint holds it while it reads their log end
 // offsets and stores them in the journal, and so does the acceptance of a truncation. Otherwise a checkpoint could read
 // the end 100, a truncation could store 90, and the checkpoint could then overwrite that with 100.
-type Checkpoints struct{ busy *semaphore.Weighted }
+type CheckpointLock struct{ busy *semaphore.Weighted }
 
-// NewCheckpoints returns the Checkpoints that all partitions of a gateway share.
-func NewCheckpoints() *Checkpoints { return &Checkpoints{semaphore.NewWeighted(1)} }
+// NewCheckpointLock returns the lock that all partitions of a gateway share.
+func NewCheckpointLock() *CheckpointLock { return &CheckpointLock{semaphore.NewWeighted(1)} }
 
 // Exclusively calls do when no other such call is in progress, unless ctx ends first.
-func (c *Checkpoints) Exclusively(ctx context.Context, do func() error) error {
+func (c *CheckpointLock) Exclusively(ctx context.Context, do func() error) error {
 	if err := c.busy.Acquire(ctx, 1); err != nil {
 		return errors.Join(backend.ErrUnavailable, err)
 	}
@@ -193,19 +189,19 @@ func (c *Checkpoints) Exclusively(ctx context.Context, do func() error) error {
 
 // BetweenTruncations calls do after any truncation in progress, and before the next. do must not poll, because a poll
 // that finds a truncation takes the same lock.
-func (r *Loss) BetweenTruncations(do func() error) error {
-	r.truncating.Lock()
-	defer r.truncating.Unlock()
+func (l *LossHandler) BetweenTruncations(do func() error) error {
+	l.truncationLock.Lock()
+	defer l.truncationLock.Unlock()
 	return do()
 }
 
-// pausePartition calls do while it holds the locks that exclude other truncations of this partition, and the saving of
-// its transaction index.
-func (r *Loss) pausePartition(do func() error) error {
-	return r.BetweenTruncations(func() error { return r.Txns.BetweenCheckpoints(do) })
+// withPartitionLocks calls do while it holds the locks that exclude other truncations of this partition, and the saving
+// of its transaction index.
+func (l *LossHandler) withPartitionLocks(do func() error) error {
+	return l.BetweenTruncations(func() error { return l.Txns.BetweenCheckpoints(do) })
 }
 
-// pauseAll is like pausePartition, but also holds Checkpoints, so that no log end offset is stored meanwhile.
-func (r *Loss) pauseAll(ctx context.Context, do func() error) error {
-	return r.pausePartition(func() error { return r.Checkpoints.Exclusively(ctx, do) })
+// withAllLocks is like withPartitionLocks, but also holds CheckpointLock, so that no log end offset is stored meanwhile.
+func (l *LossHandler) withAllLocks(ctx context.Context, do func() error) error {
+	return l.withPartitionLocks(func() error { return l.CheckpointLock.Exclusively(ctx, do) })
 }

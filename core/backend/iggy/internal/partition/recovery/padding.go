@@ -32,29 +32,29 @@ func isPadding(m *message.Message) bool {
 	return ok && b.ProducerID == paddingProducer
 }
 
-// pads reports whether the log can need padding. The batch format does not, because its messages hold
+// canPad reports whether the log can need padding. The batch format does not, because its messages hold
 // their offsets.
-func (r *Loss) pads() bool { return !r.Format.Conditional() }
+func (l *LossHandler) canPad() bool { return !l.Format.IsBatchFormat() }
 
 // planPadding returns the position up to which a truncated log is padded when its loss is accepted, or 0.
-func (r *Loss) planPadding(ctx context.Context, found loss.Finding) (message.Position, error) {
-	if found.Cause != loss.Truncated || !r.pads() {
+func (l *LossHandler) planPadding(ctx context.Context, found loss.Finding) (message.Position, error) {
+	if found.Cause != loss.Truncated || !l.canPad() {
 		return 0, nil
 	}
-	v, err := r.diagnose(ctx, found.Shortfall) // asks package loss
+	v, err := l.diagnose(ctx, found.Shortfall)
 	return v.PadTo, err
 }
 
-// pad appends padding to a log that ends at s.End, until it reaches the target position, which is the parameter to. It
-// returns the part of the loss that remains, which begins at the target.
+// pad appends padding to a log that ends at s.LogEnd, until it reaches the target position, which is the parameter to.
+// It returns the part of the loss that remains, which begins at the target.
 //
 // After a crash, the server may skip positions before the next message, and that gap would later look like deleted
 // segments. So pad lets the gap arise before a message of padding, by two rules:
-//   - A log without any message since the loss (it ends at s.From) gets one, even if it has reached the target.
+//   - A log without any message since the loss (it ends at s.FirstLost) gets one, even if it has reached the target.
 //   - If the server puts a send beyond the target, the start of that send becomes the target. With the target 100 and
 //     a send that lands at 120, the remaining loss begins at 120.
-func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
-	server := r.Stored.Server
+func (l *LossHandler) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
+	server := l.IggyLog.Server
 	layout := server.Capabilities().Layout                        // this server's wire format
 	marker := record.Marker{ProducerID: paddingProducer}.Batch(0) // with the timestamp 0
 	unlimited := message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
@@ -63,25 +63,25 @@ func (r *Loss) pad(ctx context.Context, s loss.Shortfall, to message.Position) (
 		return s, err
 	}
 	m := encoded.Messages()[0]
-	end := s.End
-	for end < to || end == s.From {
+	end := s.LogEnd
+	for end < to || end == s.FirstLost {
 		run := driver.NewRun(layout)
 		for range min(max(to-end, 1), paddingPerSend) {
 			m.Header.Id = message.RandomID()
 			run.Append(&m)
 		}
-		receipt, err := server.Send(ctx, r.Partition.At, r.Partition.Index, run)
+		receipt, err := server.Send(ctx, l.Partition.IggyTopic, l.Partition.Index, run)
 		if _, recreated := errors.AsType[*driver.Recreated](err); recreated {
 			return s, nil // the base belongs to the former log, so the new one needs no padding
 		}
 		if err != nil {
-			return s, part.NotSent(err)
+			return s, part.TranslateUnsent(err)
 		}
 		// The send begins at end, unless the receipt shows that the server has skipped positions.
 		first := max(end, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
 		to = max(to, first)
 		end = first + message.Position(len(run.Entries))
 	}
-	s.From, s.End = to, end
+	s.FirstLost, s.LogEnd = to, end
 	return s, nil
 }

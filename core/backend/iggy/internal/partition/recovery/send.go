@@ -30,32 +30,35 @@ var (
 	ErrResend = errors.New("send the batches again")
 	// ErrResendEach tells the writer to send each batch alone, because the server may have rejected only one of them.
 	ErrResendEach = errors.New("send each batch alone")
-	// ErrDisplaced means that a native client's messages took the positions of a conditional request.
+	// ErrDisplaced means that a native client's messages took the positions of a request in the batch format.
 	// The writer may plan the batches again, but the next send can be displaced too.
 	ErrDisplaced = fmt.Errorf("%w: native Iggy clients keep writing to a topic in the batch format", backend.ErrUnavailable)
 )
 
 // Request is the messages of one send.
 type Request struct {
-	Runs []*driver.Run    // one for each batch
-	Base message.Position // the expected position of the first message
-	End  message.Position // the expected position after the last one
-	// Conditional is true if the messages count only at these positions.
-	Conditional bool
-	// Foreign is true if a native client has written since the writer last found its own messages at the log's end.
-	Foreign bool
-	// Awaited reports whether a producer still waits for the first batch.
-	Awaited func() bool
+	Runs         []*driver.Run // one for each batch
+	PlannedFirst message.Position
+	PlannedEnd   message.Position // the position after the last message
+	// BatchFormat is true if the messages count only at their planned positions.
+	BatchFormat bool
+	// NativeClientWrote is true if a native client has written since the writer last found its own messages at the
+	// log's end.
+	NativeClientWrote bool
+	// ProducerWaits reports whether a producer still waits for the first batch.
+	ProducerWaits func() bool
 }
 
 // Placement is where the messages of a request are in the log.
 type Placement struct {
-	Base message.Position // the position of the first message, or -1 if they are not stored
-	End  message.Position // the end of the log
+	First  message.Position // the position of the first message, or -1 if they are not stored
+	LogEnd message.Position
 }
 
-// endFrom returns the position after the messages, if the first is at base.
-func (r *Request) endFrom(base message.Position) message.Position { return base + r.End - r.Base }
+// endFrom returns the position after the messages, if the first is at start.
+func (r *Request) endFrom(start message.Position) message.Position {
+	return start + r.PlannedEnd - r.PlannedFirst
+}
 
 // messages decodes the request's messages, to compare them with the log.
 func (r *Request) messages() (all []message.Message) {
@@ -65,10 +68,10 @@ func (r *Request) messages() (all []message.Message) {
 	return all
 }
 
-// Landmarks returns the position and ID of the first and the last message of a request that is stored at base.
-func (r *Request) Landmarks(base message.Position) (first, last logend.Landmark) {
-	first = logend.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))}
-	last = logend.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(r.lastID())}
+// Landmarks returns the position and ID of the first and the last message of a request that is stored at start.
+func (r *Request) Landmarks(start message.Position) (first, last logend.Landmark) {
+	first = logend.Landmark{Position: start, ID: uuid.UUID(r.Runs[0].ID(0))}
+	last = logend.Landmark{Position: r.endFrom(start) - 1, ID: uuid.UUID(r.lastID())}
 	return first, last
 }
 
@@ -85,7 +88,7 @@ type scanFunc func(ctx context.Context, from, to message.Position, visit func(*m
 // From that message's place in the request, it computes and returns the position of the request's first message. It
 // returns -1 if it meets none.
 func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position) (message.Position, error) {
-	index := make(map[message.ID]message.Position, r.End-r.Base)
+	index := make(map[message.ID]message.Position, r.PlannedEnd-r.PlannedFirst)
 	next := message.Position(0)
 	for _, run := range r.Runs {
 		for i := range run.Entries {
@@ -93,15 +96,15 @@ func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position)
 			next++
 		}
 	}
-	base := message.Position(-1)
-	err := scan(ctx, min(r.Base, end), end, func(m *message.Message) bool {
+	start := message.Position(-1)
+	err := scan(ctx, min(r.PlannedFirst, end), end, func(m *message.Message) bool {
 		i, ours := index[m.Header.Id]
 		if ours {
-			base = message.PositionOf(m) - i
+			start = message.PositionOf(m) - i
 		}
 		return !ours
 	})
-	return base, err
+	return start, err
 }
 
 // SendBounds is what a Sender needs of a bounds.Tracker.
@@ -113,8 +116,8 @@ type SendBounds interface {
 	EndSend() (wasSending bool)
 	ForgetStart()
 	FreezeEnd(frozen bool)
-	Hold()
-	Unhold()
+	HideNewMessages()
+	ShowNewMessages()
 }
 
 // Deps are the parts of a partition that a Sender uses.
@@ -123,21 +126,21 @@ type Deps struct {
 	Server     driver.Storage
 	Bounds     SendBounds
 	Hidden     *bounds.Hidden // what readers skip, such as fenced and discarded messages
-	Stored     *stored.Log
+	IggyLog    *stored.Log
 	Scanner    *stored.Scanner
 	Suspension *Suspension
 	Gate       *Gate // keeps sends apart from a deletion of the topic
 	Cache      *batchcache.Partition
-	// Fence makes sure that this gateway has stored a fence for the partition, so that no late send of an earlier
+	// EnsureFence makes sure that this gateway has stored a fence for the partition, so that no late send of an earlier
 	// gateway counts. With the flag another, it stores a new fence even if it has one, against its own unanswered send.
-	Fence func(ctx context.Context, another bool) error
-	// Stamps is true if each message carries the epoch of the latest fence. Readers skip a message that lies after a
-	// fence, but has an older epoch. So without stamps, a fence cannot stop a late send of this gateway.
-	Stamps bool
-	// Exclusive is true if nothing else can append, not even a late write.
-	Exclusive bool
-	// Resent counts the batches that were sent again because their first copy was torn.
-	Resent *atomic.Int64
+	EnsureFence func(ctx context.Context, another bool) error
+	// StampsEpoch is true if each message carries the epoch of the latest fence. Readers skip a message that lies after
+	// a fence, but has an older epoch. So without stamps, a fence cannot stop a late send of this gateway.
+	StampsEpoch bool
+	// SoleAppender is true if nothing else can append, not even a late write.
+	SoleAppender bool
+	// TornResendCount counts the batches that were sent again because their first copy was torn.
+	TornResendCount *atomic.Int64
 }
 
 // Queue is the writer's queue of the batches that wait for the next send.
@@ -147,12 +150,12 @@ type Queue interface {
 	Accept()
 }
 
-// State is what the writer remembers of the log. The Sender invalidates it when a fault may have made it wrong.
-type State interface {
-	// Resync makes the writer read the log's end again before its next send. Reset also makes it rebuild the sequence
-	// numbers of its producers from the log.
-	Resync()
-	Reset()
+// WriterState is what the writer remembers of the log. The Sender invalidates it when a fault may have made it wrong.
+type WriterState interface {
+	// ForgetEnd makes the writer read the log's end again before its next send. ForgetEndAndProducers also makes it
+	// rebuild the sequence numbers of its producers from the log.
+	ForgetEnd()
+	ForgetEndAndProducers()
 }
 
 // Sender sends a partition's requests, and finds out what became of each. Only the writer's goroutine uses it.
@@ -162,24 +165,25 @@ type State interface {
 type Sender struct {
 	Deps
 	Method
-	queue  Queue
-	state  State
-	sparse bool // the server may skip positions, as after a crash
+	queue            Queue
+	writerState      WriterState
+	maySkipPositions bool // as some servers do after a crash
 	// servesUnsaved is true if the server can return messages that it has failed to write; see unsaved.go.
 	servesUnsaved bool
-	// started is true once Prepare has checked that no earlier gateway has left unsaved messages in the log.
-	started bool
+	// checkedForUnsaved is true once Prepare has checked that no earlier gateway has left unsaved messages in the log.
+	checkedForUnsaved bool
 	// fenceDue is true if a new fence must be stored, as when an unanswered send can still add messages that count.
 	fenceDue bool
-	// failed identifies the last unanswered send, if the server reported a failed write.
-	failed driver.FailedSend
-	// verified is the number of the connection on which a send was read back successfully, or 0; see verify.go.
-	verified uint64
-	denied   bool // the server denies writes, and that has been logged
+	// failedSend identifies the last unanswered send, if the server reported a failed write.
+	failedSend driver.FailedSend
+	// verifiedConnection is the number of the connection on which a send was read back successfully, or 0; see
+	// verify.go.
+	verifiedConnection uint64
+	denialLogged       bool // the server denies writes, and that has been logged
 }
 
-// Method is the part of sending that depends on the server. It is tornWrites (verify.go) for a server that can
-// acknowledge torn messages, and trusting for any other.
+// Method is the part of sending that depends on the server. It is verifyingMethod (verify.go) for a server that can
+// acknowledge torn messages, and trustingMethod for any other.
 type Method interface {
 	// Store sends a request and returns where its messages are. Any error but ErrResend and ErrResendEach is the result
 	// for all batches of the request.
@@ -194,106 +198,109 @@ type Method interface {
 }
 
 // NewSender returns a Sender with the Method for its server.
-func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state State) *Sender {
-	s := &Sender{Deps: deps, queue: queue, state: state, sparse: caps.SparseOffsets, servesUnsaved: caps.FailedWrites != nil}
-	s.Method = trusting{s}
+func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state WriterState) *Sender {
+	s := &Sender{
+		Deps: deps, queue: queue, writerState: state,
+		maySkipPositions: caps.SparseOffsets, servesUnsaved: caps.FailedWrites != nil,
+	}
+	s.Method = trustingMethod{s}
 	if caps.TornWrites != nil {
-		s.Method = &tornWrites{s: s, server: caps.TornWrites}
+		s.Method = &verifyingMethod{sender: s, server: caps.TornWrites}
 	}
 	return s
 }
 
-// trusting is the Method for a server that can read whatever it has acknowledged.
-type trusting struct{ s *Sender }
+// trustingMethod is the Method for a server that can read whatever it has acknowledged.
+type trustingMethod struct{ sender *Sender }
 
-func (trusting) MustVerify() bool                                         { return false }
-func (trusting) Misindexed() error                                        { return nil }
-func (trusting) CheckLastMessage(context.Context, message.Position) error { return nil }
+func (trustingMethod) MustVerify() bool                                         { return false }
+func (trustingMethod) Misindexed() error                                        { return nil }
+func (trustingMethod) CheckLastMessage(context.Context, message.Position) error { return nil }
 
-func (t trusting) Store(ctx context.Context, r *Request) (Placement, error) {
-	return t.s.store(ctx, r, func() (driver.Receipt, error) {
-		return t.s.Server.Send(ctx, t.s.Partition.At, t.s.Partition.Index, r.Runs...)
+func (t trustingMethod) Store(ctx context.Context, r *Request) (Placement, error) {
+	return t.sender.storeUnverified(ctx, r, func() (driver.Receipt, error) {
+		return t.sender.Server.Send(ctx, t.sender.Partition.IggyTopic, t.sender.Partition.Index, r.Runs...)
 	})
 }
 
-// Store is like Method.Store, but returns ErrDisplaced if a conditional request is not where it was planned.
+// Store is like Method.Store, but returns ErrDisplaced if a request in the batch format is not where it was planned.
 func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 	at, err := s.Method.Store(ctx, r)
-	if err != nil || !r.Conditional {
+	if err != nil || !r.BatchFormat {
 		return at, err
 	}
-	if at.Base != r.Base {
+	if at.First != r.PlannedFirst {
 		// The messages do not count, but the log has grown by them, and the next plan must begin after them.
-		s.Bounds.ConfirmEnd(at.End)
-		s.Bounds.ObserveDurable(at.End)
+		s.Bounds.ConfirmEnd(at.LogEnd)
+		s.Bounds.ObserveDurable(at.LogEnd)
 		return at, ErrDisplaced
 	}
-	// The log may be longer than r.End, but the offsets of further messages are unknown until they are read.
-	return Placement{r.Base, r.End}, nil
+	// The log may be longer than r.PlannedEnd, but the offsets of further messages are unknown until they are read.
+	return Placement{r.PlannedFirst, r.PlannedEnd}, nil
 }
 
 // Prepare is called before the writer plans a send. It makes sure that no earlier send has left unsaved messages, or
 // can still add messages that count.
 func (s *Sender) Prepare(ctx context.Context) error {
-	if s.Suspension.Guard.Rejects(s.Partition.ID) { // writes are stopped after one that the server failed to save
+	if s.Suspension.DiskGuard.Rejects(s.Partition.ID) { // writes are stopped after one that the server failed to save
 		return diskguard.ErrUnsaved
 	}
-	if !s.started {
+	if !s.checkedForUnsaved {
 		if err := s.checkSaved(ctx, driver.FailedSend{}); err != nil { // no particular send is suspected
-			return part.NotSent(err)
+			return part.TranslateUnsent(err)
 		}
-		s.started = true
+		s.checkedForUnsaved = true
 	}
-	return part.NotSent(s.fence(ctx))
+	return part.TranslateUnsent(s.ensureFence(ctx))
 }
 
-// fence makes sure that no earlier send can still add messages that count.
-func (s *Sender) fence(ctx context.Context) error {
-	err := s.Fence(ctx, s.fenceDue)
+// ensureFence makes sure that no earlier send can still add messages that count.
+func (s *Sender) ensureFence(ctx context.Context) error {
+	err := s.EnsureFence(ctx, s.fenceDue)
 	if err == nil {
 		s.fenceDue = false
 	}
 	return err
 }
 
-// store sends a request that need not be read back, and returns where it is. transmit makes the actual call to the
-// server, which differs between the Methods.
-func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
+// storeUnverified sends a request that need not be read back, and returns where it is. transmit makes the actual call
+// to the server, which differs between the Methods.
+func (s *Sender) storeUnverified(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
 	before := s.Bounds.BeginPoll() // what is known of the log now, to compare with the receipt
-	receipt, err := s.send(r, r.Base, transmit)
+	receipt, err := s.sendOnce(r, r.PlannedFirst, transmit)
 	if err != nil {
-		return s.afterError(ctx, r, err)
+		return s.handleSendError(ctx, r, err)
 	}
-	s.denied = false
+	s.denialLogged = false
 	return s.locate(ctx, r, receipt, before)
 }
 
-// send calls transmit once, unless the topic is being deleted or is gone. base is the lowest position that the request
-// can get.
+// sendOnce calls transmit once, unless the topic is being deleted or is gone. start is the lowest position that the
+// request can get.
 //
 // If the server can return unsaved messages, the log end offset is frozen during the send, so that readers do not see
-// them. An unanswered send leaves two things for resolve (resolve.go) to finish. The end stays frozen until the log is
-// known to have no unsaved messages, and the gate holds deletions back until the send is settled.
-func (s *Sender) send(r *Request, base message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
+// them. An unanswered send leaves two things for retryUntilResolved (resolve.go) to finish. The end stays frozen until
+// the log is known to have no unsaved messages, and the gate holds deletions back until the send is settled.
+func (s *Sender) sendOnce(r *Request, start message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
 	if !s.Gate.beginSend() {
-		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.At.Name)
+		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.IggyTopic.Name)
 	}
 	// A deletion or a move of the partition waits only so long for the writer, and may have finished by now.
-	if err := s.Partition.NotServed(); err != nil {
+	if err := s.Partition.CheckServed(); err != nil {
 		s.Gate.endSend()
 		return receipt, err
 	}
 	s.Bounds.FreezeEnd(s.servesUnsaved)
-	if s.Stamps {
+	if s.StampsEpoch {
 		for _, run := range r.Runs {
-			run.Stamp(s.Hidden.FenceList().Writer()) // the epoch of the latest fence
+			run.Stamp(s.Hidden.FenceList().LatestWriter()) // the epoch of the latest fence
 		}
 	}
 	receipt, err = transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
-		// The send may still arrive, so resolve has to store a fence against it. That works only with stamps.
-		s.fenceDue = s.Stamps
-		s.failed = unanswered.FailedSend(r.lastID(), uint64(r.endFrom(base)))
+		// The send may still arrive, so retryUntilResolved has to store a fence against it. That works only with stamps.
+		s.fenceDue = s.StampsEpoch
+		s.failedSend = unanswered.FailedSend(r.lastID(), uint64(r.endFrom(start)))
 	} else {
 		s.Bounds.FreezeEnd(false)
 		s.Gate.endSend()
@@ -308,22 +315,22 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 // is right, provided that nobody else can append and that the server skips no positions. In all other cases locate
 // polls.
 func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
-	base := message.Position(receipt.BaseOffset)
-	if receipt.HasOffset && base >= r.Base {
-		return Placement{base, r.endFrom(base)}, nil
+	start := message.Position(receipt.BaseOffset)
+	if receipt.HasOffset && start >= r.PlannedFirst {
+		return Placement{start, r.endFrom(start)}, nil
 	}
-	if s.Exclusive && !receipt.HasOffset && !s.sparse {
-		return Placement{r.Base, r.End}, nil
+	if s.SoleAppender && !receipt.HasOffset && !s.maySkipPositions {
+		return Placement{r.PlannedFirst, r.PlannedEnd}, nil
 	}
 	var at Placement
-	err := s.resolve(ctx, nil, func() (err error) {
+	err := s.retryUntilResolved(ctx, nil, func() (err error) {
 		at, err = s.findAcknowledged(ctx, r, receipt, before)
 		return err
 	})
 	if err != nil {
 		return at, err
 	}
-	if at.Base < 0 || at.End < r.End { // the messages are not there, or the log is too short to hold them
+	if at.First < 0 || at.LogEnd < r.PlannedEnd { // the messages are not there, or the log is too short to hold them
 		return at, s.reportVanished()
 	}
 	return at, nil
@@ -331,27 +338,27 @@ func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt,
 
 // findAcknowledged makes one try to find an acknowledged send in the log.
 func (s *Sender) findAcknowledged(ctx context.Context, r *Request, receipt driver.Receipt, before logend.PollStart) (Placement, error) {
-	base := message.Position(receipt.BaseOffset)
-	if receipt.HasOffset && base < before.Floor {
+	start := message.Position(receipt.BaseOffset)
+	if receipt.HasOffset && start < before.Floor {
 		// The server has reused a position, so the log has lost records. That is reported here, because a poll would
 		// not show it if this send has filled the log again. ErrTruncatedMeanwhile means that the loss is handled
 		// already.
-		err := s.Stored.Loss.Examine(ctx, loss.Reuse{Before: before, First: base, End: r.endFrom(base)})
+		err := s.IggyLog.Loss.Examine(ctx, loss.ReusedPosition{BeforeRequest: before, First: start, End: r.endFrom(start)})
 		if err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile) {
 			return Placement{}, err
 		}
 	}
-	end, err := s.Stored.RefreshEnd(ctx)
+	end, err := s.IggyLog.RefreshEnd(ctx)
 	if err != nil {
 		return Placement{}, err
 	}
 	// The send is where it was planned, except in three cases, in which the log has to be searched. The first is that a
 	// native client has written too. Its messages may precede ours or, if its write has failed, make ours unreadable.
-	othersWrote := end > r.End || r.Foreign
+	othersWrote := end > r.PlannedEnd || r.NativeClientWrote
 	// The second is a receipt with a position, because locate passes one on only if it is lower than planned. The third
-	// is a server that may skip positions (sparse).
-	if !othersWrote && !receipt.HasOffset && !s.sparse {
-		return Placement{r.Base, end}, nil
+	// is a server that may skip positions.
+	if !othersWrote && !receipt.HasOffset && !s.maySkipPositions {
+		return Placement{r.PlannedFirst, end}, nil
 	}
 	found, err := r.find(ctx, s.Scanner.ScanBackward, end)
 	return Placement{found, end}, err

@@ -36,7 +36,7 @@ type Suspension struct {
 	Partition    *part.Identity
 	Bounds       Freezer
 	FailedWrites driver.FailedWrites // asks the server about unsaved messages
-	Guard        *diskguard.Guard    // lists the suspended partitions, whose writes are rejected
+	DiskGuard    *diskguard.Guard    // lists the suspended partitions, whose writes are rejected
 	Tasks        *tasks.Group
 }
 
@@ -49,63 +49,63 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
 }
 
-// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin. Here and below, the
-// argument known identifies the failed send. It has the ID of that send's last message (Last), and the lowest position
-// at which the log can end if it includes the send (End).
-func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from message.Position, unsaved bool, err error) {
-	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.At, s.Partition.Index, known)
+// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin. failedSend has the ID
+// of that send's last message (Last), and the lowest position at which the log can end if it includes the send (End).
+func (s *Suspension) findUnsaved(ctx context.Context, failedSend driver.FailedSend) (from message.Position, unsaved bool, err error) {
+	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.IggyTopic, s.Partition.Index, failedSend)
 	return message.Position(first), unsaved, err
 }
 
 // recordFailedSend stores the send's identity in the journal, so that the next gateway recognizes its
 // messages. It ignores an error, because tryResume calls it again. If the server cannot write the journal
 // either, the next gateway has to wait for the server's restart anyway.
-func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSend) {
+func (s *Suspension) recordFailedSend(ctx context.Context, failedSend driver.FailedSend) {
 	key := s.Partition.Key(metastore.KeyFailedSend)
-	if _, ok := s.Partition.Meta.Get(key); !ok {
-		_ = s.Partition.Meta.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(known)})
+	if _, ok := s.Partition.Journal.Get(key); !ok {
+		_ = s.Partition.Journal.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(failedSend)})
 	}
 }
 
 // suspend rejects writes to the partition, and hides its messages from the given position on, until the server has
 // dropped the unsaved ones.
-func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
+func (s *Suspension) suspend(from message.Position, failedSend driver.FailedSend) {
 	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
 		zap.Int64("offset", int64(from)))
 	s.Bounds.FreezeEndAt(from)
-	s.Guard.Suspend(s.Partition.ID)
-	// When a partition is deleted, or this gateway gives it up (Refused), the code that closes it removes it from the
-	// Guard. If that has happened just before Suspend above, the new entry would stay for ever, so it is removed here.
-	if s.Partition.Deleted() || s.Partition.Refused() != nil {
-		s.Guard.Resume(s.Partition.ID)
+	s.DiskGuard.Suspend(s.Partition.ID)
+	// When a partition is deleted, or this gateway gives it up, the code that closes it removes it from the
+	// DiskGuard. If that has happened just before Suspend above, the new entry would stay for ever, so it is removed
+	// here.
+	if s.Partition.Deleted() || s.Partition.WhyReleased() != nil {
+		s.DiskGuard.Resume(s.Partition.ID)
 	}
 	s.Tasks.Go(func(ctx context.Context) {
 		tasks.Every(ctx, diskguard.CheckInterval, func() (again bool) {
 			if s.Partition.Deleted() {
 				return false
 			}
-			resumed := s.tryResume(ctx, known)
+			resumed := s.tryResume(ctx, failedSend)
 			return !resumed
 		})
 	})
 }
 
 // tryResume ends the suspension if the unsaved messages are gone.
-func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) bool {
-	_, unsaved, err := s.findUnsaved(ctx, known)
+func (s *Suspension) tryResume(ctx context.Context, failedSend driver.FailedSend) bool {
+	_, unsaved, err := s.findUnsaved(ctx, failedSend)
 	if unsaved {
-		s.recordFailedSend(ctx, known)
+		s.recordFailedSend(ctx, failedSend)
 	}
 	if unsaved || err != nil {
 		return false
 	}
 	// The journal must forget the send before writes resume. A retry of the batch has the same message
 	// IDs, so the next gateway would take its messages for the unsaved ones.
-	if err := s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil); err != nil { // nil deletes
+	if err := s.Partition.Journal.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil); err != nil { // nil deletes
 		return false
 	}
 	s.Bounds.FreezeEnd(false)
-	s.Guard.Resume(s.Partition.ID)
+	s.DiskGuard.Resume(s.Partition.ID)
 	s.Partition.Log.Info("the partition accepts writes again")
 	return true
 }
@@ -114,19 +114,19 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 // now, it deletes that entry instead.
 func (s *Suspension) Restore(ctx context.Context) error {
 	key := s.Partition.Key(metastore.KeyFailedSend)
-	value, ok := s.Partition.Meta.Get(key)
-	if !ok || s.Guard.Suspended(s.Partition.ID) {
+	value, ok := s.Partition.Journal.Get(key)
+	if !ok || s.DiskGuard.Suspended(s.Partition.ID) {
 		return nil
 	}
-	known := decodeFailedSend(value)
-	from, unsaved, err := s.findUnsaved(ctx, known)
+	failedSend := decodeFailedSend(value)
+	from, unsaved, err := s.findUnsaved(ctx, failedSend)
 	if unsaved {
-		s.suspend(from, known)
+		s.suspend(from, failedSend)
 	} else if err == nil {
-		err = s.Partition.Meta.Set(ctx, key, nil)
+		err = s.Partition.Journal.Set(ctx, key, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.Partition.Index, s.Partition.At.Name, err)
+		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.Partition.Index, s.Partition.IggyTopic.Name, err)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ type Salvager interface {
 type Damage struct {
 	Partition     *part.Identity
 	Hidden        *bounds.Hidden
-	Stored        *Log
+	IggyLog       *Log
 	Salvager      Salvager
 	SparseOffsets bool // the server's capability
 	// FailedReads gets the failed reads that the server does not report as such.
@@ -57,7 +57,7 @@ func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 	// try returns the server's error as unreadable, and any other as err.
 	try := func(first, next message.Position) (unreadable, err error) {
 		*budget--
-		_, err = d.Stored.PollAt(ctx, first, int64(next-first))
+		_, err = d.IggyLog.PollAt(ctx, first, int64(next-first))
 		switch {
 		case driver.Unreadable(err):
 			return err, nil
@@ -98,13 +98,13 @@ func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 
 // skipIfFollowed skips an unreadable offset, or returns a TornTail.
 func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) error {
-	if err := d.Stored.PollEnd(ctx); err != nil {
+	if err := d.IggyLog.PollEnd(ctx); err != nil {
 		return err
 	}
-	followed, err := d.Stored.Readable(ctx, r.Next)
+	followed, err := d.IggyLog.Readable(ctx, r.Next)
 	if err == nil && !followed {
 		var later message.Position
-		later, err = d.Stored.SampleReadable(ctx, r.Next, d.Stored.Bounds.Stored().End-1)
+		later, err = d.IggyLog.SampleReadable(ctx, r.Next, d.IggyLog.Bounds.Positions().End-1)
 		followed = later >= 0
 	}
 	switch {
@@ -122,7 +122,7 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 // the log may have a gap, or the server may omit the message. An omitted offset is skipped
 // only if that lasts, and if a later message is present. Until then there are no messages.
 func (d *Damage) explainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error) {
-	b, err := d.Stored.Probe(ctx)
+	b, err := d.IggyLog.PollStartAndEnd(ctx)
 	if err != nil {
 		return nil, false, err
 	}
@@ -136,7 +136,7 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 	// One message of a failed write makes the server return nothing for the whole range.
 	later = Between(later, at, until)
 	for count := int64(2); count > 0 && len(later) == 0; count-- {
-		polled, err := d.Stored.PollAt(ctx, at, count)
+		polled, err := d.IggyLog.PollAt(ctx, at, count)
 		if err != nil && !driver.Unreadable(err) {
 			return nil, false, err
 		}
@@ -171,7 +171,7 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 func (d *Damage) nextPresent(ctx context.Context, missing, next message.Position) (message.Position, error) {
 	for missing+1 < next {
 		middle := missing + (next-missing)/2
-		polled, err := d.Stored.PollAt(ctx, middle, 1)
+		polled, err := d.IggyLog.PollAt(ctx, middle, 1)
 		if err != nil && !driver.Unreadable(err) {
 			return 0, err
 		}
@@ -200,7 +200,7 @@ func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b boun
 	low, first := b.Start, at
 	for step := message.Position(1); low < first; step = min(2*step, bounds.PastEnd/2) {
 		try := max(first-step, low+(first-low)/2)
-		polled, err := d.Stored.PollAt(ctx, try, 1)
+		polled, err := d.IggyLog.PollAt(ctx, try, 1)
 		if err != nil && !errors.Is(err, driver.ErrFailedRead) {
 			return false, err
 		}
@@ -219,13 +219,13 @@ func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b boun
 
 // failedRead reports that the server returns nothing from an offset to the end of the log.
 func (d *Damage) failedRead() error {
-	d.FailedReads.Record(d.Partition.At, d.Partition.Index)
-	return driver.FailedRead(d.Partition.At, d.Partition.Index)
+	d.FailedReads.Record(d.Partition.IggyTopic, d.Partition.Index)
+	return driver.FailedRead(d.Partition.IggyTopic, d.Partition.Index)
 }
 
 // Salvage returns the message at an offset that polls reject, if the driver can find it.
 // An error says nothing about the message.
 func (d *Damage) Salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
-	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Stored.Bounds.Stored().Start))
-	return m, ok, d.Stored.PollError(err)
+	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.IggyTopic, d.Partition.Index, uint64(offset), uint64(d.IggyLog.Bounds.Positions().Start))
+	return m, ok, d.IggyLog.PollError(err)
 }

@@ -24,15 +24,15 @@ type HoleError struct {
 
 func (e HoleError) Unwrap() error { return e.error }
 
-// AtHole reports whether an error is a HoleError. The rest of the log is readable then.
-func AtHole(err error) bool {
+// IsHoleError reports whether an error is a HoleError. The rest of the log is readable then.
+func IsHoleError(err error) bool {
 	_, ok := errors.AsType[HoleError](err)
 	return ok
 }
 
 // HoleError returns the error for a hole.
 func (l *Log) HoleError(h bounds.Hole) error {
-	return HoleError{driver.FailedRead(l.Partition.At, l.Partition.Index), h}
+	return HoleError{driver.FailedRead(l.Partition.IggyTopic, l.Partition.Index), h}
 }
 
 // Failed reports whether a poll has met a message that the server cannot read.
@@ -47,12 +47,12 @@ func (l *Log) send(ctx context.Context, from iggcon.PollingStrategy, count uint3
 			ctx = ExpectFailure(ctx)
 		}
 	}
-	return l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)
+	return l.Server.Poll(ctx, l.Partition.IggyTopic, l.Partition.Index, from, count)
 }
 
 // knownStart returns the last start that this gateway or the journal knows.
 func (l *Log) knownStart() message.Position {
-	return max(l.Bounds.Stored().Start, l.Bounds.Snapshot().Lineage.First.Position)
+	return max(l.Bounds.Positions().Start, l.Bounds.Snapshot().Lineage.First.Position)
 }
 
 // PollFunc is Log.Poll or Log.Peek.
@@ -101,7 +101,7 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 		}
 	}
 	if next == at {
-		return bounds.Hole{}, driver.FailedRead(l.Partition.At, l.Partition.Index)
+		return bounds.Hole{}, driver.FailedRead(l.Partition.IggyTopic, l.Partition.Index)
 	}
 	h := bounds.Hole{First: at, Next: next}
 	l.Hidden.Holes.Put(h)
@@ -116,8 +116,8 @@ func (l *Log) startBeforeHole(ctx context.Context) (message.Position, error) {
 		return 0, err
 	}
 	_, err := l.HoleAt(ctx, l.Poll, start)
-	if err == nil && l.Bounds.Stored().End <= start { // a current offset of 0 does not prove a message
-		err = driver.FailedRead(l.Partition.At, l.Partition.Index)
+	if err == nil && l.Bounds.Positions().End <= start { // a current offset of 0 does not prove a message
+		err = driver.FailedRead(l.Partition.IggyTopic, l.Partition.Index)
 	}
 	return start, err
 }

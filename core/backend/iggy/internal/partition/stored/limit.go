@@ -77,7 +77,7 @@ func (l *limiter) prepare(ctx context.Context, log *Log, next message.Position) 
 		return false
 	}
 	if next > l.surveyed && time.Since(l.surveyedAt) >= surveyInterval {
-		if b := log.Bounds.Stored(); l.survey(ctx, log, max(b.Start, l.surveyed), b.End) == nil {
+		if b := log.Bounds.Positions(); l.survey(ctx, log, max(b.Start, l.surveyed), b.End) == nil {
 			l.surveyed, l.surveyedAt = b.End, time.Now()
 		}
 	}
@@ -110,7 +110,7 @@ func (l *limiter) survey(ctx context.Context, log *Log, low, end message.Positio
 // It returns 0 if the server cannot read them.
 func sizeAt(ctx context.Context, log *Log, at message.Position) (size int64, err error) {
 	polled, err := log.PollAt(ctx, at, 2)
-	if driver.Withheld(err) {
+	if driver.UnreadableOrTooLarge(err) {
 		return 0, nil
 	}
 	for i := range polled.Messages {

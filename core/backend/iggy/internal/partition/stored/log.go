@@ -39,7 +39,7 @@ var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrU
 // Bounds is what a Log needs of a bounds.Tracker.
 type Bounds interface {
 	Snapshot() bounds.Snapshot
-	Stored() bounds.Extent
+	Positions() bounds.Extent
 	BeginPoll() logend.PollStart
 	ObserveEnd(poll logend.PollStart, end message.Position, certain bool) (counts bool)
 	ObserveStart(start message.Position, first logstart.FirstMessage, began time.Time) bounds.Extent
@@ -49,7 +49,7 @@ type Bounds interface {
 	ConfirmEnd(message.Position)
 }
 
-// Loss handles a log that has lost records. See recovery.Loss.
+// Loss handles a log that has lost records. See recovery.LossHandler.
 type Loss interface {
 	Examine(ctx context.Context, seen loss.Facts) error
 	HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error
@@ -85,7 +85,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 	polled, err := l.pollSince(ctx, before, from, count)
 	if errors.Is(err, errBehind) {
 		// Either the node lags or the log has shrunk. After a barrier, only the latter is possible.
-		if err := l.Barrier.Sync(ctx, l.Partition.At, l.Partition.Index); err != nil {
+		if err := l.Barrier.Sync(ctx, l.Partition.IggyTopic, l.Partition.Index); err != nil {
 			return driver.Polled{}, l.PollError(err)
 		}
 		before.Synced = true
@@ -127,7 +127,7 @@ func (l *Log) PollEnd(ctx context.Context) error {
 // PollError translates the server's errors to a backend's, except for unreadable messages.
 func (l *Log) PollError(err error) error {
 	if gone := part.GoneError(err); gone != nil {
-		l.Partition.Invalidate()
+		l.Partition.InvalidateTopic()
 		return fmt.Errorf("%w: %w", gone, err)
 	}
 	if driver.Code(err) == 0 || driver.Unreadable(err) || errors.Is(err, backend.ErrUnavailable) {
@@ -137,7 +137,7 @@ func (l *Log) PollError(err error) error {
 		l.Partition.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
 			zap.Error(err))
 	}
-	return RejectedPoll{fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.At.Name, err)}
+	return RejectedPoll{fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.IggyTopic.Name, err)}
 }
 
 // RejectedPoll is the backend.ErrStorage of a poll that the server has answered with an error.
@@ -158,7 +158,7 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.P
 		return l.observeFullLength(ctx, polled, before, end, certain, fromStart)
 	}
 	if l.StaleReads && !before.Synced {
-		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Partition.Index, l.Partition.At.Name)
+		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Partition.Index, l.Partition.IggyTopic.Name)
 	}
 	if empty && fromStart {
 		end = 0
@@ -168,7 +168,7 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.P
 			return err
 		}
 	}
-	return l.Loss.Examine(ctx, loss.Poll{Before: before, End: end})
+	return l.Loss.Examine(ctx, loss.Poll{BeforeRequest: before, End: end})
 }
 
 // expiryMargin allows for an error in the estimate of the server's time.
@@ -181,12 +181,12 @@ func (l *Log) keepsFirst(ctx context.Context, first logend.Landmark) bool {
 	switch {
 	case t == nil, t.Retention.MaxSize != driver.Unlimited:
 		return false
-	case l.Hidden.Trimmed.Load() > 0, l.Bounds.Stored().Start > 0: // the limits may have been lower
+	case l.Hidden.TrimmedStart.Load() > 0, l.Bounds.Positions().Start > 0: // the limits may have been lower
 		return false
 	case t.Retention == driver.KeepAll:
 		return true
 	}
-	now := l.Clock.Before(ctx, time.Now().Add(expiryMargin))
+	now := l.Clock.ServerTimeBefore(ctx, time.Now().Add(expiryMargin))
 	return now > 0 && now-min(now, cmp.Or(first.Appended, t.CreatedAt())) < uint64(t.Retention.Expiry)
 }
 
@@ -194,7 +194,7 @@ func (l *Log) keepsFirst(ctx context.Context, first logend.Landmark) bool {
 func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before logend.PollStart, end message.Position, certain, fromStart bool) error {
 	first, last := landmarks(polled)
 	if fromStart || before.Lineage.Lost {
-		if err := l.Loss.Examine(ctx, loss.Poll{Before: before, End: end, First: first}); err != nil {
+		if err := l.Loss.Examine(ctx, loss.Poll{BeforeRequest: before, End: end, First: first}); err != nil {
 			return err
 		}
 	}
@@ -207,7 +207,7 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 		return ErrTruncatedMeanwhile
 	}
 	if first.Known() {
-		l.Bounds.ObserveMessages(before.Truncations, first, last, fromStart)
+		l.Bounds.ObserveMessages(before.TruncationCount, first, last, fromStart)
 	}
 	l.denied.Store(false)
 	return nil
@@ -236,17 +236,17 @@ func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
 	if l.Bounds.BeginPoll().Floor == 0 {
 		// A current offset of 0 means no message or one. This response tells which.
 		if _, err := l.PollAt(ctx, 0, 1); !driver.Unreadable(err) {
-			return l.Bounds.Stored().End, err
+			return l.Bounds.Positions().End, err
 		}
 		l.Bounds.ConfirmEnd(1) // at least: an error does not say more
 	}
 	err := l.PollEnd(ctx)
-	return l.Bounds.Stored().End, err
+	return l.Bounds.Positions().End, err
 }
 
-// Probe asks the server for both bounds of the log in Iggy, including records that
+// PollStartAndEnd asks the server for both bounds of the log in Iggy, including records that
 // DeleteRecords hides. For a log that has lost records it returns backend.ErrStorage.
-func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
+func (l *Log) PollStartAndEnd(ctx context.Context) (bounds.Extent, error) {
 	floor, began := l.Bounds.BeginPoll().Floor, time.Now()
 	polled, err := l.Poll(ctx, iggcon.FirstPollingStrategy(), 1)
 	if Failed(err) {
@@ -276,7 +276,7 @@ func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 func (l *Log) summarize(m *message.Message) logstart.FirstMessage {
 	first := logstart.FirstMessage{Size: message.Size(m)}
 	// Beyond the known end, the fence that voids it may still be to come.
-	if message.PositionOf(m) >= l.Bounds.Stored().End || l.Hidden.FenceList().Voids(m) {
+	if message.PositionOf(m) >= l.Bounds.Positions().End || l.Hidden.FenceList().IsLateWrite(m) {
 		return first
 	}
 	first.Appended = m.Header.Timestamp
@@ -286,13 +286,13 @@ func (l *Log) summarize(m *message.Message) logstart.FirstMessage {
 	return first
 }
 
-// StoredStart returns the last known start of the log in Iggy, and asks the server only if
+// KnownOrPolledStart returns the last known start of the log in Iggy, and asks the server only if
 // there is none. It returns -1, which Kafka reads as unknown, if that fails.
-func (l *Log) StoredStart(ctx context.Context) message.Position {
+func (l *Log) KnownOrPolledStart(ctx context.Context) message.Position {
 	if s := l.Bounds.Snapshot(); !s.StartAt.IsZero() {
 		return s.Start
 	}
-	b, err := l.Probe(ctx)
+	b, err := l.PollStartAndEnd(ctx)
 	if err != nil {
 		return -1
 	}

@@ -41,7 +41,7 @@ type Scanner struct {
 	Partition     *part.Identity
 	Hidden        *bounds.Hidden
 	Sizes         *bounds.Sizes
-	Stored        *Log
+	IggyLog       *Log
 	Damage        *Damage
 	MaxReplyBytes int64
 
@@ -66,8 +66,8 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 			}
 		}
 		budget--
-		n = s.limiter.limit(ctx, s.Stored, at, n)
-		polled, err := s.Stored.PollAt(ctx, at, n)
+		n = s.limiter.limit(ctx, s.IggyLog, at, n)
+		polled, err := s.IggyLog.PollAt(ctx, at, n)
 		s.limiter.observe(n, err)
 		switch {
 		case errors.Is(err, driver.ErrReplyTooLarge) && n > 1:
@@ -89,8 +89,8 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 			}
 			continue
 		case errors.Is(err, driver.ErrFailedRead):
-			hole, err := s.Stored.HoleAt(ctx, s.Stored.Poll, at)
-			return driver.Polled{}, at, cmp.Or(err, s.Stored.HoleError(hole))
+			hole, err := s.IggyLog.HoleAt(ctx, s.IggyLog.Poll, at)
+			return driver.Polled{}, at, cmp.Or(err, s.IggyLog.HoleError(hole))
 		case err != nil:
 			return driver.Polled{}, at, err
 		}
@@ -135,7 +135,7 @@ func (s *Scanner) ScanToTornTail(ctx context.Context, from, to message.Position,
 		response, next, err := s.fetchSome(ctx, from, to, int(s.Sizes.ChunkSize()))
 		switch {
 		case errors.Is(err, backend.ErrOffsetOutOfRange):
-			next = max(s.Stored.StoredStart(ctx), from+1)
+			next = max(s.IggyLog.KnownOrPolledStart(ctx), from+1)
 		case err != nil:
 			return err
 		}
@@ -163,7 +163,7 @@ func (s *Scanner) FetchOrFail(ctx context.Context, at, until message.Position, c
 // fetchSome is fetch, but returns an error if it makes no progress.
 func (s *Scanner) fetchSome(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	if response, next, err = s.Fetch(ctx, at, until, count); err == nil && next == at {
-		err = fmt.Errorf("%w: some records of partition %d of %s cannot be read yet", backend.ErrUnavailable, s.Partition.Index, s.Partition.At.Name)
+		err = fmt.Errorf("%w: some records of partition %d of %s cannot be read yet", backend.ErrUnavailable, s.Partition.Index, s.Partition.IggyTopic.Name)
 	}
 	return response, next, err
 }
@@ -172,7 +172,7 @@ func (s *Scanner) fetchSome(ctx context.Context, at, until message.Position, cou
 // leaves out the gaps that scans find on the way.
 func (s *Scanner) chunksBackward(from, to message.Position) iter.Seq2[message.Position, message.Position] {
 	return func(yield func(first, next message.Position) bool) {
-		for to = s.Hidden.Gaps.Before(to); from < to; to = s.Hidden.Gaps.Before(to) {
+		for to = s.Hidden.Gaps.SkipBackward(to); from < to; to = s.Hidden.Gaps.SkipBackward(to) {
 			first := max(from, to-message.Position(s.Sizes.ChunkSize()))
 			if !yield(first, to) {
 				return
@@ -226,7 +226,7 @@ func (s *Scanner) AppendedSince(ctx context.Context, b bounds.Extent, ms int64) 
 	}
 	micros := uint64(ms) * 1000
 	guess := b.End - 1
-	polled, err := s.Stored.Poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
+	polled, err := s.IggyLog.Poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
 	switch {
 	case err != nil && !driver.Unreadable(err):
 		return 0, err

@@ -31,55 +31,57 @@ const (
 	MaxAborted = 1_000_000
 	// QuietTime is how long a partition stays active after its last transactional send.
 	QuietTime = time.Minute
-	// trimAge is how old the known log start offset may be before NeedsRefresh asks for a new one. The index can forget
-	// the aborted transactions before that offset.
-	trimAge = time.Minute
+	// maxLogStartAge is how old the known log start offset may be before NeedsRefresh asks for a new one. The index can
+	// forget the aborted transactions before that offset.
+	maxLogStartAge = time.Minute
 )
 
-// progress is what an Index knows about its checkpoint in the journal.
-type progress struct {
-	exists  bool  // there is a checkpoint, or a commit of unknown outcome may have stored one
-	active  bool  // the journal certainly has the partition as active
-	covered int64 // the offset before which the checkpoint has applied the log
-	// stale is true if the checkpoint has to be written although it covers the same offsets.
-	stale bool
-	// unknown is true if the journal's aborted transactions may differ from the index's, as after a failed commit or
-	// after Load. The next save then compares all of them, instead of storing only the index's changes.
-	unknown bool
-	// invalid is true if the index has started over, but the journal may still have a checkpoint from before that.
-	invalid bool
-	// truncating is true while a truncation is being accepted, from LossChanges (loss.go) until Truncate resets the
-	// index. In between, the journal may already have the truncation, while the index still describes the longer log.
+// savedState is what an Index knows about its checkpoint in the journal.
+type savedState struct {
+	exists     bool  // there is a checkpoint, or a commit of unknown outcome may have stored one
+	active     bool  // the journal certainly has the partition as active
+	appliedEnd int64 // the offset before which the checkpoint has applied the log
+	// dirty is true if the checkpoint has to be written although it covers the same offsets.
+	dirty bool
+	// abortedMayDiffer is true if the journal's aborted transactions may differ from the index's, as after a failed
+	// commit or after Load. The next save then compares all of them, instead of storing only the index's changes.
+	abortedMayDiffer bool
+	// predatesStartOver is true if the index has started over, but the journal may still have a checkpoint from before
+	// that.
+	predatesStartOver bool
+	// truncating is true while a truncation is being accepted, from LossChanges (loss.go) until TruncateLogAndIndex
+	// resets the index. In between, the journal may already have the truncation, while the index still describes the
+	// longer log.
 	truncating bool
 }
 
 // Load restores the index from its checkpoint.
-func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.List, settings *Settings) *Index {
-	t := &Index{who: who, Settings: settings, bounds: b, hidden: hidden, watchers: watchers, following: part.NewMutex()}
-	c, aborted, exists, err := t.who.Meta.Transactions(t.who.ID)
+func Load(partition *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.List, settings *Settings) *Index {
+	t := &Index{partition: partition, Settings: settings, bounds: b, hidden: hidden, watchers: watchers, catchUpLock: part.NewMutex()}
+	c, aborted, exists, err := t.partition.Journal.Transactions(t.partition.ID)
 	if !exists {
 		return t
 	}
 	if err == nil {
 		t.index, err = txnindex.Restore(c.Producers, aborted)
 	}
-	t.usedAt = t.Now() // QuietTime counts from here
+	t.lastTransactionAt = t.Now() // QuietTime counts from here
 	t.saved.exists = true
-	t.compactedEnd = t.hidden.Compacted.Load().End() // compaction hides nothing from this offset on
+	t.abortsForgottenBefore = t.hidden.Compaction.Load().End() // compaction hides nothing from this offset on
 	// The index forgets the aborted transactions that compaction hides. If the compaction state is corrupt, their
 	// records are visible again, so the index has to be rebuilt. A corrupt state is one that is in the journal, but was
 	// not loaded, so that Bytes returns nil.
-	_, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted))
-	compactionCorrupt := compacted && t.hidden.Compacted.Load().Bytes() == nil
+	_, compacted := t.partition.Journal.Get(t.partition.Key(metastore.KeyCompacted))
+	compactionCorrupt := compacted && t.hidden.Compaction.Load().Bytes() == nil
 	if err != nil || compactionCorrupt {
-		t.who.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
+		t.partition.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
 		t.startOver()
 		return t
 	}
-	t.active, t.covered = c.Active, c.Covered
-	t.saved = progress{exists: true, active: c.Active, covered: c.Covered, unknown: true}
-	t.loadLosses()             // the accepted losses that the index has yet to pass
-	b.RequireOffset(c.Covered) // a log that ends before it has lost records
+	t.active, t.appliedEnd = c.Active, c.AppliedEnd
+	t.saved = savedState{exists: true, active: c.Active, appliedEnd: c.AppliedEnd, abortedMayDiffer: true}
+	t.loadLosses()
+	b.RequireOffset(c.AppliedEnd) // a log that ends before it has lost records
 	return t
 }
 
@@ -91,24 +93,24 @@ func (t *Index) startOver() {
 	}
 	t.index = txnindex.Index{}
 	t.active = true
-	t.covered = 0
-	t.written = false // LossChanges must not assume that the index has seen the whole log
-	t.compacted, t.compactedEnd = nil, 0
-	t.saved = progress{exists: true, stale: true, unknown: true, invalid: true}
+	t.appliedEnd = 0
+	t.writerHasSent = false // LossChanges must not assume that the index has seen the whole log
+	t.lastCompaction, t.abortsForgottenBefore = nil, 0
+	t.saved = savedState{exists: true, dirty: true, abortedMayDiffer: true, predatesStartOver: true}
 	t.loadLosses()
 }
 
-// invalidation returns a journal change that replaces the checkpoint with an active one that covers nothing. A gateway
-// that loads it applies the whole log.
-func (t *Index) invalidation() journal.Change {
-	return metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})
+// emptyCheckpointChange returns a journal change that replaces the checkpoint with an active one that covers nothing. A
+// gateway that loads it applies the whole log.
+func (t *Index) emptyCheckpointChange() journal.Change {
+	return metastore.SetTransactions(t.partition.ID, metastore.TransactionCheckpoint{Active: true})
 }
 
 // BetweenCheckpoints calls do while no checkpoint is being stored. A truncation runs in it, because a
 // checkpoint that was taken before the truncation must not be stored after it.
 func (t *Index) BetweenCheckpoints(do func() error) error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveLock.Lock()
+	defer t.saveLock.Unlock()
 	return do()
 }
 
@@ -116,33 +118,33 @@ func (t *Index) BetweenCheckpoints(do func() error) error {
 // inactive partition has had no transactions since its checkpoint, so the index can skip ahead to that offset, or to
 // the log's end if that is lower.
 func (t *Index) activate(ctx context.Context, from int64) error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveLock.Lock()
+	defer t.saveLock.Unlock()
 	t.mu.Lock()
 	if !t.active {
 		t.active = true
-		t.covered = min(from, t.bounds.Visible().End)
+		t.appliedEnd = min(from, t.bounds.Visible().End)
 	}
-	t.saved.exists, t.saved.stale = true, true
+	t.saved.exists, t.saved.dirty = true, true
 	t.mu.Unlock()
 	return t.saveLocked(ctx)
 }
 
 // Save stores the index, if it has changed. After an error, the next call tries again.
 func (t *Index) Save(ctx context.Context) {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveLock.Lock()
+	defer t.saveLock.Unlock()
 	_ = t.saveLocked(ctx)
 }
 
 // SaveAborted stores the index, unless its checkpoint has every aborted transaction already. It is called after an
 // abort marker is written, so that the abort stays known even if Iggy loses the marker.
 func (t *Index) SaveAborted(ctx context.Context) error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveLock.Lock()
+	defer t.saveLock.Unlock()
 	t.mu.Lock()
 	aborted := t.allAborted()
-	saved := len(aborted) == 0 || aborted[len(aborted)-1].MarkerOffset < t.saved.covered
+	saved := len(aborted) == 0 || aborted[len(aborted)-1].MarkerOffset < t.saved.appliedEnd
 	t.mu.Unlock()
 	if saved {
 		return nil
@@ -159,11 +161,11 @@ func (t *Index) allAborted() []backend.AbortedTransaction {
 // SaveUpTo stores the index, so that no later gateway needs the log before offset to rebuild it. A rewrite calls it
 // before it deletes that part of the log. It fails if the partition is active, and the index has not come that far yet.
 func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveLock.Lock()
+	defer t.saveLock.Unlock()
 	t.mu.Lock()
 	exists := t.saved.exists
-	lags := t.active && t.covered < offset
+	lags := t.active && t.appliedEnd < offset
 	t.mu.Unlock()
 	switch {
 	case !exists:
@@ -174,12 +176,12 @@ func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
 	return t.saveLocked(ctx)
 }
 
-// Restart makes this gateway and later ones apply the whole log again.
-func (t *Index) Restart(ctx context.Context) error {
-	if err := t.following.Lock(ctx); err != nil { // waits for a CatchUp in progress
+// StartOverAndSave makes this gateway and later ones apply the whole log again.
+func (t *Index) StartOverAndSave(ctx context.Context) error {
+	if err := t.catchUpLock.Lock(ctx); err != nil { // waits for a CatchUp in progress
 		return err
 	}
-	defer t.following.Unlock()
+	defer t.catchUpLock.Unlock()
 	_ = t.BetweenCheckpoints(func() error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -189,9 +191,9 @@ func (t *Index) Restart(ctx context.Context) error {
 	return t.SaveUpTo(ctx, 0) // stores the empty index
 }
 
-// saveLocked stores a checkpoint, if the index has changed. The caller holds saving, but not mu.
+// saveLocked stores a checkpoint, if the index has changed. The caller holds saveLock, but not mu.
 func (t *Index) saveLocked(ctx context.Context) error {
-	if t.who.Deleted() {
+	if t.partition.Deleted() {
 		return backend.ErrUnknownTopic
 	}
 	next, due, err := t.takeCheckpoint()
@@ -204,20 +206,20 @@ func (t *Index) saveLocked(ctx context.Context) error {
 	defer t.mu.Unlock()
 	// takeCheckpoint has cleared the index's list of changed aborted transactions. So after a failed commit, the next
 	// save has to find those changes again, by comparing the index with the journal.
-	t.saved.unknown = err != nil
+	t.saved.abortedMayDiffer = err != nil
 	if err != nil {
 		return err
 	}
-	t.saved.active, t.saved.covered = next.Active, next.Covered
-	t.saved.invalid = false
+	t.saved.active, t.saved.appliedEnd = next.Active, next.AppliedEnd
+	t.saved.predatesStartOver = false
 	return nil
 }
 
 // checkpoint is a copy of the index that is about to be stored.
 type checkpoint struct {
 	metastore.TransactionCheckpoint
-	before  progress // Index.saved when the copy was made
-	aborted []backend.AbortedTransaction
+	savedBefore savedState // Index.saved when the copy was made
+	aborted     []backend.AbortedTransaction
 	// added and removed are the changes of aborted since the previous checkpoint.
 	added   []backend.AbortedTransaction
 	removed []int64 // the first offsets of those transactions
@@ -228,52 +230,52 @@ func (t *Index) takeCheckpoint() (c checkpoint, due bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// The commit that accepts a truncation replaces the checkpoint with one that covers nothing. If that commit fails,
-	// truncating stays set, and the partition stays refused with the error Snapshot().Loss. The journal may have stored
+	// truncating stays set, and the partition stays refused. The journal may have stored
 	// the commit even so, and this index, which still describes the longer log, must not overwrite it.
-	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating {
-		return c, false, loss
+	if refusal := t.bounds.Snapshot().Refusal; refusal != nil && t.saved.truncating {
+		return c, false, refusal
 	}
 	t.shrinkIndex()
-	c.before = t.saved
+	c.savedBefore = t.saved
 	c.aborted = t.allAborted()
 	c.added, c.removed = t.index.TakeChanges()
-	changed := t.saved.covered != t.covered || len(c.added)+len(c.removed) > 0
-	if !changed && !t.saved.stale && !t.saved.unknown {
+	changed := t.saved.appliedEnd != t.appliedEnd || len(c.added)+len(c.removed) > 0
+	if !changed && !t.saved.dirty && !t.saved.abortedMayDiffer {
 		return c, false, nil
 	}
-	c.Active, c.Covered = t.active, t.covered
+	c.Active, c.AppliedEnd = t.active, t.appliedEnd
 	c.Producers = t.index.AppendProducers(nil)
-	t.saved.stale = false
+	t.saved.dirty = false
 	return c, true, nil
 }
 
 // commit writes a checkpoint to the journal.
 //
 // That may take several commits, and the gateway can crash between any two. So the order matters. If the index has
-// started over, the old checkpoint is invalidated first. Then the aborted transactions, which have their own journal
-// entries, are changed. The checkpoint that relies on them comes last.
+// started over, the old checkpoint is replaced by an empty one first. Then the aborted transactions, which have their
+// own journal entries, are changed. The checkpoint that relies on them comes last.
 func (t *Index) commit(ctx context.Context, c checkpoint) error {
-	if c.before.unknown {
-		c.added, c.removed = t.who.Meta.DiffAborted(t.who.ID, c.aborted)
+	if c.savedBefore.abortedMayDiffer {
+		c.added, c.removed = t.partition.Journal.DiffAborted(t.partition.ID, c.aborted)
 	}
-	changes := metastore.ChangeAborted(t.who.ID, c.added, c.removed)
-	changes = append(changes, metastore.SetTransactions(t.who.ID, c.TransactionCheckpoint))
-	if c.before.invalid {
-		changes = slices.Insert(changes, 0, t.invalidation())
+	changes := metastore.ChangeAborted(t.partition.ID, c.added, c.removed)
+	changes = append(changes, metastore.SetTransactions(t.partition.ID, c.TransactionCheckpoint))
+	if c.savedBefore.predatesStartOver {
+		changes = slices.Insert(changes, 0, t.emptyCheckpointChange())
 	}
-	ctx, cancel := t.who.Meta.WithTimeout(ctx)
+	ctx, cancel := t.partition.Journal.WithTimeout(ctx)
 	defer cancel()
 	// RequireTransactions keeps older gateways, which would serve aborted records, from using this journal.
-	return t.who.Meta.CommitAll(ctx, slices.Concat(t.who.Meta.RequireTransactions(), changes))
+	return t.partition.Journal.CommitAll(ctx, slices.Concat(t.partition.Journal.RequireTransactions(), changes))
 }
 
 // shrinkIndex forgets the aborted transactions whose records clients can no longer get, because retention or compaction
 // has removed them. The caller holds mu.
 func (t *Index) shrinkIndex() {
-	t.index.Trim(max(t.bounds.Visible().Start, t.hidden.Compacted.Load().Base().Cut))
-	if state := t.hidden.Compacted.Load(); state != t.compacted {
-		t.compacted = state
-		t.compactedEnd = max(t.compactedEnd, state.End())
+	t.index.Trim(max(t.bounds.Visible().Start, t.hidden.Base().Cut))
+	if state := t.hidden.Compaction.Load(); state != t.lastCompaction {
+		t.lastCompaction = state
+		t.abortsForgottenBefore = max(t.abortsForgottenBefore, state.End())
 		hidden := state.Cursor(0)  // looks up offsets, from 0 upwards
 		t.index.Hide(hidden.Hides) // forgets the aborted transactions whose markers compaction hides
 	}
@@ -288,25 +290,24 @@ func (t *Index) NeedsRefresh() bool {
 		return true
 	}
 	hasAborted := len(t.allAborted()) > 0
-	return hasAborted && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > trimAge
+	return hasAborted && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > maxLogStartAge
 }
 
 // DeactivateIfQuiet marks the partition as inactive if the index has applied the whole log, no transaction is open, and
 // there has been no transactional send for QuietTime. The next Save stores that.
 func (t *Index) DeactivateIfQuiet() {
-	t.saving.Lock()
-	defer t.saving.Unlock()
+	t.saveLock.Lock()
+	defer t.saveLock.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()
 	// The end is uncertain while a send is in flight, or while it is frozen because Iggy may have failed to save one.
-	// Tail is the last position whose offset is known, together with that offset, and End is the log's end position.
-	endKnown := !t.sending && !s.Frozen && s.Tail.Position >= s.End
-	allDecided := endKnown && t.covered >= s.Tail.Offset && len(t.index.Open(t.who.ID)) == 0
-	if t.active && allDecided && t.Now().Sub(t.usedAt) > QuietTime {
+	endKnown := !t.sending && !s.Frozen && s.EndOffsetKnown()
+	allDecided := endKnown && t.appliedEnd >= s.Tail.Offset && len(t.index.Open(t.partition.ID)) == 0
+	if t.active && allDecided && t.Now().Sub(t.lastTransactionAt) > QuietTime {
 		t.active = false
 		t.saved.active = false // makes BeginRequest activate the partition again, even before the next Save
-		t.saved.stale = true
+		t.saved.dirty = true
 	}
 }
 
@@ -315,9 +316,9 @@ func (t *Index) DeactivateIfQuiet() {
 func (t *Index) Expire() (checkpointed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	removed := t.index.Expire(t.Now().UnixMilli(), t.Expiration.Milliseconds())
+	removed := t.index.Expire(t.Now().UnixMilli(), t.ProducerExpiration.Milliseconds())
 	if removed {
-		t.saved.stale = true
+		t.saved.dirty = true
 	}
 	return t.saved.exists
 }

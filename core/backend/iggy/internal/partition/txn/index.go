@@ -12,20 +12,18 @@
 //
 // # Terms
 //
-//	journal     the gateway's metadata log in Iggy (Index.who.Meta)
+//	journal     the gateway's metadata log in Iggy
 //	position    Iggy's number for a message, which may hold one record or a whole batch
 //	native      said of a client that uses Iggy directly
 //	marker      the control batch that commits or aborts a producer's transaction in this partition
-//	apply       to update the index with a batch of the log
 //	request     one send of the partition's writer to Iggy, with one or more batches
-//	active      said of a partition whose log may have transactional messages that its checkpoint lacks
-//	covered     the offset before which the index, or its checkpoint, has applied the log
 //	checkpoint  the copy of the index in the journal (checkpoint.go)
+//	active      said of a partition whose log may have transactional messages that its checkpoint lacks
 //	loss        a range of offsets that Iggy has lost, and that an operator has given up (loss.go)
 //
 // A truncation is the loss of a log's end, and a hole is an unreadable range within it. A rewrite copies the older
 // records of a compacted partition into a base, and the log takes over at an offset called the cut. The compaction
-// state (Index.hidden.Compacted) names the base, and the offsets that compaction hides from readers.
+// state names the base, and the offsets that compaction hides from readers.
 package txn
 
 import (
@@ -56,23 +54,22 @@ import (
 
 // Settings are what the indexes of all partitions have in common.
 type Settings struct {
-	Now   func() time.Time
-	Clock *clock.Clock
-	// Expiration is how long an idle producer is remembered.
-	Expiration time.Duration
-	// MaxAborted limits the memory for aborted transactions. Once Aborted reaches it, no transaction can begin.
+	Now                func() time.Time
+	Clock              *clock.Clock
+	ProducerExpiration time.Duration
+	// MaxAborted limits the memory for aborted transactions. Once AbortedCount reaches it, no transaction can begin.
 	MaxAborted int64
-	// Aborted is the number of aborted transactions in all indexes, as of the last checkpoint.
-	Aborted atomic.Int64
+	// AbortedCount is the number of aborted transactions in all indexes, as of the last checkpoint.
+	AbortedCount atomic.Int64
 }
 
-// Bounds is what an Index needs of a bounds.Tracker, which knows where the log starts and ends. Stored returns the
-// positions in Iggy, and Visible the offsets that clients see.
+// Bounds is what an Index needs of a bounds.Tracker, which knows where the log starts and ends: as Positions in Iggy,
+// and as the offsets that are Visible to clients.
 type Bounds interface {
 	Snapshot() bounds.Snapshot
 	Visible() backend.Bounds
 	VisibleAt(bounds.Snapshot) backend.Bounds
-	Stored() bounds.Extent
+	Positions() bounds.Extent
 	TruncationCount() int
 	StartConfirmedAt(bounds.Snapshot) time.Time
 	RequireOffset(end int64)
@@ -81,117 +78,116 @@ type Bounds interface {
 
 // Index is the transactional state of a partition.
 //
-// Invariant: the index has applied exactly the log before covered.
+// Invariant: the index has applied exactly the log before appliedEnd.
 type Index struct {
-	who *part.Identity // the partition
+	partition *part.Identity
 	*Settings
-	bounds    Bounds
-	hidden    *bounds.Hidden
-	watchers  *watch.List  // the consumers that wait for records
-	following part.Mutex   // held while the log is read into the index
-	saving    iolock.Mutex // held while a checkpoint is stored
+	bounds      Bounds
+	hidden      *bounds.Hidden
+	watchers    *watch.List  // the consumers that wait for records
+	catchUpLock part.Mutex   // held while the log is read into the index
+	saveLock    iolock.Mutex // held while a checkpoint is stored
 
 	mu    sync.Mutex // guards the rest
 	index txnindex.Index
-	// active is false if the log has no transactional message at or after covered.
+	// active is false if the log has no transactional message at or after appliedEnd.
 	active bool
-	// covered is the offset before which the index has applied the log.
-	covered int64
+	// appliedEnd is the offset before which the index has applied the log.
+	appliedEnd int64
 	// sending is true while the writer has a request in flight, which it will apply itself.
-	sending bool
-	usedAt  time.Time // the time of the last transactional send, or else of Load
-	// written is true once this gateway's writer has begun a request. The writer calls CatchUp first, so the index has
-	// then seen everything that earlier gateways wrote. LossChanges (loss.go) relies on that.
-	written bool
-	// losses are the accepted losses that the index has yet to apply, in the order of their offsets.
-	losses []txnindex.Loss
-	// compacted and compactedEnd belong to shrinkIndex (checkpoint.go), which forgets the aborted transactions that
-	// compaction hides. The field compacted is the compaction state that it has handled last.
-	compacted *cleaner.State
-	// compactedEnd is the offset below which it may have forgotten some. The index still has every aborted transaction
-	// whose marker is at or after that offset.
-	compactedEnd int64
-	saved        progress // what is known about the checkpoint in the journal
+	sending           bool
+	lastTransactionAt time.Time // the time of the last transactional send, or else of Load
+	// writerHasSent is true once this gateway's writer has begun a request. The writer calls CatchUp first, so the
+	// index has then seen everything that earlier gateways wrote. LossChanges (loss.go) relies on that.
+	writerHasSent bool
+	// pendingLosses are the accepted losses that the index has yet to apply, in the order of their offsets.
+	pendingLosses []txnindex.Loss
+	// lastCompaction is the compaction state that shrinkIndex (checkpoint.go) has handled last.
+	lastCompaction *cleaner.State
+	// abortsForgottenBefore is the offset below which shrinkIndex may have forgotten the aborted transactions that
+	// compaction hides. The index still has every one whose marker is at or after that offset.
+	abortsForgottenBefore int64
+	saved                 savedState // what is known about the checkpoint in the journal
 }
 
 // Stable returns the log's bounds, its last stable offset and its aborted transactions. It sends no request. In an
-// active partition, the last stable offset is at most covered, because the rest of the log may begin a transaction.
+// active partition, the last stable offset is at most appliedEnd, because the rest of the log may begin a transaction.
 func (t *Index) Stable() backend.Stable {
-	stable, _ := t.StableAt()
+	stable, _ := t.StableWithSnapshot()
 	return stable
 }
 
-// StableAt is like Stable, and also returns the snapshot of the bounds that it used.
-func (t *Index) StableAt() (backend.Stable, bounds.Snapshot) {
+// StableWithSnapshot is like Stable, and also returns the snapshot of the bounds that it used.
+func (t *Index) StableWithSnapshot() (backend.Stable, bounds.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()
 	stable := t.index.Stable(t.bounds.VisibleAt(s))
 	if t.active {
-		stable.LastStable = max(min(stable.LastStable, t.covered), stable.Start)
+		stable.LastStable = max(min(stable.LastStable, t.appliedEnd), stable.Start)
 	}
 	return stable, s
 }
 
-// Truncate truncates the partition's bounds, and resets the index under the same lock. So no reader
+// TruncateLogAndIndex truncates the partition's bounds, and resets the index under the same lock. So no reader
 // combines the new bounds with the old index.
-func (t *Index) Truncate(at message.Mark) {
+func (t *Index) TruncateLogAndIndex(at message.Mark) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.startOver() // empties the index, so that CatchUp applies the whole log again
+	t.startOver()
 	t.bounds.Truncate(at)
 }
 
 // unapplied returns the range of offsets that CatchUp has to read, and how often the log has been truncated so far. The
 // range is empty if the partition is inactive, or while the writer has a request in flight.
-func (t *Index) unapplied() (from, to int64, truncations int) {
+func (t *Index) unapplied() (from, to int64, truncationCount int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.active || t.sending {
 		return 0, 0, 0
 	}
-	return t.covered, t.bounds.Visible().End, t.bounds.TruncationCount()
+	return t.appliedEnd, t.bounds.Visible().End, t.bounds.TruncationCount()
 }
 
-// Lags reports whether CatchUp has anything to read.
-func (t *Index) Lags() bool {
+// LagsBehindLog reports whether CatchUp has anything to read.
+func (t *Index) LagsBehindLog() bool {
 	from, to, _ := t.unapplied()
 	return from < to
 }
 
-// CatchUp reads the log from covered to its end, and applies it to the index. After an error, the next call continues
+// CatchUp reads the log from appliedEnd to its end, and applies it to the index. After an error, the next call continues
 // where this one has stopped.
 func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Format) error {
-	if !t.Lags() {
+	if !t.LagsBehindLog() {
 		return nil
 	}
-	if err := t.following.Lock(ctx); err != nil {
+	if err := t.catchUpLock.Lock(ctx); err != nil {
 		return err
 	}
-	defer t.following.Unlock()
-	from, to, truncations := t.unapplied()
+	defer t.catchUpLock.Unlock()
+	from, to, truncationCount := t.unapplied()
 	if from >= to {
 		return nil
 	}
 	defer t.watchers.Wake()
 	// The scan skips the offsets below the cut. Readers get those from the base, which has only committed records. And
 	// the log may have lost the markers there, so that transactions would seem to be open.
-	from = max(from, t.hidden.Compacted.Load().Base().Cut)
+	from = max(from, t.hidden.Base().Cut)
 	span, err := format.Span(ctx, f, from, to) // the positions of these offsets
 	if err != nil {
 		return err
 	}
-	start := max(span.Start, t.bounds.Stored().Start)
+	start := max(span.Start, t.bounds.Positions().Start)
 	err = log.ScanToTornTail(ctx, start, span.End, func(m *message.Message) bool {
 		// next is the offset after the message. A message that readers skip has no offsets, and then counts is false.
 		_, next, counts := f.Offsets(m)
 		if b, ok := f.Transactional(m); ok { // part of a transaction, or a marker
-			return t.advance(truncations, next, &b, t.Clock.LocalMs(m.Header.Timestamp))
+			return t.advance(truncationCount, next, &b, t.Clock.LocalMs(m.Header.Timestamp))
 		}
 		if !counts {
 			return true
 		}
-		return t.advance(truncations, next, nil, 0)
+		return t.advance(truncationCount, next, nil, 0)
 	})
 	// A torn tail is unreadable messages at the log's end. They may become readable and hold a transaction, so the
 	// index stays before them.
@@ -201,32 +197,32 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 	if err != nil {
 		return err
 	}
-	current := t.advance(truncations, to, nil, 0)
+	current := t.advance(truncationCount, to, nil, 0)
 	if !current {
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, stored.ErrTruncatedMeanwhile)
 	}
 	return nil
 }
 
-// advance applies b, unless it is nil, and moves covered to the offset next. storedAt is when b was appended, in ms.
-// truncations is the count that unapplied returned when the caller began to read. If the log has been truncated since,
+// advance applies b, unless it is nil, and moves appliedEnd to the offset next. storedAt is when b was appended, in ms.
+// truncationCount is what unapplied returned when the caller began to read. If the log has been truncated since,
 // what the caller has read may be gone, so advance changes nothing and returns false.
-func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt int64) (current bool) {
+func (t *Index) advance(truncationCount int, next int64, b *record.Batch, storedAt int64) (current bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.bounds.TruncationCount() != truncations {
+	if t.bounds.TruncationCount() != truncationCount {
 		return false
 	}
-	if next <= t.covered {
+	if next <= t.appliedEnd {
 		return true
 	}
-	t.covered = next
-	// The log may have lost markers before b, or before next. settle (loss.go) ends their transactions instead.
+	t.appliedEnd = next
+	// The log may have lost markers before b, or before next. Their stored outcomes end those transactions instead.
 	if b != nil {
-		t.settle(b.BaseOffset)
+		t.applyLostOutcomes(b.BaseOffset)
 		t.index.Apply(b, storedAt)
 	}
-	t.settle(next)
+	t.applyLostOutcomes(next)
 	return true
 }
 
@@ -235,15 +231,15 @@ func (t *Index) advance(truncations int, next int64, b *record.Batch, storedAt i
 // Index.Guard, shows that the batch belongs to an ongoing transaction.
 //
 // The writer has already checked the batch's sequence number, and passes in three results: whether the partition knows
-// the producer (sequenced), whether the batch is a retry (duplicate), and that check's error (sequenceErr). Admit
+// the producer (producerKnown), whether the batch is a retry (duplicate), and that check's error (sequenceErr). Admit
 // returns sequenceErr unchanged, unless the batch has an outdated producer epoch. It then reports that instead, with
 // fenced set.
-func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Guard, sequenced, duplicate bool, sequenceErr error, now int64) (fenced bool, err error) {
+func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Guard, producerKnown, duplicate bool, sequenceErr error, now int64) (fenced bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if marker != nil {
-		// Resolve turns a marker into an abort if a loss has left its transaction's outcome in doubt. The writer has
-		// called it before it queued the marker, so if it changes the marker again, there has been a new loss.
+		// The writer has called AbortIfInDoubt before it queued the marker. If the marker would change again, there has
+		// been a new loss.
 		if t.index.Resolve(*marker) != *marker {
 			return false, fmt.Errorf("%w: the log has lost records since the marker was queued", backend.ErrUnavailable)
 		}
@@ -256,11 +252,11 @@ func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Gua
 	if duplicate || sequenceErr != nil {
 		return false, sequenceErr
 	}
-	if err := t.index.Admit(b, guard, sequenced); err != nil {
+	if err := t.index.Admit(b, guard, producerKnown); err != nil {
 		return false, err
 	}
 	beginsTransaction := b.Transactional() && !t.index.IsOpen(b.ProducerID)
-	if beginsTransaction && t.Aborted.Load() >= t.MaxAborted {
+	if beginsTransaction && t.AbortedCount.Load() >= t.MaxAborted {
 		return false, fmt.Errorf("%w: the logs hold the maximum of %d aborted transactions; delete or compact older records", backend.ErrStorage, t.MaxAborted)
 	}
 	return false, nil
@@ -273,38 +269,38 @@ func (t *Index) InTransaction(producerID int64) bool {
 	return t.index.IsOpen(producerID)
 }
 
-// BeginRequest is called before the writer sends a request whose first offset is base. Until ApplyRequest or
+// BeginRequest is called before the writer sends a request that begins at firstOffset. Until ApplyRequest or
 // EndRequest, CatchUp does nothing, because the writer applies its own batches without reading them back. If the
 // request is transactional, BeginRequest makes sure that the journal has the partition as active.
-func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool) error {
+func (t *Index) BeginRequest(ctx context.Context, firstOffset int64, transactional bool) error {
 	t.mu.Lock()
 	t.sending = true
-	t.written = true
+	t.writerHasSent = true
 	if transactional {
-		t.usedAt = t.Now()
+		t.lastTransactionAt = t.Now()
 	}
 	savedAsActive := t.saved.active
 	t.mu.Unlock()
 	if !transactional || savedAsActive {
 		return nil
 	}
-	return t.activate(ctx, base)
+	return t.activate(ctx, firstOffset)
 }
 
 // ApplyRequest applies the batches of a request that was stored, and ends the request. The batches have their final
-// offsets. If they do not begin at covered, because other messages came first, it leaves all of them to CatchUp.
+// offsets. If they do not begin at appliedEnd, because other messages came first, it leaves all of them to CatchUp.
 func (t *Index) ApplyRequest(batches []record.Batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sending = false
-	if !t.active || t.covered != batches[0].BaseOffset {
+	if !t.active || t.appliedEnd != batches[0].BaseOffset {
 		return
 	}
 	now := t.Now().UnixMilli()
 	for i := range batches {
 		t.index.Apply(&batches[i], now)
 	}
-	t.covered = batches[len(batches)-1].LastOffset() + 1
+	t.appliedEnd = batches[len(batches)-1].LastOffset() + 1
 }
 
 // EndRequest ends a request, if ApplyRequest has not done so. A failed request may still have left messages in the log,
@@ -331,12 +327,12 @@ func (t *Index) Guard(w backend.TransactionalWrite) (backend.Guard, error) {
 func (t *Index) Producers() []backend.TransactionalProducer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.index.Describe(t.who.ID, t.Now().UnixMilli(), t.Expiration.Milliseconds())
+	return t.index.Describe(t.partition.ID, t.Now().UnixMilli(), t.ProducerExpiration.Milliseconds())
 }
 
-// Open returns the open transactions. If active is true, the log beyond the index may have more.
-func (t *Index) Open() (open []backend.TransactionalProducer, active bool) {
+// OpenTransactions returns the open transactions. If active is true, the log beyond the index may have more.
+func (t *Index) OpenTransactions() (open []backend.TransactionalProducer, active bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.index.Open(t.who.ID), t.active
+	return t.index.Open(t.partition.ID), t.active
 }

@@ -19,11 +19,11 @@ import (
 // The partition must have the batch format. There a message holds its planned offset, and readers skip it if it lands
 // elsewhere, so a write that slips in after the check cannot move the batch to another offset.
 func (w *Writer) AppendAt(ctx context.Context, a storage.ConditionalAppend) error {
-	if !w.Format.Conditional() { // the record format
+	if !w.Format.IsBatchFormat() {
 		return fmt.Errorf("%w: a conditional append needs the batch format", errors.ErrUnsupported)
 	}
 	// appendAll creates one pending batch, lets the function queue it, and waits for its result.
-	results := appendAll(ctx, 1, func(b *pending) error {
+	results := appendAll(ctx, 1, func(b *pendingBatch) error {
 		b.expectedEnd = &a.End
 		return w.enqueue(ctx, b, &backend.Append{Batch: a.Batch})
 	})

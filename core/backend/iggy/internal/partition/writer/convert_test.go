@@ -27,10 +27,10 @@ func TestConvertReusesMemory(t *testing.T) {
 	records := &format.Records{Deps: format.Deps{Layout: faketest.Driver(&faketest.Client{}).Capabilities().Layout}}
 	w := &Writer{Deps: Deps{Shared: NewShared(part.Config{}, nil), Format: records}}
 	alloctest.Constant(t, func(n int) func() {
-		b := pending{batch: keyed(t, n, strings.Repeat("v", 100))}
+		b := pendingBatch{batch: keyed(t, n, strings.Repeat("v", 100))}
 		return func() {
-			require.NoError(t, w.convert(t.Context(), &b, b.batch, 1<<30))
-			b.dropRun()
+			require.NoError(t, w.encode(t.Context(), &b, b.batch, 1<<30))
+			b.releaseRun()
 		}
 	})
 }

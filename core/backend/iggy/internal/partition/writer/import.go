@@ -13,13 +13,13 @@ import (
 // the writer plans a send, appendState.judge (producers.go) calls admitImported for each, in place of the checks for
 // producers.
 
-// importing is what the batches of one import share. After they are queued, it belongs to the
+// importState is what the batches of one import share. After they are queued, it belongs to the
 // writer's goroutine.
-type importing struct {
+type importState struct {
 	// source names the topic that the batches come from. It must equal the mirror's topic config mirror.source.
 	source string
-	// stored is how many of the import's batches are in the log so far, and thus the index of the next one.
-	stored int
+	// storedCount is how many of the import's batches are in the log so far, and thus the index of the next one.
+	storedCount int
 }
 
 // Import appends batches that already have their offsets. The partition must have the batch format. Each attempt to
@@ -32,15 +32,14 @@ type importing struct {
 func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported {
 	var err error
 	switch {
-	case !w.Format.Conditional(): // the record format
+	case !w.Format.IsBatchFormat():
 		err = backend.ErrNotMirror
 	case len(in.Batches) > 0:
 		err = w.importBatches(ctx, &in)
 	default:
-		// ask runs the function in the writer's goroutine, between two sends. Only its error is needed here.
-		_, err = w.ask(ctx, func(context.Context) ([]backend.ProducerState, error) {
-			logEnd := w.state.next.Offset
-			return nil, w.checkImport(in.Source, in.ExpectedEnd, logEnd)
+		// queueQuery runs the function in the writer's goroutine, between two sends. Only its error is needed here.
+		_, err = w.queueQuery(ctx, func(context.Context) ([]backend.ProducerState, error) {
+			return nil, w.checkImport(in.Source, in.ExpectedEnd, w.state.logEnd.Offset)
 		})
 	}
 	// A caller that expected the wrong end gets the bounds too, and so learns where the log ends.
@@ -53,10 +52,10 @@ func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported
 // importBatches queues the batches, waits for their results, and returns the first error. appendAll calls the function
 // once for each batch, with b.index as its number in the import.
 func (w *Writer) importBatches(ctx context.Context, in *backend.Import) error {
-	shared := &importing{source: in.Source}
-	results := appendAll(ctx, len(in.Batches), func(b *pending) error {
+	shared := &importState{source: in.Source}
+	results := appendAll(ctx, len(in.Batches), func(b *pendingBatch) error {
 		b.imported = shared
-		b.stamped = true // it keeps the source's log append time
+		b.appendTimeFinal = true // it keeps the source's log append time
 		return w.enqueue(ctx, b, &backend.Append{Batch: in.Batches[b.index]})
 	})
 	for _, result := range results {
@@ -85,15 +84,15 @@ func (w *Writer) checkImport(source string, expected, end int64) error {
 var errImportBroken = fmt.Errorf("%w: an earlier batch of the import was not stored", backend.ErrOffsetOutOfRange)
 
 // admitImported returns nil if the imported batch b can be added to the request r, which is being planned.
-func (w *Writer) admitImported(r *request, b *pending) error {
+func (w *Writer) admitImported(r *request, b *pendingBatch) error {
 	// expected is the index of the import's next batch: the one after those stored, or after its last one in r.
-	expected := b.imported.stored
+	expected := b.imported.storedCount
 	if n := len(r.batches); n > 0 && r.batches[n-1].imported == b.imported {
 		expected = r.batches[n-1].index + 1
 	}
 	if b.index != expected {
 		return errImportBroken
 	}
-	plannedEnd := r.next.Offset // after the batches that r has so far
+	plannedEnd := r.endMark.Offset // after the batches that r has so far
 	return w.checkImport(b.imported.source, b.batch.BaseOffset, plannedEnd)
 }

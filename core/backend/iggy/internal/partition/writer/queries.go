@@ -13,7 +13,7 @@ import (
 // DescribeProducers implements backend.Logs. It waits for the send in flight, and
 // reads the part of the log's tail that no batch has needed yet.
 func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
-	return w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
+	return w.queueQuery(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
 		if err := w.state.recoverProducers(ctx, func() bool { return true }); err != nil {
 			return nil, err
 		}
@@ -24,7 +24,7 @@ func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState
 // AllProducers returns copies of the producers that DescribeProducers describes.
 func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, error) {
 	var all []*producerstate.Producer
-	_, err := w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
+	_, err := w.queueQuery(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
 		err := w.state.recoverProducers(ctx, func() bool { return true })
 		for _, described := range w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()) {
 			copied := *w.state.table.Get(described.ID)
@@ -38,9 +38,9 @@ func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, e
 	return all, nil
 }
 
-// ask runs the function answer in the writer's goroutine, where it may use w.state, and returns its result. The
+// queueQuery runs the function answer in the writer's goroutine, where it may use w.state, and returns its result. The
 // function runs when the outcome of every earlier send is known.
-func (w *Writer) ask(ctx context.Context, answer func(context.Context) ([]backend.ProducerState, error)) ([]backend.ProducerState, error) {
+func (w *Writer) queueQuery(ctx context.Context, answer func(context.Context) ([]backend.ProducerState, error)) ([]backend.ProducerState, error) {
 	asked := &query{answer: answer, result: make(chan queryResult, 1)}
 	if err := w.queue.pushQuery(asked); err != nil {
 		return nil, err
@@ -54,8 +54,8 @@ func (w *Writer) ask(ctx context.Context, answer func(context.Context) ([]backen
 	}
 }
 
-// answer brings the writer's state up to date, and then runs the queries that ask has queued.
-func (w *Writer) answer(ctx context.Context, queries []*query) {
+// answerQueries brings the writer's state up to date, and then runs the queries that queueQuery has queued.
+func (w *Writer) answerQueries(ctx context.Context, queries []*query) {
 	if len(queries) == 0 {
 		return
 	}

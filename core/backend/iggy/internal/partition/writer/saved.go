@@ -30,10 +30,10 @@ import (
 // unsavedProducers has copies of the producers whose latest state the journal lacks. They are copies behind a lock,
 // because the checkpoint runs in another goroutine than the writer, which owns the table.
 type unsavedProducers struct {
-	mu          sync.Mutex
-	byID        map[int64]producerstate.Producer
-	truncations int       // how often the log had been truncated when the copies were made
-	expiredAt   time.Time // when expired producers were last dropped, which is done every expiryInterval
+	mu              sync.Mutex
+	byID            map[int64]producerstate.Producer
+	truncationCount int       // of the log, when the copies were made
+	lastExpiryAt    time.Time // when expired producers were last dropped, which is done every expiryInterval
 }
 
 // noteUnsaved copies a producer that has changed in the table. It drops the copies from before a truncation.
@@ -41,9 +41,9 @@ func (s *appendState) noteUnsaved(id int64) {
 	u := &s.unsaved
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.byID == nil || u.truncations != s.truncations {
+	if u.byID == nil || u.truncationCount != s.truncationCount {
 		u.byID = map[int64]producerstate.Producer{}
-		u.truncations = s.truncations
+		u.truncationCount = s.truncationCount
 	}
 	if p := s.table.Get(id); p != nil {
 		u.byID[id] = *p
@@ -66,18 +66,18 @@ func (w *Writer) ProducerChanges(leaving bool, limit int) (changes []journal.Cha
 	u := &w.state.unsaved
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if now.Sub(u.expiredAt) > expiryInterval {
-		u.expiredAt = now
+	if now.Sub(u.lastExpiryAt) > expiryInterval {
+		u.lastExpiryAt = now
 		changes = w.expireProducers(now)
 	}
 	var due []producerstate.Producer
 	// Nothing is saved if the topic is deleted, or if the log was truncated after the copies were made.
-	if topic != nil && len(u.byID) > 0 && u.truncations == w.Bounds.TruncationCount() {
+	if topic != nil && len(u.byID) > 0 && u.truncationCount == w.Bounds.TruncationCount() {
 		logStart := w.Bounds.Visible().Start
-		idleBefore := w.dueBefore(topic, leaving)
+		idleBefore := w.idleSaveThreshold(topic, leaving)
 		for _, p := range u.byID {
-			deleted := lastOffset(&p) < logStart // retention or DeleteRecords has removed its last batch
-			idle := p.Seen < idleBefore          // Seen is the time of its last write
+			deleted := lastBatchOffset(&p) < logStart // retention or DeleteRecords has removed its last batch
+			idle := p.Seen < idleBefore               // Seen is the time of its last write
 			if len(due) < limit && (deleted || idle) {
 				due = append(due, p)
 				changes = append(changes, metastore.SetProducer(w.Partition.ID, &p))
@@ -103,7 +103,7 @@ func (u *unsavedProducers) markSaved(saved []producerstate.Producer) {
 func (w *Writer) expireProducers(now time.Time) (deletions []journal.Change) {
 	expired := func(p *producerstate.Producer) bool { return now.Sub(time.UnixMilli(p.Seen)) > w.ProducerExpiration }
 	maps.DeleteFunc(w.state.unsaved.byID, func(_ int64, p producerstate.Producer) bool { return expired(&p) })
-	for _, p := range metastore.LoadProducers(w.Partition.Meta, w.Partition.ID) {
+	for _, p := range metastore.LoadProducers(w.Partition.Journal, w.Partition.ID) {
 		if expired(p) {
 			deletions = append(deletions, journal.Change{Key: metastore.ProducerKey(w.Partition.ID, p.ID)})
 		}
@@ -111,8 +111,8 @@ func (w *Writer) expireProducers(now time.Time) (deletions []journal.Change) {
 	return deletions
 }
 
-// lastOffset returns the base offset of a producer's last batch, or 0 if it has none.
-func lastOffset(p *producerstate.Producer) int64 {
+// lastBatchOffset returns the base offset of a producer's last batch, or 0 if it has none.
+func lastBatchOffset(p *producerstate.Producer) int64 {
 	sent := p.Sent()
 	if len(sent) == 0 {
 		return 0
@@ -120,11 +120,11 @@ func lastOffset(p *producerstate.Producer) int64 {
 	return sent[len(sent)-1].Offset
 }
 
-// dueBefore returns a time in Unix milliseconds, or 0 for none: a producer whose last write is older has to be saved
-// now. A gateway that is leaving has no later chance, so it saves all producers if retention may soon delete batches.
-// Otherwise, if the retention time is shorter than the producer expiration, a producer is saved once it has been idle
-// for a quarter of the retention time, which is well before its batches are deleted.
-func (w *Writer) dueBefore(t *catalog.Topic, leaving bool) int64 {
+// idleSaveThreshold returns a time in Unix milliseconds, or 0 for none: a producer whose last write is older has to be
+// saved now. A gateway that is leaving has no later chance, so it saves all producers if retention may soon delete
+// batches. Otherwise, if the retention time is shorter than the producer expiration, a producer is saved once it has
+// been idle for a quarter of the retention time, which is well before its batches are deleted.
+func (w *Writer) idleSaveThreshold(t *catalog.Topic, leaving bool) int64 {
 	retentionMs := catalog.RetentionMs(t.Retention) // negative without a limit
 	shortRetention := 0 <= retentionMs && retentionMs < w.ProducerExpiration.Milliseconds()
 	limitedSize := catalog.RetentionBytes(t.Retention, 1) >= 0 // for 1 partition, as only the sign matters
@@ -146,12 +146,12 @@ func (s *appendState) addSaved(ctx context.Context) error {
 	}
 	// Saved batches are used only below logStart, where the log has nothing. Above it, the log may have lost a saved
 	// batch unnoticed, and a retry of that batch must not be taken for a duplicate.
-	logStart, err := s.format.OffsetAt(ctx, s.bounds.Stored().Start)
+	logStart, err := s.format.OffsetAt(ctx, s.bounds.Positions().Start)
 	if err != nil {
 		return err
 	}
 	logStart = max(logStart, cut) // the tail is not read below the cut
-	newestFirst := func(a, b *producerstate.Producer) int { return cmp.Compare(lastOffset(b), lastOffset(a)) }
+	newestFirst := func(a, b *producerstate.Producer) int { return cmp.Compare(lastBatchOffset(b), lastBatchOffset(a)) }
 	slices.SortStableFunc(saved, newestFirst)
 	for _, p := range saved {
 		for _, sent := range slices.Backward(p.Sent()) { // its last batches, newest first
@@ -166,7 +166,7 @@ func (s *appendState) addSaved(ctx context.Context) error {
 				ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseOffset: sent.Offset,
 				BaseSequence: sent.First, LastOffsetDelta: (sent.Last - sent.First) & math.MaxInt32,
 			}
-			s.addEarlier(foundBatch{batch: batch, storedAt: p.Seen, stale: p.Stale})
+			s.addEarlier(foundBatch{batch: batch, storedAt: p.Seen, producerStale: p.Stale})
 		}
 	}
 	return nil
@@ -176,11 +176,11 @@ func (s *appendState) addSaved(ctx context.Context) error {
 // which stores the producers as of its rewrite. cut is the offset at which that base ends, or 0 without one.
 func (s *appendState) loadSaved(ctx context.Context) (saved []*producerstate.Producer, cut int64, err error) {
 	partition := s.scanner.Partition
-	fromJournal := metastore.LoadProducers(partition.Meta, partition.ID)
+	fromJournal := metastore.LoadProducers(partition.Journal, partition.ID)
 	for _, p := range fromJournal {
 		p.Stale = true // it may have written again after it was saved
 	}
-	state := s.scanner.Hidden.Compacted.Load() // the compaction state, which names the base
+	state := s.scanner.Hidden.Compaction.Load()
 	cut = state.Base().Cut
 	if !state.Base().Exists() {
 		return fromJournal, cut, nil
