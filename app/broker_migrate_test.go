@@ -27,8 +27,8 @@ func TestPlanNamesTheKeyBehindEachBrokerConfig(t *testing.T) {
 		source[name] = "7777777"
 	}
 	differences := assess.CompareBrokers(observe.Brokers{
-		Source: []cluster.BrokerConfigs{{Description: cluster.Description{Configs: source}}},
-		Target: []cluster.BrokerConfigs{{Description: cluster.Description{Configs: target}}},
+		Source: []cluster.BrokerConfigs{{Description: cluster.Description{Effective: source}}},
+		Target: []cluster.BrokerConfigs{{Description: cluster.Description{Effective: target}}},
 	})
 	require.True(t, slices.ContainsFunc(differences, func(d assess.BrokerDifference) bool { return d.Name == "num.partitions" }))
 	for _, d := range differences {

@@ -111,8 +111,8 @@ func (r Replica) connect(ctx context.Context) (*kgo.Client, error) {
 
 func (r Replica) settings() replica.Settings {
 	return replica.Settings{Source: strings.Join(r.Source, ","), Connect: r.connect, Rate: r.Rate, CompareRate: r.CompareRate, Options: pair.Options{
-		StateTopic: r.StateTopic, SkipACLs: r.SkipACLs, SkipQuotas: r.SkipQuotas, PositionTopics: r.PositionTopics,
-		Selection: pair.Selection{Topics: r.Topics, ExcludeTopics: r.ExcludeTopics, Groups: r.Groups, ExcludeGroups: r.ExcludeGroups},
+		StateTopic: r.StateTopic, SkipACLs: r.SkipACLs, SkipQuotas: r.SkipQuotas, CheckpointTopics: r.PositionTopics,
+		Selection: pair.Selection{TopicPatterns: r.Topics, ExcludeTopics: r.ExcludeTopics, GroupPatterns: r.Groups, ExcludeGroups: r.ExcludeGroups},
 	}}
 }
 

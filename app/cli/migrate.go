@@ -71,10 +71,10 @@ func migration() *cobra.Command {
 // the help.
 func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
 	s, flags := &o.Selection, c.Flags()
-	flags.StringSliceVar(&s.Topics, "topics", nil, "topic `patterns`, in which * stands for any characters (default: "+byDefault+")")
+	flags.StringSliceVar(&s.TopicPatterns, "topics", nil, "topic `patterns`, in which * stands for any characters (default: "+byDefault+")")
 	flags.StringSliceVar(&s.ExcludeTopics, "exclude-topics", nil, "`patterns` of topics to leave out")
 	if c.Name() != "verify" && c.Name() != "promote" && c.Name() != "save" {
-		flags.StringSliceVar(&s.Groups, "groups", nil, "group `patterns` (default: "+byDefault+")")
+		flags.StringSliceVar(&s.GroupPatterns, "groups", nil, "group `patterns` (default: "+byDefault+")")
 		flags.StringSliceVar(&s.ExcludeGroups, "exclude-groups", nil, "`patterns` of groups to leave out")
 	}
 }
@@ -88,7 +88,7 @@ func (o *migrateOptions) addOffsets(c *cobra.Command) {
 
 // addAccept adds the flag that names the problems with which a topic may be finished.
 func (o *migrateOptions) addAccept(c *cobra.Command) {
-	c.Flags().StringSliceVar(&o.Accept, "accept", nil,
+	c.Flags().StringSliceVar(&o.AcceptedKinds, "accept", nil,
 		"`problems` that do not keep a topic from being finished: stale (it keeps deleted keys), retention (the target will delete records that the source has)")
 }
 
@@ -191,10 +191,10 @@ func (d display) say(format string, args ...any) {
 // patterns are only trimmed, because a group's name can contain a space.
 func (o *migrateOptions) tidyLists() {
 	s := &o.Selection
-	for _, items := range []*[]string{&o.from.addresses, &o.to.addresses, &s.Topics, &s.ExcludeTopics, &o.PositionTopics} {
+	for _, items := range []*[]string{&o.from.addresses, &o.to.addresses, &s.TopicPatterns, &s.ExcludeTopics, &o.CheckpointTopics} {
 		*items = strings.Fields(strings.Join(*items, " "))
 	}
-	for _, items := range []*[]string{&s.Groups, &s.ExcludeGroups} {
+	for _, items := range []*[]string{&s.GroupPatterns, &s.ExcludeGroups} {
 		for i, item := range *items {
 			(*items)[i] = strings.TrimSpace(item)
 		}
@@ -219,7 +219,7 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 	needsSource := !slices.Contains([]string{"translate", "promote", "accept", "adopt", "discard"}, c.Name())
 	o.tidyLists()
 	switch {
-	case c.Flags().Changed("topics") && len(o.Selection.Topics) == 0, c.Flags().Changed("groups") && len(o.Selection.Groups) == 0:
+	case c.Flags().Changed("topics") && len(o.Selection.TopicPatterns) == 0, c.Flags().Changed("groups") && len(o.Selection.GroupPatterns) == 0:
 		return UsageError{errors.New("--topics and --groups must not be empty; leave them out for the default")}
 	case needsSource && (len(o.from.addresses) == 0 || len(o.to.addresses) == 0):
 		return UsageError{fmt.Errorf("%s needs --from and --to", nameOf(c))}
@@ -227,8 +227,8 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 		return UsageError{fmt.Errorf("%s needs --to", nameOf(c))}
 	case o.Timeout <= 0:
 		return UsageError{errors.New("--timeout must be above 0")}
-	case slices.ContainsFunc(o.Accept, func(name string) bool { return !slices.Contains(assess.Acceptable, name) }):
-		return UsageError{fmt.Errorf("--accept takes %s; for any other problem, repair it or use promote", strings.Join(assess.Acceptable, " and "))}
+	case slices.ContainsFunc(o.AcceptedKinds, func(name string) bool { return !slices.Contains(assess.AcceptableKinds, name) }):
+		return UsageError{fmt.Errorf("--accept takes %s; for any other problem, repair it or use promote", strings.Join(assess.AcceptableKinds, " and "))}
 	case o.ReplicationFactor < -1:
 		return UsageError{errors.New("--replication-factor must be above 0")}
 	}
@@ -271,7 +271,7 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	}
 	var logLimit rate.Sometimes // limits the retry messages, because every worker reports the same outage
 	logLimit.Interval = 10 * time.Second
-	options.Waiting = func(err error) { logLimit.Do(func() { d.say("retrying: %v", err) }) }
+	options.OnLastingError = func(err error) { logLimit.Do(func() { d.say("retrying: %v", err) }) }
 	m, err := migrate.New(source, target, options)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&run.Follow, "follow", "f", false, "go on with new records, topics, partitions and offsets until stopped")
 	c.Flags().StringVar(&listen, "admin-listen", "", "with --follow, serve /metrics and /readyz on this `address`, without authentication")
-	c.Flags().StringSliceVar(&o.PositionTopics, "position-topics", nil,
+	c.Flags().StringSliceVar(&o.CheckpointTopics, "position-topics", nil,
 		"with --follow and --offsets same, `patterns` of topics whose records wait for all others, as commits and Kafka Connect's offsets do")
 	c.Flags().Var(command.Value(&run.CompareRate, "size", parseByteRate), "compare-rate",
 		"with --follow and --offsets same, bytes per second that the comparison of records reads (default: 2MiB, or half of --rate if less)")
@@ -217,14 +217,14 @@ type migrateSummary struct{ *migrate.Summary }
 func (s migrateSummary) table(t *table) {
 	t.row("topics", fmt.Sprintf("%d with %s", s.Topics, counted(s.Partitions, "partition")))
 	t.row("records", fmt.Sprintf("%s copied (%s in %.1fs, %s/s)", humanize.Comma(s.Records), byteSize(s.Bytes), s.Seconds, byteSize(int64(float64(s.Bytes)/s.Seconds))))
-	if s.Deleted > 0 {
-		t.row("deleted", counted(s.Deleted, "offset")+" before they were copied")
+	if s.DeletedBeforeCopy > 0 {
+		t.row("deleted", counted(s.DeletedBeforeCopy, "offset")+" before they were copied")
 	}
 	t.row("groups", fmt.Sprint(s.Groups, " up to date"))
 	t.row("ACLs", fmt.Sprint(s.ACLs, " added"))
 	t.row("quotas", fmt.Sprint(s.Quotas, " set"))
-	if len(s.LeftOut) > 0 {
-		t.row("left out", replicastatus.DescribeLeftOut(s.LeftOut))
+	if len(s.Exclusions) > 0 {
+		t.row("left out", replicastatus.DescribeLeftOut(s.Exclusions))
 	}
 	if len(s.Finished) > 0 {
 		t.row("finished", list(s.Finished))

@@ -72,7 +72,7 @@ type copyStory struct {
 }
 
 func newCopyStory(t *testing.T, mode migrate.Offsets) *copyStory {
-	s := &copyStory{t: t, options: migrate.Options{Offsets: mode, PositionTopics: []string{"positions"}}}
+	s := &copyStory{t: t, options: migrate.Options{Offsets: mode, CheckpointTopics: []string{"positions"}}}
 	s.Deployment = sim.New(t, sim.Spec{Embedded: true, Log: io.Discard, Configure: func(c *app.Config) {
 		c.Groups.Coordinator, c.Storage.Compaction.Interval = "durable", 5*time.Second
 		c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true
@@ -351,7 +351,7 @@ func (c *copyTracer) noteState(ctx context.Context) {
 	for name, t := range c.reader.State().Topics {
 		for _, p := range t.Partitions {
 			line := fmt.Sprintf("store next=%d end=%d pending=%d deleted=%d purged=%d keys-unknown=%t stale=%t stopped=%t",
-				p.Next, p.End, len(p.Pending), p.Deleted, t.Purged(0), p.KeysUnknown(), p.Stale, p.Stopped != "")
+				p.SourcePosition, p.TargetEnd, len(p.PendingBatches), p.DeletedBeforeCopy, t.PurgedCount(0), p.KeysUnknown(), p.HasStaleKeys, p.StopReason != "")
 			if line != c.stored[name] {
 				c.stored[name] = line
 				c.lines[name] = append(c.lines[name], line)

@@ -105,7 +105,7 @@ func disaster(t *testing.T, seed uint64, replica sim.Spec) {
 		}
 		// Ready allows a minute, so a busy topic may still have its time from before the faults.
 		v := run.Verdict.Load()
-		return v.Commits.After(healed) && !slices.ContainsFunc(v.Topics, func(t assess.Topic) bool { return !t.Complete.After(healed) })
+		return v.CommitsAsOf.After(healed) && !slices.ContainsFunc(v.Topics, func(t assess.Topic) bool { return !t.RecordsAsOf.After(healed) })
 	})
 
 	// Until the disaster, note what the source has at each time.

@@ -16,18 +16,18 @@ var mutantFlags = map[string][]string{
 var replicaMutants = []mutant{
 	{
 		"replica: a new leader epoch is not checked if the log is long enough", "compareTails",
-		"found.Fault = observe.Truncated(source.End, c.Stored)",
-		"found.Fault = observe.Truncated(source.End, c.Stored); if c.Epoch() >= 0 && found.Fault == nil { return found, nil }",
+		"found.StopCause = observe.CheckSourceEnd(source.End, c.Stored)",
+		"found.StopCause = observe.CheckSourceEnd(source.End, c.Stored); if c.CheckedEpoch() >= 0 && found.StopCause == nil { return found, nil }",
 		always, "false signal: .* the record",
 	},
 	{
 		"replica: a lost start is followed", "deletedOnPurpose",
-		"LostStart.Presence == observe.Absent", "LostStart.Known()",
+		"FirstRecordsLost.Absent()", "FirstRecordsLost.Known()",
 		always, "lost: the replica has deleted the only copy",
 	},
 	{
 		"replica: a hidden topic counts as deleted", "readTopics",
-		"Resolve(ctx, s.Source, expected)", "Resolve(ctx, s.Source, expected[:0])",
+		"LookUpOmitted(ctx, s.SourceMetadata, expected)", "LookUpOmitted(ctx, s.SourceMetadata, expected[:0])",
 		always, "false signal: ",
 	},
 	{
@@ -36,12 +36,12 @@ var replicaMutants = []mutant{
 		always, "stuck: nothing has prevented the copy .* the record",
 	},
 	{
-		frozenCommits, "isCopy",
+		frozenCommits, "committedByRun",
 		"o.At <= highest", "highest < -1",
 		always, "stuck: .*(lacks the commit|active on the target)|false signal: .* the commit",
 	},
 	{
-		"replica: a DENY is removed before its ALLOW", "order",
+		"replica: a DENY is removed before its ALLOW", "dropChangesThatWait",
 		"return opens || overtakes || oldPassword", "return opens || overtakes && s.Source != nil || oldPassword",
 		always, "exposed: ",
 	},

@@ -57,11 +57,11 @@ func conclude(ctx context.Context, p *pair.Pair, previous state.Claim, f *assess
 	}
 	switch live, deleted := p.Mirrors(target); {
 	case p.NothingToFollow(target):
-		f.Put(assess.Abandoned(deleted)...)
-		return p.Log.StoreEnd(ctx)
+		f.Put(assess.LeftoverMirrorFindings(deleted)...)
+		return p.StateLog.StoreEnd(ctx)
 	case previous.ByGateway() && !p.State().Ended():
 		f.Add(assess.Warning, "run", "the gateway is still a replica, and goes on copying %s; that ends when the last one is promoted without --drill", english.Plural(len(live), "mirror", ""))
-		return p.Log.ClaimForGateway(ctx, previous, p.State().Generation())
+		return p.StateLog.ClaimForGateway(ctx, previous, p.State().Generation())
 	}
 	return nil
 }

@@ -52,13 +52,13 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
 		return nil, err
 	}
-	if o.Wait && !p.Same() {
+	if o.Wait && !p.SameOffsets() {
 		return nil, errors.New("--wait needs a migration with --offsets same, because only a mirror makes its producers wait")
 	}
-	o.Follow, o.Finishing, o.Removes = false, true, p.State().Claim.ByGateway()
+	o.Following, o.Finishing, o.RemovesCommits = false, true, p.State().Claim.ByGateway()
 	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, previous: p.State().Claim, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
 	if f.previous.ByGateway() {
-		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.Log.Refresh(ctx)); err != nil {
+		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.StateLog.Refresh(ctx)); err != nil {
 			return nil, err
 		}
 	}
@@ -76,7 +76,7 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	} else if err != nil {
 		return f.result(source, err)
 	}
-	if err = f.finish(ctx); err == nil && p.Same() {
+	if err = f.finish(ctx); err == nil && p.SameOffsets() {
 		err = conclude(ctx, p, f.previous, &f.Findings)
 	}
 	return f.result(source, err)
@@ -84,7 +84,7 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 
 // warnOfDefaults repeats those of the plan's differences between the clusters that can delete records.
 func (f *finisher) warnOfDefaults(ctx context.Context, source, target cluster.Metadata) error {
-	brokers, err := f.Observer.Brokers(ctx, source, target, assess.BrokerConfigNames())
+	brokers, err := f.Observer.ReadBrokers(ctx, source, target, assess.BrokerConfigNames())
 	if err != nil {
 		return err
 	}
@@ -100,13 +100,13 @@ func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
 	s, err := f.Observer.Snapshot(ctx, scope)
 	if err == nil {
 		longest := cmp.Or(f.options.MaxQuiet, DefaultMaxQuiet)
-		f.Wait = &assess.Wait{Gaps: f.Observer.Gaps(ctx, s, longest), Min: f.options.Observe, Max: longest}
+		f.QuietRule = &assess.QuietRule{LongestPauses: f.Observer.LongestPauses(ctx, s, longest), Min: f.options.Observe, Max: longest}
 	}
 	return err
 }
 
 func (f *finisher) finish(ctx context.Context) error {
-	if err := f.pair.Log.Append(ctx, f.pair.State().Renote("", state.Drill, "")...); err != nil {
+	if err := f.pair.StateLog.Append(ctx, f.pair.State().EntriesToSetNote("", state.DrillNote, "")...); err != nil {
 		return err
 	}
 	for again := true; again; {
@@ -114,7 +114,7 @@ func (f *finisher) finish(ctx context.Context) error {
 			return err
 		}
 		earlier := f.Snapshot
-		if err := f.pair.Log.Sleep(ctx, f.options.Observe); err != nil {
+		if err := f.pair.StateLog.Sleep(ctx, f.options.Observe); err != nil {
 			return err
 		}
 		if err := f.Review(ctx, earlier); err != nil {
@@ -132,7 +132,7 @@ func (f *finisher) finish(ctx context.Context) error {
 			}
 		}
 	}
-	if f.pair.Same() { // a client may have used the source between the last review and the promotion
+	if f.pair.SameOffsets() { // a client may have used the source between the last review and the promotion
 		if err := f.CatchUp(ctx); err != nil {
 			return err
 		}
@@ -149,12 +149,12 @@ const minRound = 500 * time.Millisecond
 // waitsFor reports whether all topics must wait, because one is busy or not yet known, and whether some
 // must only be quiet for longer. Nothing waits for clients if a topic cannot be finished anyway.
 func (f *finisher) waitsFor() (busy, pausing bool) {
-	waiting, unknown := map[string]assess.Problem{}, f.Verdict.Waiting()
+	waiting, unknown := map[string]assess.Problem{}, f.Verdict.AwaitsRetry()
 	hopeless := false
 	for _, t := range f.Verdict.Topics {
-		switch p, refused := t.Refusal(); {
-		case !refused || t.Finished || p.Kind == assess.Commits:
-		case !p.Passing():
+		switch p, refused := t.WhyNotFinish(); {
+		case !refused || t.Finished || p.Kind == assess.CommitsBehind:
+		case !p.EndsByItself():
 			hopeless = true
 		case p.Kind == assess.Unknown:
 			unknown = true
@@ -167,9 +167,9 @@ func (f *finisher) waitsFor() (busy, pausing bool) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(waiting)) {
 		p, last := waiting[name], f.announced[name]
-		busy, pausing = busy || p.Kind != assess.Pausing, pausing || p.Kind == assess.Pausing
-		if f.announced[name] = p; f.Found != nil && (p.Kind != last.Kind || p.Kind != assess.Transaction && p.Message != last.Message) {
-			f.Found(assess.Finding{Severity: assess.Warning, Subject: name, Message: "waiting: " + p.Message})
+		busy, pausing = busy || p.Kind != assess.MaybePausing, pausing || p.Kind == assess.MaybePausing
+		if f.announced[name] = p; f.OnFinding != nil && (p.Kind != last.Kind || p.Kind != assess.TransactionOpen && p.Message != last.Message) {
+			f.OnFinding(assess.Finding{Severity: assess.Warning, Subject: name, Message: "waiting: " + p.Message})
 		}
 	}
 	return busy || unknown, pausing
@@ -178,12 +178,12 @@ func (f *finisher) waitsFor() (busy, pausing bool) {
 // finishTopics finishes the topics that the verdict allows, and notes why it leaves the others.
 func (f *finisher) finishTopics(ctx context.Context) error {
 	finish, not := f.applyConfigs, "not finished"
-	if f.pair.Same() {
+	if f.pair.SameOffsets() {
 		finish, not = f.promoteMirror, "not promoted"
 	}
 	for i, t := range f.Snapshot.Topics {
 		v := f.Verdict.Topics[i]
-		if t.State != nil && t.State.Applied { // its configs may have been changed on purpose since
+		if t.Stored != nil && t.Stored.FullyFinished { // its configs may have been changed on purpose since
 			continue
 		}
 		err := refusalOf(v)
@@ -191,7 +191,7 @@ func (f *finisher) finishTopics(ctx context.Context) error {
 			err = finish(ctx, t)
 		}
 		switch {
-		case act.Ends(ctx, err):
+		case act.EndsRun(ctx, err):
 			return err
 		case err != nil:
 			f.refusals[t.Name] = fmt.Errorf("%s: %w", not, err)
@@ -204,12 +204,12 @@ func (f *finisher) finishTopics(ctx context.Context) error {
 }
 
 func refusalOf(v assess.Topic) error {
-	switch p, refused := v.Refusal(); {
+	switch p, refused := v.WhyNotFinish(); {
 	case !refused:
 		return nil
 	case p.Kind == assess.Stale:
 		return errors.New("the topic is stale; follow the advice for its partitions, or use --accept stale")
-	case p.Severity == assess.Error && p.Kind != assess.Transaction: // its own finding has the details
+	case p.Severity == assess.Error && p.Kind != assess.TransactionOpen: // its own finding has the details
 		return fmt.Errorf("the topic is %s", v.State)
 	default:
 		return errors.New(p.Message)
@@ -219,17 +219,17 @@ func refusalOf(v assess.Topic) error {
 // applyConfigs gives a topic with translated offsets the source's configs.
 func (f *finisher) applyConfigs(ctx context.Context, t *observe.Topic) error {
 	c, err := f.Profile.ConfigsFor(ctx, t, &f.Findings)
-	if err = cmp.Or(t.Configs.Reason, err); err != nil {
+	if err = cmp.Or(t.SourceConfigs.Err, err); err != nil {
 		return err
 	}
 	// The entry comes first, so that no run copies to a topic with the source's configs.
-	if err := f.pair.Log.Append(ctx, &state.Finish{Topic: t.Name, Finished: true}); err != nil {
+	if err := f.pair.StateLog.Append(ctx, &state.Finish{Topic: t.Name, Finished: true}); err != nil {
 		return err
 	}
 	if err := f.Target.SetConfigs(ctx, t.Name, c.Final); err != nil {
 		return fmt.Errorf("the source's configs cannot be set: %w", err)
 	}
-	return f.pair.Log.Append(ctx, &state.Finish{Topic: t.Name, Finished: true, Applied: true})
+	return f.pair.StateLog.Append(ctx, &state.Finish{Topic: t.Name, Finished: true, FullyFinished: true})
 }
 
 // promoteMirror promotes a mirror, to which the last review has given the source's configs. It first
@@ -238,12 +238,12 @@ func (f *finisher) promoteMirror(ctx context.Context, t *observe.Topic) error {
 	var seen []state.Entry
 	for _, g := range f.Snapshot.Groups {
 		for _, o := range g.Offsets {
-			if p := f.pair.State().Partition(o.Partition); o.Partition.Topic == t.Name && p != nil && !p.Knew(g.Name, o.Source.At) {
+			if p := f.pair.State().Partition(o.Partition); o.Partition.Topic == t.Name && p != nil && !p.KnewCommitAtPromotion(g.Name, o.Source.At) {
 				seen = append(seen, &state.Seen{Partition: o.Partition, Group: g.Name, Offset: o.Source.At})
 			}
 		}
 	}
-	if err := f.pair.Log.Append(ctx, seen...); err != nil {
+	if err := f.pair.StateLog.Append(ctx, seen...); err != nil {
 		return err
 	}
 	if err := promote(ctx, f.pair, t); err != nil {
@@ -256,7 +256,7 @@ func (f *finisher) promoteMirror(ctx context.Context, t *observe.Topic) error {
 func (f *finisher) advise() {
 	assess.ReportStreams(f.Snapshot, &f.Findings)
 	for _, g := range f.Snapshot.Groups {
-		if g.OnSource {
+		if g.HasSourceMembers {
 			f.Findings.Add(assess.Warning, g.Subject(), "it still has members on the source; once they have stopped, run finish again to copy its last offsets")
 		}
 	}
@@ -270,7 +270,7 @@ func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, err
 			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
 		}
 	}
-	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) && !f.previous.ByGateway() {
+	if (len(f.refusals) > 0 || f.pair.HasUnfinishedTopics(source)) && !errors.Is(err, state.ErrSuperseded) && !f.previous.ByGateway() {
 		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so the unfinished topics are not being copied; finish them, or start run --follow again")
 	}
 	summary, failure := f.Result(err)

@@ -21,7 +21,7 @@ import (
 
 func openReplica(ctx context.Context, p *pair.Pair) (cluster.Metadata, error) {
 	target, err := p.OpenTarget(ctx)
-	if err == nil && !p.Same() {
+	if err == nil && !p.SameOffsets() {
 		err = errors.New("this migration translates offsets, so its target is not a replica")
 	}
 	return target, err
@@ -37,15 +37,15 @@ func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string
 		return nil, err
 	}
 	users = slices.DeleteFunc(slices.Sorted(maps.Keys(all.Users)), func(name string) bool { return !pair.Selected(patterns, nil, name) })
-	if unmatched := pair.Unmatched(patterns, users); len(unmatched) > 0 {
+	if unmatched := pair.UnmatchedPatterns(patterns, users); len(unmatched) > 0 {
 		return nil, fmt.Errorf("%q matches no user of the target; a replica copies those that it lacks by itself", unmatched[0])
 	}
 	var entries []state.Entry
 	for _, name := range users { // whatever credentials it has now count as copies
 		key := observe.User{Name: name}.Key()
-		entries = slices.Concat(entries, state.Own([]string{key}, true), p.State().Renote("", state.CopyKey(key), ""))
+		entries = slices.Concat(entries, state.OwnershipEntries([]string{key}, true), p.State().EntriesToSetNote("", state.CopiedValuesNote(key), ""))
 	}
-	if err := p.Log.Interject(ctx, entries...); err != nil {
+	if err := p.StateLog.Interject(ctx, entries...); err != nil {
 		return nil, err
 	}
 	return users, nil
@@ -57,8 +57,8 @@ func Accept(ctx context.Context, p *pair.Pair) (partition string, _ error) {
 	if _, err := openReplica(ctx, p); err != nil {
 		return "", err
 	}
-	partition = p.State().Notes[state.LostTail]
-	return partition, p.Log.Interject(ctx, p.State().Renote("", state.LostTail, "")...)
+	partition = p.State().Notes[state.LostTailNote]
+	return partition, p.StateLog.Interject(ctx, p.State().EntriesToSetNote("", state.LostTailNote, "")...)
 }
 
 // Discard deletes mirrors whose topics a run has seen deleted on the source, and returns their names.
@@ -75,13 +75,13 @@ func Discard(ctx context.Context, p *pair.Pair, topics []string) (discarded []st
 	}
 	for _, name := range topics {
 		switch d := described[name]; {
-		case p.CopyOf(target.Topics[name]) == nil:
+		case p.StoredTopic(target.Topics[name]) == nil:
 			return nil, fmt.Errorf("the target shows no copy of a topic %s", name)
 		case d.Err != nil:
 			return nil, d.Err
-		case d.Configs[mirror.SourceConfig] == "":
+		case d.Effective[mirror.SourceConfig] == "":
 			return nil, fmt.Errorf("%s has been promoted, and may have new records; topics delete deletes it", name)
-		case !slices.Contains(p.State().Source.DeletedTopics, name):
+		case !slices.Contains(p.State().SourceSummary.DeletedTopics, name):
 			return nil, fmt.Errorf("no run has seen that the source has deleted %s", name)
 		}
 	}
@@ -94,7 +94,7 @@ func Discard(ctx context.Context, p *pair.Pair, topics []string) (discarded []st
 			if err != nil || len(resp.Topics) == 0 || resp.Topics[0].ErrorCode == kerr.UnknownTopicID.Code {
 				return err
 			}
-			return cluster.Refusal(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+			return cluster.ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 		}); err != nil {
 			return discarded, fmt.Errorf("%s: %w", name, err)
 		}

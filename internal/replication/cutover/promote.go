@@ -66,7 +66,7 @@ type promoter struct {
 // and ends any run. Without a selection, it ends a gateway's replica for good, as does the promotion
 // of the last live mirror, unless it is a drill. The promotion is nil if nothing was changed.
 func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) {
-	all := len(p.Options.Selection.Topics)+len(p.Options.Selection.ExcludeTopics) == 0
+	all := len(p.Options.Selection.TopicPatterns)+len(p.Options.Selection.ExcludeTopics) == 0
 	target, err := p.OpenTarget(ctx)
 	if all && errors.Is(err, pair.ErrNotStarted) && isReplica(ctx, p) { // its source may yet appear
 		p.Options.Offsets = pair.Same
@@ -75,11 +75,11 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	if err != nil {
 		return nil, err
 	}
-	if !p.Same() {
+	if !p.SameOffsets() {
 		return nil, errors.New("this migration translates offsets, so its topics are not mirrors; use finish")
 	}
 	observer := observe.New(p, disasterRetries)
-	s, err := observer.Copies(ctx, target, p.RunsScope())
+	s, err := observer.TargetSnapshot(ctx, target, p.RunsScope())
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	for _, t := range s.Topics {
 		names = append(names, t.Name)
 	}
-	if patterns := pair.Unmatched(p.Options.Selection.Topics, names); len(patterns) > 0 {
+	if patterns := pair.UnmatchedPatterns(p.Options.Selection.TopicPatterns, names); len(patterns) > 0 {
 		return nil, fmt.Errorf("%q matches no topic of the migration", patterns[0])
 	}
 	if len(names) == 0 && !(all && isReplica(ctx, p)) {
@@ -95,8 +95,8 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	}
 	previous, claim := p.State().Claim, p.State().Claim
 	claim.Host, _ = os.Hostname()
-	claim.Finishing, claim.Same = true, true
-	if err := p.Log.Claim(ctx, claim); err != nil {
+	claim.ByFinishOrPromote, claim.SameOffsets = true, true
+	if err := p.StateLog.Claim(ctx, claim); err != nil {
 		return nil, err
 	}
 	r := &promoter{pair: p, snapshot: s, result: Promotion{Topics: []PromotedTopic{}}}
@@ -104,16 +104,16 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 		r.findings.Add(assess.Warning, assess.TopicsSubject, "the replica has copied none")
 	}
 	if all { // first, so that the gateway does not resume after an interrupted promotion
-		err = p.Log.StoreEnd(ctx)
+		err = p.StateLog.StoreEnd(ctx)
 	}
 	if err == nil {
-		err = p.Log.Append(ctx, p.State().Renote("", state.Drill, map[bool]string{true: "yes"}[drill])...)
+		err = p.StateLog.Append(ctx, p.State().EntriesToSetNote("", state.DrillNote, map[bool]string{true: "yes"}[drill])...)
 	}
 	if err == nil {
-		err = observer.Positions(ctx, s)
+		err = observer.AddTargetOffsets(ctx, s)
 	}
 	if err == nil {
-		err = observer.Usage(ctx, s)
+		err = observer.AddUsage(ctx, s)
 	}
 	if err == nil {
 		err = r.promoteAll(ctx, assess.Assess(assess.Input{Snapshot: s, Options: p.Options}))
@@ -121,7 +121,7 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	if err == nil {
 		err = conclude(ctx, p, previous, &r.findings)
 	}
-	if !all && !previous.ByGateway() && p.Unfinished(target) {
+	if !all && !previous.ByGateway() && p.HasUnfinishedTopics(target) {
 		r.findings.Add(assess.Warning, "run", "promote has ended any run that was going, so the other mirrors are not being copied; promote them, or start run --follow again")
 	}
 	slices.SortFunc(r.result.Topics, func(a, b PromotedTopic) int { return strings.Compare(a.Name, b.Name) })
@@ -133,7 +133,7 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 
 func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) error {
 	r.findings.Put(verdict.Findings...)
-	r.result.LeftOut = verdict.LeftOut
+	r.result.LeftOut = verdict.Exclusions
 	overrun, err := r.rewindToEnds(ctx)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) erro
 	// The promotion of a topic can wait for its partitions, so those with an unknown one come last.
 	for _, last := range []bool{false, true} {
 		for i, t := range r.snapshot.Topics {
-			if last == slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.Target.Known() }) {
+			if last == slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.TargetBounds.Known() }) {
 				if err := r.promoteTopic(ctx, t, verdict.Topics[i], overrun[t.Name]); err != nil {
 					return err
 				}
@@ -153,18 +153,18 @@ func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) erro
 
 func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.Topic, overrun bool) (err error) {
 	out := PromotedTopic{
-		Name: t.Name, Action: "promoted", Complete: v.Complete, Commits: v.Commits, Stale: v.Has(assess.Stale),
-		Deleted: slices.Contains(r.snapshot.State.Source.DeletedTopics, t.Name),
+		Name: t.Name, Action: "promoted", Complete: v.RecordsAsOf, Commits: v.CommitsAsOf, Stale: v.Has(assess.Stale),
+		Deleted: slices.Contains(r.snapshot.State.SourceSummary.DeletedTopics, t.Name),
 	}
-	if t.State != nil {
-		out.LeftAlone = t.State.Groups.LeftAlone
+	if t.Stored != nil {
+		out.LeftAlone = t.Stored.CommitStatus.SwitchedGroups
 	}
-	if t.MirrorOf.Presence == observe.Absent {
+	if t.ActualMirrorSource.Absent() {
 		out.Action = "already promoted"
 	}
 	switch {
 	case !t.Target.Known():
-		err = t.Target.Reason
+		err = t.Target.Err
 	case overrun: // new records would hide that from the next attempt
 		err = errors.New("a group's offset is beyond its end")
 	default:
@@ -174,12 +174,12 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 	}
 	if err == nil {
 		// Any later command can find the ends too.
-		if err = noteEnds(ctx, r.pair, r.pair.Target.Within(disasterRetries), t); cluster.Temporary(err) {
+		if err = noteEnds(ctx, r.pair, r.pair.Target.WithRetryLimit(disasterRetries), t); cluster.IsTemporary(err) {
 			r.findings.Add(assess.Warning, t.Name, "it is promoted, but it is unknown where its copied records end; repeat promote later: %v", err)
 			err = nil
 		}
 	}
-	if act.Ends(ctx, err) {
+	if act.EndsRun(ctx, err) {
 		return err
 	} else if err != nil {
 		out.Action = "failed"
@@ -191,23 +191,23 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 
 // prepare raises the limits of a mirror's retention, and stores that it is older than the state says.
 func (r *promoter) prepare(ctx context.Context, t *observe.Topic, v assess.Topic) error {
-	if len(v.Limits) > 0 {
-		if err := (provision.Target{Pair: r.pair}).AlterTopic(ctx, t.Name, provision.Setting(v.Limits)); err != nil {
+	if len(v.SafeRetention) > 0 {
+		if err := (provision.Target{Pair: r.pair}).AlterTopic(ctx, t.Name, provision.Setting(v.SafeRetention)); err != nil {
 			return fmt.Errorf("its retention cannot be raised: %w", err)
 		}
 	}
-	for name, value := range v.Limits {
+	for name, value := range v.SafeRetention {
 		r.findings.Add(assess.Warning, t.Name, "%s is raised from %s to %s, so that no record is deleted that the source would have kept; "+
-			"lower it once the groups have caught up", name, t.Configs.Value.Configs[name], value)
+			"lower it once the groups have caught up", name, t.SourceConfigs.Value.Effective[name], value)
 	}
 	var entries []state.Entry
-	if v.Has(assess.Lost) && v.Complete.IsZero() {
-		entries = append(entries, &state.Complete{Topic: t.Name})
+	if v.Has(assess.LostOnTarget) && v.RecordsAsOf.IsZero() {
+		entries = append(entries, &state.RecordsAsOf{Topic: t.Name})
 	}
-	if v.Has(assess.Lost) && v.Commits.IsZero() {
-		entries = append(entries, &state.Groups{Topic: t.Name, LeftAlone: t.State.Groups.LeftAlone})
+	if v.Has(assess.LostOnTarget) && v.CommitsAsOf.IsZero() {
+		entries = append(entries, &state.CommitStatus{Topic: t.Name, SwitchedGroups: t.Stored.CommitStatus.SwitchedGroups})
 	}
-	return r.pair.Log.Append(ctx, entries...)
+	return r.pair.StateLog.Append(ctx, entries...)
 }
 
 // promote makes a mirror an ordinary topic. When it returns, no run can change the topic any more.
@@ -217,14 +217,14 @@ func promote(ctx context.Context, p *pair.Pair, t *observe.Topic) error {
 
 // noteEnds stores where the copied records of a promoted topic end.
 func noteEnds(ctx context.Context, p *pair.Pair, target *cluster.Cluster, t *observe.Topic) error {
-	if t.State == nil || t.State.Finished {
+	if t.Stored == nil || t.Stored.Finished {
 		return nil
 	}
 	ends, err := target.ImportedEnds(ctx, t.Target.Value)
 	if err != nil {
 		return err
 	}
-	return p.NotePromotion(ctx, t.Name, ends)
+	return p.RecordPromotion(ctx, t.Name, ends)
 }
 
 // rewindToEnds moves the commits that lie beyond the end of a mirror to that end, or their groups
@@ -236,16 +236,16 @@ func (r *promoter) rewindToEnds(ctx context.Context) (overrun map[string]bool, _
 	for _, g := range r.snapshot.Groups {
 		beyond, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 		for _, o := range g.Offsets {
-			if p := r.snapshot.Partition(o.Partition); p != nil && p.Topic.MirrorOf.Present() && p.Target.Present() && o.Target.At > p.Target.Value.End {
-				r.findings.Add(assess.Warning, g.Subject(), "its offset %d was beyond the end of %s, which is %d", o.Target.At, p.Name, p.Target.Value.End)
-				o.Target.At, mirrors[p.Name.Topic] = p.Target.Value.End, cluster.Mirror{ID: p.Topic.Target.Value.ID, Source: p.Topic.Mirror}
+			if p := r.snapshot.Partition(o.Partition); p != nil && p.Topic.ActualMirrorSource.Present() && p.TargetBounds.Present() && o.Target.At > p.TargetBounds.Value.End {
+				r.findings.Add(assess.Warning, g.Subject(), "its offset %d was beyond the end of %s, which is %d", o.Target.At, p.Name, p.TargetBounds.Value.End)
+				o.Target.At, mirrors[p.Name.Topic] = p.TargetBounds.Value.End, cluster.Mirror{ID: p.Topic.Target.Value.ID, MirrorSource: p.Topic.MirrorSource}
 				beyond.Add(o.Target)
 			}
 		}
 		if len(beyond) == 0 {
 			continue
 		}
-		if err := r.pair.Target.Retry(ctx, func() error { return r.pair.Target.CommitToMirrors(ctx, g.Name, beyond, mirrors) }); cluster.Fatal(ctx, err) {
+		if err := r.pair.Target.Retry(ctx, func() error { return r.pair.Target.CommitToMirrors(ctx, g.Name, beyond, mirrors) }); cluster.IsFatal(ctx, err) {
 			return nil, err
 		} else if err != nil {
 			r.findings.Add(assess.Error, g.Subject(), "its offsets cannot be moved back; stop its consumers: %v", err)
@@ -259,18 +259,18 @@ func (r *promoter) rewindToEnds(ctx context.Context) (overrun map[string]bool, _
 
 // setLastQuotas sets the quotas that the runs have left out, once they can throttle no run. It sets them only once.
 func (r *promoter) setLastQuotas(ctx context.Context) (err error) {
-	source := r.pair.State().Source
-	if len(source.Quotas) == 0 || r.pair.Options.SkipQuotas {
+	source := r.pair.State().SourceSummary
+	if len(source.MissingQuotas) == 0 || r.pair.Options.SkipQuotas {
 		return nil
 	}
-	if r.pair.Unfinished(r.snapshot.Target) {
-		r.findings.Add(assess.Warning, assess.QuotaSubject, "%d could throttle a run, so they are set once every topic is promoted", len(source.Quotas))
+	if r.pair.HasUnfinishedTopics(r.snapshot.TargetMetadata) {
+		r.findings.Add(assess.Warning, assess.QuotaSubject, "%d could throttle a run, so they are set once every topic is promoted", len(source.MissingQuotas))
 		return nil
 	}
 	r.result.Quotas, err = provision.Target{Pair: r.pair}.AlterQuotas(ctx, r.pair.Target.Admin.AlterClientQuotas, source.QuotaChanges(), &r.findings)
-	if err != nil || r.findings.Failed(assess.QuotaSubject) {
+	if err != nil || r.findings.HasError(assess.QuotaSubject) {
 		return err
 	}
-	source.Quotas = nil
-	return r.pair.Log.Append(ctx, &source)
+	source.MissingQuotas = nil
+	return r.pair.StateLog.Append(ctx, &source)
 }

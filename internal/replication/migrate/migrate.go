@@ -20,7 +20,7 @@ import (
 // The types and values that the operations take and return.
 type (
 	Options       = pair.Options
-	Replica       = pair.Replica
+	Replica       = pair.Gateway
 	Selection     = pair.Selection
 	Offsets       = pair.Offsets
 	Finding       = assess.Finding
@@ -82,7 +82,7 @@ type RunOptions struct {
 }
 
 func (o RunOptions) run() act.Options {
-	return act.Options{Follow: o.Follow, Rate: o.Rate, CompareRate: o.CompareRate, Interval: o.Interval, Progress: o.Progress, Found: o.Found}
+	return act.Options{Following: o.Follow, Rate: o.Rate, CompareRate: o.CompareRate, Interval: o.Interval, Progress: o.Progress, OnFinding: o.Found}
 }
 
 // Plan calls [plan.Make].
@@ -136,5 +136,5 @@ func (m *Migration) Save(ctx context.Context, write salvage.Writer) (*salvage.Re
 // HasReplica reports whether the target is known to have a migration with the same offsets. It needs only the target.
 func (m *Migration) HasReplica(ctx context.Context) bool {
 	_, err := m.pair.OpenTarget(ctx)
-	return err == nil && m.pair.Same()
+	return err == nil && m.pair.SameOffsets()
 }

@@ -45,7 +45,7 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	observer, scope := observe.New(p, observe.CommandRetries), p.RunsScope()
 	earlier, err := observer.Snapshot(ctx, scope)
 	if err == nil && watch > 0 {
-		err = observer.Groups(ctx, earlier)
+		err = observer.AddGroups(ctx, earlier)
 	}
 	if err == nil {
 		err = backoff.Sleep(ctx, watch)
@@ -53,15 +53,15 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
-	s, err := observer.Survey(ctx, scope)
+	s, err := observer.FullSnapshot(ctx, scope)
 	if err == nil {
-		err = observer.Usage(ctx, s)
+		err = observer.AddUsage(ctx, s)
 	}
 	if err == nil {
-		s.ACLs, err = observer.ACLs(ctx, scope)
+		s.ACLs, err = observer.CompareACLs(ctx, scope)
 	}
 	if _, failed := p.State().Problems[assess.QuotaSubject]; err == nil && failed {
-		s.Quotas, err = observer.Quotas(ctx)
+		s.Quotas, err = observer.CompareQuotas(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -70,13 +70,13 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
-	v := assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Options: p.Options, Approving: true, Differences: differences})
+	v := assess.Assess(assess.Input{Snapshot: s, EarlierSnapshot: earlier, Options: p.Options, ApprovesSwitch: true, Differences: differences})
 	var findings assess.Findings
 	findings.Put(v.Findings...)
 	assess.ReportStreams(s, &findings)
 	status := &Status{Safe: v.Safe(), Topics: v.Topics, Groups: v.Groups, Findings: findings.Sorted(), Offsets: p.Offsets(), Diverged: v.Has(assess.Diverged), verdict: v}
-	status.LeftOut, status.RecordsCompared = v.LeftOut, v.RecordsCompared
-	for _, t := range s.Source.Topics {
+	status.LeftOut, status.RecordsCompared = v.Exclusions, v.RecordsComparedAsOf
+	for _, t := range s.SourceMetadata.Topics {
 		if scope.Omits(t) {
 			status.Unselected++
 		}

@@ -27,21 +27,21 @@ func (m *Migration) Translate(ctx context.Context, offsets []Translation) error 
 		if p == nil {
 			return fmt.Errorf("%s is not part of the migration", name)
 		}
-		if m.pair.CopyOf(target.Topics[o.Topic]) == nil {
+		if m.pair.StoredTopic(target.Topics[o.Topic]) == nil {
 			return fmt.Errorf("the copy of %s was deleted", o.Topic)
 		}
-		if p.Stopped != "" {
-			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.Stopped)
+		if p.StopReason != "" {
+			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.StopReason)
 		}
-		if offsets[i].Target = o.Source; m.pair.Same() || o.Source < 0 { // a negative one is the latest or the earliest
+		if offsets[i].Target = o.Source; m.pair.SameOffsets() || o.Source < 0 { // a negative one is the latest or the earliest
 			continue
 		}
 		var reached bool
-		if offsets[i].Target, reached, err = m.pair.Log.Translate(ctx, name, o.Source); err != nil {
+		if offsets[i].Target, reached, err = m.pair.StateLog.Translate(ctx, name, o.Source); err != nil {
 			return err
 		}
 		if !reached {
-			return fmt.Errorf("the copy of %s has not reached offset %d; it is at %d", name, o.Source, p.Next)
+			return fmt.Errorf("the copy of %s has not reached offset %d; it is at %d", name, o.Source, p.SourcePosition)
 		}
 	}
 	return nil

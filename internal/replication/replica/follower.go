@@ -112,7 +112,7 @@ func (f *follower) attempt(ctx context.Context) error {
 	}
 	f.phase.Store(&phase{state: replicastatus.Following, sourceID: id})
 	f.log.Debug("starting to copy", zap.String("source", f.Source), zap.String("cluster", id))
-	_, err = act.Copy(ctx, p, act.Options{Follow: true, Rate: f.Rate, CompareRate: f.CompareRate, Progress: &f.progress, Found: f.logFinding})
+	_, err = act.Copy(ctx, p, act.Options{Following: true, Rate: f.Rate, CompareRate: f.CompareRate, Progress: &f.progress, OnFinding: f.logFinding})
 	return err
 }
 
@@ -123,7 +123,7 @@ func (f *follower) pair(source *kgo.Client, waiting func(error)) (*pair.Pair, er
 	}
 	defer target.Close()
 	o := f.Options
-	o.Offsets, o.TargetUser, o.Waiting = pair.Same, principal.Name, waiting
+	o.Offsets, o.TargetUser, o.OnLastingError = pair.Same, principal.Name, waiting
 	return pair.New(source, target, o)
 }
 
@@ -141,7 +141,7 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 			f.phase.Store(&phase{state: replicastatus.Promoted})
 			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: "the promotion has yet to open some mirrors, which nothing copies; if migrate promote has failed, repeat it"})
 		case !s.Ended() && f.commandActive(p):
-			f.phase.Store(&phase{state: replicastatus.Waiting, sourceID: s.Claim.Source})
+			f.phase.Store(&phase{state: replicastatus.Waiting, sourceID: s.Claim.SourceClusterID})
 			f.publish(assess.Finding{Severity: assess.Warning, Subject: subject, Message: fmt.Sprintf(
 				"a migrate command on %s is in charge; the gateway takes over %v after that has stopped", s.Claim.Host, abandonedAfter)})
 		case s.Ended() || p.AllPromoted(own):
@@ -150,7 +150,7 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 			f.log.Warn("this gateway was promoted, so it follows nothing; replica.source applies again only once its storage is emptied", zap.String("source", f.Source))
 			return own, errPromoted
 		default:
-			if f.phase.Store(&phase{state: replicastatus.Following, sourceID: s.Claim.Source}); last != replicastatus.Following {
+			if f.phase.Store(&phase{state: replicastatus.Following, sourceID: s.Claim.SourceClusterID}); last != replicastatus.Following {
 				f.log.Info("this gateway is a replica", zap.String("source", f.Source))
 				f.publish()
 			}
@@ -165,7 +165,7 @@ func (f *follower) commandActive(p *pair.Pair) bool {
 	if s := p.State(); !s.Started() || s.Claim.ByGateway() {
 		return false
 	}
-	if end := p.Log.End(); end != f.stateEnd {
+	if end := p.StateLog.End(); end != f.stateEnd {
 		f.stateEnd, f.grown = end, time.Now()
 	}
 	return time.Since(f.grown) < abandonedAfter
@@ -179,7 +179,7 @@ func (f *follower) commandActive(p *pair.Pair) bool {
 func (f *follower) publish(findings ...assess.Finding) {
 	last := cmp.Or(f.progress.Verdict.Load(), &assess.Verdict{})
 	v := &assess.Verdict{
-		Time: last.Time, Commits: last.Commits, RecordsCompared: last.RecordsCompared, LeftOut: last.LeftOut,
+		ObservedAt: last.ObservedAt, CommitsAsOf: last.CommitsAsOf, RecordsComparedAsOf: last.RecordsComparedAsOf, Exclusions: last.Exclusions,
 		Topics: slices.Clone(last.Topics), Groups: last.Groups, Problems: last.Problems,
 		Findings: slices.Concat(findings, without(last.Findings, f.published)),
 	}
@@ -211,7 +211,7 @@ func (f *follower) forgetPromoted(s *state.State) {
 	v := *last
 	v.Topics = nil
 	for _, t := range last.Topics {
-		if stored := s.Topics[t.Name]; stored != nil && stored.Applied && !t.Finished {
+		if stored := s.Topics[t.Name]; stored != nil && stored.FullyFinished && !t.Finished {
 			v.Findings = without(v.Findings, assess.FindingsOf(t.Problems))
 		} else {
 			v.Topics = append(v.Topics, t)

@@ -84,10 +84,10 @@ func attach(s *Service, p params) error {
 	if store, ok := backend.As[mirror.StateKeeper](p.Backend); ok {
 		store.KeepSpaceFor(f.Options.StateTopic)
 	}
-	f.Options.Replica = &pair.Replica{Users: p.Users, SuperUsers: p.Authorization.SuperUsers, AllowIfNoACL: p.Authorization.AllowIfNoACL}
+	f.Options.Gateway = &pair.Gateway{Users: p.Users, SuperUsers: p.Authorization.SuperUsers, AllowIfNoACL: p.Authorization.AllowIfNoACL}
 	if audit, ok := p.Audit.(security.ChangeAudit); ok {
 		who := security.Requester{Principal: principal, Host: localhost, Listener: f.target.listener.Name}
-		f.Options.Replica.Audit = func(c security.Change) { audit.Changed(who, kmsg.AlterUserSCRAMCredentials, c) }
+		f.Options.Gateway.Audit = func(c security.Change) { audit.Changed(who, kmsg.AlterUserSCRAMCredentials, c) }
 	}
 	following := tasks.New()
 	start := func(context.Context) error {

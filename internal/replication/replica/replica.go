@@ -83,18 +83,18 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	if v == nil {
 		return status
 	}
-	status.Commits, status.Compared, status.Time = v.Commits, v.Compared, time.Now()
-	status.RecordsCompared, status.LeftOut = v.RecordsCompared, v.LeftOut
+	status.Commits, status.Compared, status.Time = v.CommitsAsOf, v.SettingsComparedAt, time.Now()
+	status.RecordsCompared, status.LeftOut = v.RecordsComparedAsOf, v.Exclusions
 	differences := map[assess.Finding]bool{}
 	for _, p := range v.Problems {
 		differences[assess.Finding{Severity: p.Severity, Subject: p.Subject, Message: p.Message}] = p.Kind == assess.Differs
 	}
 	for _, t := range v.Topics {
 		if !t.Finished {
-			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.Complete})
+			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.RecordsAsOf})
 		}
 	}
-	if lag := (assess.Verdict{Topics: v.Topics, Commits: v.Commits}); phase.state != replicastatus.Promoted && lag.Healthy(time.Now()) != nil {
+	if lag := (assess.Verdict{Topics: v.Topics, CommitsAsOf: v.CommitsAsOf}); phase.state != replicastatus.Promoted && lag.Healthy(time.Now()) != nil {
 		status.Problems = append(status.Problems, replicastatus.Problem{Error: true, Subject: subject,
 			Message: "it is not known to have all records and commits of a minute ago; resolve any other problem, or wait until it has caught up"})
 	}
@@ -104,7 +104,7 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 			Difference: differences[found],
 		})
 	}
-	if o := f.outage.Load(); o != nil && o.at.After(v.Time) && time.Since(o.at) < assess.MaxLag {
+	if o := f.outage.Load(); o != nil && o.at.After(v.ObservedAt) && time.Since(o.at) < assess.MaxLag {
 		status.Problems = append(status.Problems, replicastatus.Problem{Subject: subject, Message: "it is retrying: " + o.err.Error() + "; if the source is lost, run migrate promote"})
 	}
 	return status

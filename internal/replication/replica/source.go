@@ -33,9 +33,9 @@ func checkSource(ctx context.Context, p *pair.Pair, own cluster.Metadata) (id st
 		return "", err
 	case source.ID == own.ID:
 		return "", fmt.Errorf("replica.source is refused, because it is this gateway's own cluster, %s; name the other cluster, or remove the setting", own.ID)
-	case s.Started() && s.Claim.Source != source.ID:
+	case s.Started() && s.Claim.SourceClusterID != source.ID:
 		return "", fmt.Errorf("this gateway is a replica of cluster %s, but replica.source is cluster %s; "+
-			"if the source has lost its data, run migrate promote, and otherwise correct replica.source", s.Claim.Source, source.ID)
+			"if the source has lost its data, run migrate promote, and otherwise correct replica.source", s.Claim.SourceClusterID, source.ID)
 	}
 	// Only a gateway responds with a status. It tells of a replica that has no mirrors yet.
 	if status, _ := replicastatus.Ask(ctx, p.Source.Client); status != nil && status.SourceID == own.ID {
@@ -47,11 +47,11 @@ func checkSource(ctx context.Context, p *pair.Pair, own cluster.Metadata) (id st
 // checkSharedTopics refuses a source because of the topics that both have, and that are no copies here.
 func checkSharedTopics(ctx context.Context, p *pair.Pair, source, own cluster.Metadata) error {
 	shared := slices.DeleteFunc(slices.Sorted(maps.Keys(own.Topics)), func(name string) bool {
-		return !source.MayHave(name) || !p.GivenScope().Topic(own.Topics[name]) || p.CopyOf(own.Topics[name]) != nil
+		return !source.MayHave(name) || !p.ScopeOfOptions().CoversTopic(own.Topics[name]) || p.StoredTopic(own.Topics[name]) != nil
 	})
 	described, err := p.Source.Describe(ctx, kmsg.ConfigResourceTypeTopic, shared, mirror.SourceConfig)
 	for _, d := range described {
-		if strings.HasPrefix(d.Configs[mirror.SourceConfig], own.ID+"/") {
+		if strings.HasPrefix(d.Effective[mirror.SourceConfig], own.ID+"/") {
 			return errOwnReplica
 		}
 	}

@@ -47,7 +47,7 @@ func (w watcher) poll(ctx context.Context) *phase {
 	now := &phase{state: replicastatus.Promoted}
 	if own, err := w.pair.ReadTarget(ctx); err == nil {
 		_, deleted := w.pair.Mirrors(own)
-		now.findings = assess.Abandoned(deleted)
+		now.findings = assess.LeftoverMirrorFindings(deleted)
 	}
 	if !w.pair.State().Started() || w.pair.Source.Client.Ping(ctx) != nil {
 		return now
@@ -66,13 +66,13 @@ func (w watcher) poll(ctx context.Context) *phase {
 
 func (w watcher) diverged(s *observe.Snapshot, t *observe.Topic) (diverged bool) {
 	for _, p := range t.Partitions {
-		if !p.Source.Present() {
+		if !p.SourceBounds.Present() {
 			continue
 		}
-		log, known := p.Source.Value, p.Source.Value.Start
+		log, known := p.SourceBounds.Value, p.SourceBounds.Value.Start
 		// The copy counts even if it has been deleted here since.
-		if copied := s.State.Partition(p.Name); copied != nil && s.State.Topics[t.Name].Source == t.Source.Value.ID {
-			known = max(known, copied.Next)
+		if copied := s.State.Partition(p.Name); copied != nil && s.State.Topics[t.Name].SourceID == t.Source.Value.ID {
+			known = max(known, copied.SourcePosition)
 		}
 		if _, seen := w.first[p.SourceRef()]; !seen {
 			w.first[p.SourceRef()] = log.End

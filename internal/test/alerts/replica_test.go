@@ -33,8 +33,8 @@ func TestAlertsOfAReplicasVerdict(t *testing.T) {
 			var progress migrate.Progress
 			now, response := time.Now(), httptest.NewRecorder()
 			progress.Verdict.Store(&assess.Verdict{
-				Time: now, Commits: now, Problems: general,
-				Topics: []assess.Topic{{Name: "orders", Complete: now, Problems: onTopic}}, Groups: []assess.Group{{Problems: onGroup}},
+				ObservedAt: now, CommitsAsOf: now, Problems: general,
+				Topics: []assess.Topic{{Name: "orders", RecordsAsOf: now, Problems: onTopic}}, Groups: []assess.Group{{Problems: onGroup}},
 			})
 			progress.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 			return response.Body.String(), nil
@@ -45,8 +45,8 @@ func TestAlertsOfAReplicasVerdict(t *testing.T) {
 			kind     assess.Kind
 			alert    string
 		}{
-			{&onTopic, assess.Stale, "ReplicaStale"}, {&onTopic, assess.Unknown, "ReplicaUnknown"}, {&general, assess.Vanished, "ReplicaTopicVanished"},
-			{&onGroup, assess.Unknown, "ReplicaUnknown"}, {&onGroup, assess.Skipped, "ReplicaSkipsGroups"}, {&general, assess.Differs, "ReplicaDiffers"},
+			{&onTopic, assess.Stale, "ReplicaStale"}, {&onTopic, assess.Unknown, "ReplicaUnknown"}, {&general, assess.DeletedOnSource, "ReplicaTopicVanished"},
+			{&onGroup, assess.Unknown, "ReplicaUnknown"}, {&onGroup, assess.CommitsSkipped, "ReplicaSkipsGroups"}, {&general, assess.Differs, "ReplicaDiffers"},
 		} {
 			*c.problems = []assess.Problem{{Kind: c.kind, Severity: assess.Warning}}
 			s.expect(11*time.Minute, c.alert)

@@ -78,11 +78,11 @@ func TestKafkaStreamsWithoutItsChangelog(t *testing.T) {
 	}
 	member := p.source.NewClient(t, kgo.ConsumerGroup("counter-v2"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	require.NotEmpty(t, member.PollRecords(t.Context(), 1).Records()) // so that the source lists the group
-	p.options.Selection = migrate.Selection{Topics: []string{"orders"}, Groups: []string{"counter"}}
+	p.options.Selection = migrate.Selection{TopicPatterns: []string{"orders"}, GroupPatterns: []string{"counter"}}
 	p.run()
 	p.mustFinish()
 	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), "counter-totals-changelog, which no run has copied")
-	p.options.Selection.Topics = []string{"orders", "counter-totals-changelog"}
+	p.options.Selection.TopicPatterns = []string{"orders", "counter-totals-changelog"}
 	p.run()
 	p.mustFinish()
 	require.Len(t, p.ready(), 3)
@@ -92,7 +92,7 @@ func TestTopicWithTheNameOfAFindingsSubject(t *testing.T) {
 	p := orders(t)
 	p.source.Create(t, "groups", 1)
 	p.run()
-	p.options.Selection.Groups = []string{"biling"}
+	p.options.Selection.GroupPatterns = []string{"biling"}
 	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), `"biling" matches no group`)
 }
 
@@ -112,10 +112,10 @@ func TestKafkaConnect(t *testing.T) {
 	require.Equal(t, map[string]bool{"connect-offsets": false, "etl.settings": false, "orders": true, "prices": true}, safe)
 	require.Equal(t, []string{"finish"}, p.ready())
 
-	p.options.Selection.Topics = []string{"orders"}
+	p.options.Selection.TopicPatterns = []string{"orders"}
 	p.mustFinish()
 	require.False(t, p.status().Groups[0].Safe, "the workers' topics are not finished")
-	p.options.Selection.Topics = nil
+	p.options.Selection.TopicPatterns = nil
 	p.mustFinish()
 	require.True(t, p.status().Safe)
 
@@ -201,7 +201,7 @@ func TestGroupWithATopicThatIsLeftOut(t *testing.T) {
 	p.source.Create(t, "refunds", 1)
 	p.source.Commit(t, "billing", "orders", 0, 4)
 	p.source.Commit(t, "billing", "refunds", 0, 0)
-	p.options.Selection.Topics = []string{"orders"}
+	p.options.Selection.TopicPatterns = []string{"orders"}
 	p.run()
 	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), "not selected: refunds")
 }

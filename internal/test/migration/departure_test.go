@@ -93,7 +93,7 @@ func TestBrokerConfigsAfterABrokerHasLeft(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, brokers, 1)
 	require.Equal(t, before.Brokers[1], brokers[0].ID)
-	require.True(t, brokers[0].Configs.OfGateway())
+	require.True(t, brokers[0].Effective.AreOfGateway())
 }
 
 func TestGroupsAfterABrokerHasLeft(t *testing.T) {

@@ -26,9 +26,9 @@ func TestFinishRefusesAStaleTopic(t *testing.T) {
 	_, err := p.verify()
 	require.ErrorIs(t, err, migrate.ErrDifferent)
 
-	p.options.Accept = []string{"retention"}
+	p.options.AcceptedKinds = []string{"retention"}
 	p.refusedFinish()
-	p.options.Accept = []string{"stale"}
+	p.options.AcceptedKinds = []string{"stale"}
 	summary := p.mustFinish()
 	require.Equal(t, []string{"orders"}, summary.Finished)
 	require.Contains(t, text(summary.Findings), "warning: orders/0: the source has removed tombstones")
@@ -118,8 +118,8 @@ func TestFinishOfOneStageSaysThatTheOthersAreNotCopied(t *testing.T) {
 	p := ordersBetween(t, start(t), startTarget(t)).same()
 	p.source.Create(t, "later", 1)
 	p.run()
-	p.options.Selection.Topics = []string{"orders"}
+	p.options.Selection.TopicPatterns = []string{"orders"}
 	require.Contains(t, text(p.mustFinish().Findings), "finish has ended any run")
-	p.options.Selection.Topics = []string{"later"}
+	p.options.Selection.TopicPatterns = []string{"later"}
 	require.Empty(t, p.mustFinish().Findings)
 }

@@ -142,7 +142,7 @@ func scenes(t *testing.T, target *migratetest.Side) func(name string, test func(
 		t.Run(name, func(t *testing.T) {
 			p := newPair(t, source, target)
 			p.options = migrate.Options{
-				StateTopic: "__" + name, Selection: migrate.Selection{Topics: []string{name}, Groups: []string{name, name + "-lagging"}},
+				StateTopic: "__" + name, Selection: migrate.Selection{TopicPatterns: []string{name}, GroupPatterns: []string{name, name + "-lagging"}},
 				Offsets: migrate.Translated, SkipACLs: true, SkipQuotas: true, Timeout: migratetest.Patience,
 			}
 			source.Create(t, name, 1)
@@ -236,9 +236,9 @@ func TestLateBatchOfDeletedRecords(t *testing.T) {
 				p.source.Trim(t, topic, 0, 8)
 				summary := p.runWithLate(late, before)
 				if before <= 4 { // the claim, the deletion, the intent, the records
-					require.Zero(t, summary.Deleted)
+					require.Zero(t, summary.DeletedBeforeCopy)
 				} else {
-					require.EqualValues(t, 5, summary.Deleted)
+					require.EqualValues(t, 5, summary.DeletedBeforeCopy)
 					want = want.From(8)
 				}
 				got := target.Read(t, topic)[0]

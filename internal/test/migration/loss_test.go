@@ -259,12 +259,12 @@ func TestFailingPartitionDoesNotStallOthers(t *testing.T) {
 func TestPatternThatMatchesNothing(t *testing.T) {
 	p := orders(t)
 	p.run()
-	p.options.Selection.Topics = []string{"typo"}
+	p.options.Selection.TopicPatterns = []string{"typo"}
 	_, err := p.finish()
 	require.ErrorContains(t, err, `"typo" matches no topic`)
 	_, err = with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Status, error) { return m.Status(t.Context(), 0) })
 	require.ErrorContains(t, err, `"typo" matches no topic`)
-	p.options.Selection = migrate.Selection{Groups: []string{"typo"}}
+	p.options.Selection = migrate.Selection{GroupPatterns: []string{"typo"}}
 	require.False(t, p.status().Safe)
 }
 

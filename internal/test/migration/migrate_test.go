@@ -193,7 +193,7 @@ func TestSourceDeletesBetweenRuns(t *testing.T) {
 	p.source.Commit(t, "billing", "orders", 0, 16)
 	summary := p.run()
 	require.Equal(t, "warning: orders/0: the source deleted 4 offsets before they were copied", text(summary.Findings))
-	require.EqualValues(t, 4, p.status().Topics[0].Deleted)
+	require.EqualValues(t, 4, p.status().Topics[0].DeletedBeforeCopy)
 	require.EqualValues(t, 12, p.target.Committed(t, "billing", "orders", 0).At)
 	verified, err := p.verify()
 	require.NoError(t, err)
@@ -346,7 +346,7 @@ func TestSelection(t *testing.T) {
 	p.source.Commit(t, "billing", "shop.a", 0, 0)
 	p.source.Commit(t, "console-1", "shop.a", 0, 0)
 	require.Contains(t, text(p.plan().Findings), "__canary: not copied")
-	p.options.Selection = migrate.Selection{Topics: []string{"shop.*", "typo"}, ExcludeTopics: []string{"*.t*p"}, ExcludeGroups: []string{"console-*"}}
+	p.options.Selection = migrate.Selection{TopicPatterns: []string{"shop.*", "typo"}, ExcludeTopics: []string{"*.t*p"}, ExcludeGroups: []string{"console-*"}}
 	summary := p.run()
 	require.Equal(t, [2]int{1, 1}, [2]int{summary.Topics, summary.Groups})
 	require.Equal(t, `warning: topics: "typo" matches no topic that can be copied`, text(summary.Findings))
@@ -357,7 +357,7 @@ func TestSelection(t *testing.T) {
 	require.Len(t, status.Topics, 1)
 	require.Equal(t, 2, status.Unselected)
 
-	p.options.Selection = migrate.Selection{ExcludeTopics: []string{"tpyo"}, Groups: []string{"billing", "nobody"}, ExcludeGroups: []string{"none*"}}
+	p.options.Selection = migrate.Selection{ExcludeTopics: []string{"tpyo"}, GroupPatterns: []string{"billing", "nobody"}, ExcludeGroups: []string{"none*"}}
 	summary = p.mustFinish()
 	require.Equal(t, []string{"shop.a"}, summary.Finished, "an exclusion narrows what the runs have selected")
 	for _, want := range []string{`the exclusion "tpyo" matches no topic`, `"nobody" matches no group`, `the exclusion "none*" matches no group`} {

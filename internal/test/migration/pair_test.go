@@ -112,7 +112,7 @@ func (p *pair) follow() (wait func() error, stop func()) {
 	go func() {
 		defer close(done)
 		_, err = with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-			if p.options.Replica != nil {
+			if p.options.Gateway != nil {
 				m.HasReplica(ctx) // as a gateway does, which takes over only from a claim that it has read
 			}
 			return m.Run(ctx, migrate.RunOptions{Follow: true, Progress: &p.progress, Rate: p.rate, Interval: 30 * time.Millisecond})

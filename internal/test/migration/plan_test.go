@@ -39,7 +39,7 @@ func TestPlanNamesMissingPermissions(t *testing.T) {
 	deny(p.target, (*kadm.ACLBuilder).Clusters, kadm.OpCreate, kadm.OpAlterConfigs, kadm.OpAlter)
 	p.source.Create(t, "secrets", 1)
 	deny(p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("secrets") }, kadm.OpAll)
-	p.options.Selection.Topics = []string{"orders", "refunds", "secrets", "typo"}
+	p.options.Selection.TopicPatterns = []string{"orders", "refunds", "secrets", "typo"}
 	plan := p.plan()
 	require.NotContains(t, text(plan.Findings), "error: typo")
 	for _, want := range []string{

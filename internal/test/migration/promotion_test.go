@@ -105,11 +105,11 @@ func TestPromoteEndsARunThatIsStarting(t *testing.T) {
 	down.Store(true)
 	wait, _ := p.follow()
 	migratetest.Await(t, "the outage", func() bool { return refused.Load() > 0 })
-	p.options.Selection.Topics = []string{"orders"}
+	p.options.Selection.TopicPatterns = []string{"orders"}
 	p.mustPromote()
 	require.NoError(t, wait())
 
-	p.options.Selection.Topics, p.options.Timeout = nil, time.Second
+	p.options.Selection.TopicPatterns, p.options.Timeout = nil, time.Second
 	wait, _ = p.follow()
 	require.ErrorAs(t, wait(), new(*cluster.TimeoutError), "a later run waits, because a mirror is left")
 	p.options.Timeout = migratetest.Patience
@@ -129,7 +129,7 @@ func TestStateForgetsAGroupThatNeitherSideHas(t *testing.T) {
 		require.NoError(t, err)
 		log, err := state.Open(ctx, target, metadata.Topics[migrate.DefaultStateTopic])
 		require.NoError(t, err)
-		return slices.Sorted(maps.Keys(log.State.Remembered()))
+		return slices.Sorted(maps.Keys(log.State.EntriesToForgetGroups()))
 	}
 	remove := func(side *migratetest.Side, groups ...string) {
 		deleted, err := side.Admin.DeleteGroups(ctx, groups...)

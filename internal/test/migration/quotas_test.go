@@ -123,9 +123,9 @@ func TestQuotasThatWouldThrottleTheCopyComeLast(t *testing.T) {
 	summary := p.run()
 	require.Equal(t, 2, summary.Quotas)
 	require.Contains(t, text(summary.Findings), "4 could throttle the migration")
-	p.options.Selection.Topics = []string{"orders"}
+	p.options.Selection.TopicPatterns = []string{"orders"}
 	require.Zero(t, p.mustFinish().Quotas)
-	p.options.Selection.Topics = nil
+	p.options.Selection.TopicPatterns = nil
 	require.Equal(t, 4, p.mustFinish().Quotas)
 	require.Zero(t, p.plan().Quotas)
 }

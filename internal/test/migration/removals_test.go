@@ -30,7 +30,7 @@ import (
 
 // inside gives a pair's runs the options of a replica inside its target.
 func (p *pair) inside() *pair {
-	p.options.Replica = &migrate.Replica{}
+	p.options.Gateway = &migrate.Replica{}
 	return p
 }
 
@@ -201,7 +201,7 @@ func TestReplicaCopiesUsers(t *testing.T) {
 	p := ordersBetween(t, start(t, gatewaytest.Listener("secure", secure, &sourceAddr), gatewaytest.Config(func(c *app.Config) {
 		c.Authorization.CredentialReaders = []string{"User:replicator"}
 	})), startTarget(t, gatewaytest.Listener("secure", secure, &targetAddr), fx.Populate(&replica.Users))).same()
-	p.options.Replica = replica
+	p.options.Gateway = replica
 	authenticates := func(user, password string) bool {
 		client := (&migratetest.Side{Addr: targetAddr}).NewClient(t, as(user, password))
 		defer client.Close()
@@ -331,7 +331,7 @@ func TestDeletedTopicExpiresUntilItIsDiscarded(t *testing.T) {
 	cancel()
 	require.NoError(t, wait())
 
-	p.options.Replica = nil
+	p.options.Gateway = nil
 	p.mustPromote()
 	_, err = p.byOperator((*migrate.Migration).Discard, "expiring")
 	require.ErrorContains(t, err, "has been promoted")

@@ -94,7 +94,7 @@ func TestReplicaFollowsEverything(t *testing.T) {
 	require.Contains(t, found, "old: the source no longer has this topic")
 	require.Contains(t, found, "does not have: ALLOW User:bob")
 
-	p.options.Selection.Topics = []string{"orders"}
+	p.options.Selection.TopicPatterns = []string{"orders"}
 	promotion := p.mustPromote()
 	require.NoError(t, wait(), "a service manager must not restart the run")
 	require.Equal(t, "promoted", promotion.Topics[0].Action)
@@ -102,7 +102,7 @@ func TestReplicaFollowsEverything(t *testing.T) {
 	require.Zero(t, promotion.Quotas)
 	require.True(t, p.isMirror("refunds"))
 
-	p.options.Selection.Topics = nil
+	p.options.Selection.TopicPatterns = nil
 	promotion = p.mustPromote()
 	require.Equal(t, migrate.PromotedTopic{Name: "old", Action: "promoted", Deleted: true, Complete: promotion.Topics[0].Complete, Commits: promotion.Topics[0].Commits}, promotion.Topics[0])
 	require.Equal(t, "already promoted", promotion.Topics[1].Action)

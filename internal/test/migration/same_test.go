@@ -249,8 +249,8 @@ func TestSourceDeletesBeforeTheMirrorHasIt(t *testing.T) {
 	p := mirrored(t)
 	p.source.Produce(t, migratetest.Numbered("orders", 0, 10, 10)...)
 	p.source.Trim(t, "orders", 0, 13)
-	require.EqualValues(t, 3, p.run().Deleted)
-	require.EqualValues(t, 3, p.run().Deleted)
+	require.EqualValues(t, 3, p.run().DeletedBeforeCopy)
+	require.EqualValues(t, 3, p.run().DeletedBeforeCopy)
 	migratetest.RequireMirror(t, p.source, p.target, "orders", "billing")
 }
 

@@ -17,33 +17,32 @@ import (
 
 // This file applies retention to the mirrors whose source topic has been deleted. A mirror normally deletes records
 // only when its source does. Once the source topic is gone, the mirror would keep its records for ever. An in-gateway
-// replica therefore calls expireDeleted each time it has compared the settings.
+// replica therefore calls expireMirrorsOfDeletedTopics each time it has compared the settings.
 
-// expireDeleted applies retention.ms to the mirrors of deleted and recreated topics, and returns a finding for each
-// mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.
-func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (failures []assess.Finding, _ error) {
-	names := slices.Clone(s.Vanished) // the copies whose source topic is proven to be deleted
+// expireMirrorsOfDeletedTopics applies retention.ms to the mirrors of deleted and recreated topics, and returns a
+// finding for each mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.
+func expireMirrorsOfDeletedTopics(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (failures []assess.Finding, _ error) {
+	names := slices.Clone(s.DeletedOnSource)
 	for _, t := range s.Topics {
-		if t.Recreated() { // the source has a new topic of this name, so the copied one is gone too
+		if t.RecreatedOnSource() { // the copied topic is gone too
 			names = append(names, t.Name)
 		}
 	}
-	target := p.Target.Within(objectRetries) // retries only briefly, so one topic cannot hold up the rest
+	target := p.Target.WithRetryLimit(briefRetryLimit) // retries only briefly, so one topic cannot hold up the rest
 	described, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
 	for name, d := range described {
-		topic := s.Target.Topics[name]
-		source := d.Configs[mirror.SourceConfig]         // empty unless the topic is still a mirror
-		retention := d.Configs.Retention("retention.ms") // -1 if records never expire
-		copied := p.CopyOf(topic)                        // the topic's part of the state, or nil
+		topic := s.TargetMetadata.Topics[name]
+		source := d.Effective[mirror.SourceConfig]         // empty unless the topic is still a mirror
+		retention := d.Effective.Retention("retention.ms") // -1 if records never expire
+		copied := p.StoredTopic(topic)
 		// topicErr is the error of describing this topic, or else that of deleting its records.
 		topicErr := d.Err
 		if copied != nil && source != "" && retention >= 0 {
 			cutoff := time.Now().UnixMilli() - retention
-			// Complete is the last time at which the mirror was known to have all of its source's records, or 0.
-			copyIsOlder := 0 < copied.Complete && copied.Complete < cutoff
+			copyIsOlder := 0 < copied.RecordsAsOfMs && copied.RecordsAsOfMs < cutoff
 			topicErr = expire(ctx, target, topic, source, cutoff, copyIsOlder)
 		}
-		if cluster.Fatal(ctx, topicErr) {
+		if cluster.IsFatal(ctx, topicErr) {
 			return nil, topicErr
 		}
 		if importRefused(topicErr) { // an error that a retry will not repair
@@ -62,8 +61,8 @@ func expireDeleted(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (fail
 // (copyIsOlder).
 func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, copyIsOlder bool) error {
 	partitions := t.Partitions()
-	bounds, failed, err := target.EachBounds(ctx, partitions) // each partition's offsets, or its error in failed
-	if err != nil || cutoff <= 0 {                            // no record has expired if the retention reaches back before 1970
+	bounds, failed, err := target.BoundsOrErrors(ctx, partitions)
+	if err != nil || cutoff <= 0 { // no record has expired if the retention reaches back before 1970
 		return err
 	}
 	// firstFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.
@@ -89,8 +88,8 @@ func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, sourc
 		}
 		datedExpired := 0 <= firstDated[i].Offset && firstDated[i].Offset < start
 		if start > b.Start && (datedExpired || copyIsOlder) {
-			// An import without records only moves the log start offset. End is where the mirror is expected to end.
-			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, Source: source, End: b.End, LogStart: start})
+			// An import without records only moves the log start offset.
+			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, MirrorSource: source, ExpectedEnd: b.End, NewLogStart: start})
 		}
 	}
 	for _, got := range target.Import(ctx, imports) {

@@ -16,42 +16,28 @@
 //
 // # Terms
 //
-//	pair       the clients of the two sides, source and target, together with the state
 //	state      what runs have stored in the state topic on the target; an entry is one record of that topic
 //	note       a named value in the state, of one topic or, under the topic "", of the whole copy
 //	claim      the entry with which a run takes over; any earlier run then fails with state.ErrSuperseded
 //	snapshot   what package observe has read from both sides, as facts
-//	fact       a Value that is Present, Absent, or unknown for a Reason, such as a failed request (Known is then false)
+//	fact       a value that is present, absent, or unknown, as after a failed request
 //	scope      the topics and groups that the operator has selected for copying
 //	verdict    what package assess concludes from a snapshot: the problems, and how recent the copy is
 //	finding    a warning or an error for the operator; its subject is the topic, group or setting that it concerns
 //	copy       a target topic or partition that the state lists as copied from the source
 //	copyable   a topic that is known on both sides, and needs no operator first, as it would after being recreated
 //	mirror     a copy that keeps the source's offsets, and changes only through the gateway's import request
-//	translated any other copy: the run produces its records, so they get new offsets (Same is then false)
+//	translated any other copy: the run produces its records, so they get new offsets
 //	finished   a copy that the command finish has opened to producers; a finished mirror is called promoted
-//	commit     a group's committed offset; its field At is the offset, or -1 if there is none
-//	active     a group that has members on the target, or has committed there; no run changes its commits
+//	commit     a group's committed offset, which kadm calls At; it is -1 if there is none
 //	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
-//	positions  records in which an application, such as Kafka Connect, stores how far it has come
+//	checkpoint a record in which an application, such as Kafka Connect, stores how far it has come
 //	job        a partition's state machine, together with what a worker needs to drive it
 //	following  a run that goes on until it is stopped; any other ends once it has caught up
 //	replica    a following run that keeps offsets; it is standalone if it runs as the migrate command
 //	in-gateway a replica that runs inside the target gateway instead; it also copies users and removals
 //	access     ACLs, quotas and users
 //	interval   Options.Interval, the unit of a run's timers
-//
-// # Names that many files use
-//
-//	pair.Log              the state topic; Append stores entries, and applies them to the state in memory
-//	State.Renote          returns the entry that sets a note, or none if the note has that value; "" removes the note
-//	pair.Options.Replica  nil unless the run is an in-gateway replica
-//	Topic.State           a topic's part of the state, or nil if the target has no copy of it
-//	Partition.Copy()      the same for a partition; its job has it as Stored
-//	Stored.Next, End      the source offset to copy next, and the target offset after the last copied record
-//	Topic.Mirror          the config mirror.source, which marks a mirror and which imports must name; "" if translated
-//	Start, Stable, End    a partition's log start, last stable and log end offsets
-//	cluster.Fatal         true for an error that ends the run: its context has ended, or a side has exceeded the timeout
 //
 // # Invariants
 //
@@ -62,9 +48,9 @@
 //     changes of topics, ACLs and quotas.
 //  2. While the workers copy, each job belongs to one of them. Otherwise all jobs belong to the review. Only slow
 //     requests about groups overlap with the workers, so the state is shared only in the way that state.Log allows.
-//  3. A mirror gets a commit only once all mirrors have what the source held when that commit was read.
-//     A topic that is failing or unknown therefore holds back all commits, unless its source has lost
-//     records. The same holds for the records of topics with an application's positions.
+//  3. A mirror gets a commit only once all mirrors have what the source held when that commit was read. A topic that is
+//     failing or unknown therefore holds back all commits, unless its source has lost records. The same holds for the
+//     records of topics with an application's checkpoints.
 //  4. A run judges nothing. It adds what it knows to a snapshot, and publishes the verdict on that.
 //  5. A run changes access, moves a commit back or removes one only if the source had lost no tail
 //     when the change was read, or if an operator has accepted the loss.

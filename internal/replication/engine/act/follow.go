@@ -16,8 +16,8 @@ import (
 // run waits for an unreachable source for ever. But an operator runs promote exactly when the source is gone, so the
 // run must watch the state topic while it waits, and end when that command takes over.
 
-// Copy takes over from any other run, and copies until the target has what the source held at the start. With Follow,
-// it goes on until ctx ends, or until the command finish or promote takes over. Neither of those is an error. The
+// Copy takes over from any other run, and copies until the target has what the source held at the start. A following
+// run goes on until ctx ends, or until the command finish or promote takes over. Neither of those is an error. The
 // summary is nil if the run could not start.
 func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 	r := New(p, o)
@@ -29,23 +29,22 @@ func Copy(ctx context.Context, p *pair.Pair, o Options) (*Summary, error) {
 		r.reportEnd()
 		return r.summary(), nil
 	}
-	// Selection is the operator's patterns for topics and groups, and GivenScope is the scope that follows from them.
-	if err := r.start(ctx, source, target, p.GivenScope(), p.Options.Selection); err != nil {
+	if err := r.start(ctx, source, target, p.ScopeOfOptions(), p.Options.Selection); err != nil {
 		return nil, err
 	}
-	if r.Follow && p.Same() { // a replica, from which promote may take over while the source is unreachable
+	if r.Following && p.SameOffsets() { // a replica, from which promote may take over while the source is unreachable
 		err = r.untilSuperseded(ctx, r.CatchUp)
 	} else {
 		err = r.CatchUp(ctx)
 	}
-	if r.Follow && ctx.Err() != nil {
+	if r.Following && ctx.Err() != nil {
 		err = nil
 	}
-	// A claim with Finishing comes from finish or promote. If one of those has taken over, the run must not fail. A
-	// service manager would restart it, and the new run would then take over from that command.
-	if r.Follow && errors.Is(err, state.ErrSuperseded) && p.State().Claim.Finishing {
+	// If finish or promote has taken over, the run must not fail. A service manager would restart it, and the new run
+	// would then take over from that command.
+	if r.Following && errors.Is(err, state.ErrSuperseded) && p.State().Claim.ByFinishOrPromote {
 		r.reportEnd()
-		if p.Same() { // a replica succeeds even if its findings include errors, for which Result would fail
+		if p.SameOffsets() { // a replica succeeds even if its findings include errors, for which Result would fail
 			return r.summary(), nil
 		}
 		err = nil
@@ -69,7 +68,7 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 	inner, cancel := context.WithCancel(ctx)
 	watched := make(chan error)
 	go func() {
-		err := r.pair.Log.AwaitSuccessor(inner, target, r.Interval)
+		err := r.pair.StateLog.AwaitSuccessor(inner, target, r.Interval)
 		cancel()
 		watched <- err
 	}()
@@ -83,17 +82,17 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 	if watchErr != nil {
 		return watchErr
 	}
-	return r.pair.Log.Refresh(ctx) // it finds the successor's claim, and returns state.ErrSuperseded
+	return r.pair.StateLog.Refresh(ctx) // it finds the successor's claim, and returns state.ErrSuperseded
 }
 
-// open reads the metadata of both sides, and the state. With Follow, it retries until the source responds. It gives up,
+// open reads the metadata of both sides, and the state. A following run retries until the source responds. It gives up,
 // and returns ended as true, in two cases: finish or promote was started meanwhile, or the source is unreachable and
 // every mirror has been promoted already.
 func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended bool, err error) {
 	if _, err = r.pair.ReadTarget(ctx); err != nil {
 		return source, target, false, err
 	}
-	if !r.Follow {
+	if !r.Following {
 		source, target, err = r.pair.Open(ctx)
 		return source, target, false, err
 	}
@@ -105,9 +104,7 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 		target, targetErr = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
 		nothingLeft := targetErr == nil && sourceErr != nil && r.pair.AllPromoted(target)
-		// A command has taken over if there is a new claim, and that is for mirrors (Same) and from finish or promote
-		// (Finishing).
-		takenOver := s.Generation() > began && s.Claim.Same && s.Claim.Finishing
+		takenOver := s.Generation() > began && s.Claim.SameOffsets && s.Claim.ByFinishOrPromote
 		ended = nothingLeft || takenOver
 		if ended || targetErr != nil {
 			return nil // stop retrying
@@ -116,7 +113,7 @@ func (r *Run) open(ctx context.Context) (source, target cluster.Metadata, ended 
 	})
 	err = cmp.Or(err, targetErr)
 	if err == nil && !ended {
-		err = r.pair.Join(ctx, source, target) // checks that the state belongs to these two clusters
+		err = r.pair.ReadStateAndCheckSides(ctx, source, target)
 	}
 	return source, target, ended, err
 }

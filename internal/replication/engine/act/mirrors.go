@@ -19,7 +19,7 @@ import (
 
 // This file has the upkeep that only mirrors need. A mirror has no retention of its own, so the run deletes its records
 // when the source has deleted them. The run also raises the mirror's leader epoch, and keeps the state small.
-// Run.refresh calls raiseEpochs and maintain in each review.
+// Run.refresh calls raiseLeaderEpochs and maintain in each review.
 //
 // Both kinds of change are sent to the target as an import request without records.
 
@@ -33,7 +33,7 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 	if err := m.followStarts(ctx, s, jobs); err != nil {
 		return err
 	}
-	if err := m.pair.Log.Append(ctx, m.excusePurges(s, jobs)...); err != nil {
+	if err := m.pair.StateLog.Append(ctx, m.excusePurges(s, jobs)...); err != nil {
 		return err
 	}
 	if settingsDue {
@@ -41,27 +41,27 @@ func (m mirrorKeeper) maintain(ctx context.Context, s *observe.Snapshot, jobs []
 			return err
 		}
 	}
-	err := m.pair.Log.Shorten(ctx)     // deletes the old entries of the state topic
-	if err != nil && !Ends(ctx, err) { // the error is not fatal, so the run goes on with a long state topic
-		m.findings.Add(assess.Warning, m.pair.Options.StateTopic, "it grows, because it cannot be trimmed: %v", cluster.Needing(err, "DELETE on the topic"))
+	err := m.pair.StateLog.DeleteOldEntries(ctx)
+	if err != nil && !EndsRun(ctx, err) { // the error is not fatal, so the run goes on with a long state topic
+		m.findings.Add(assess.Warning, m.pair.Options.StateTopic, "it grows, because it cannot be trimmed: %v", cluster.WithPermissionHint(err, "DELETE on the topic"))
 		return nil
 	}
 	return err
 }
 
-// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway restarts. A
+// raiseLeaderEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway restarts. A
 // consumer remembers the epoch of the last record that it has read. If it switched to a target that does not know that
 // epoch, it could take the log for truncated, and rewind.
-func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
+func (m mirrorKeeper) raiseLeaderEpochs(ctx context.Context, s *observe.Snapshot) {
 	var imports []cluster.Import
 	for _, t := range s.Topics {
-		if !s.Same || !isLiveCopy(t) { // it is no mirror, or no longer follows its source
+		if !s.SameOffsets || !isLiveCopy(t) { // it is no mirror, or no longer follows its source
 			continue
 		}
 		for _, p := range t.Partitions { // the target's epochs can differ between partitions
-			epoch := t.Source.Value.Epochs[p.Name.Index]
-			if p.Target.Present() && epoch >= t.Target.Value.Epochs[p.Name.Index] {
-				imports = append(imports, cluster.Import{Ref: p.TargetRef(), Source: t.Mirror, SourceEpoch: epoch})
+			epoch := t.Source.Value.LeaderEpochs[p.Name.Index]
+			if p.TargetBounds.Present() && epoch >= t.Target.Value.LeaderEpochs[p.Name.Index] {
+				imports = append(imports, cluster.Import{Ref: p.TargetRef(), MirrorSource: t.MirrorSource, SourceEpoch: epoch})
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func (m mirrorKeeper) raiseEpochs(ctx context.Context, s *observe.Snapshot) {
 // importRefused reports whether an import without records has failed in a way that the next review will not repair.
 func importRefused(err error) bool {
 	// OFFSET_OUT_OF_RANGE only says that the mirror ends elsewhere than the import has expected.
-	return err != nil && !cluster.Temporary(err) && !errors.Is(err, kerr.OffsetOutOfRange)
+	return err != nil && !cluster.IsTemporary(err) && !errors.Is(err, kerr.OffsetOutOfRange)
 }
 
 // outdatedCommits returns, for each partition, the lowest commit on the target that is behind the same group's commit
@@ -88,7 +88,7 @@ func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 	lowest := map[cluster.Partition]int64{}
 	for _, g := range s.Groups {
 		for _, o := range g.Offsets {
-			if g.Active() || o.Target.At < 0 || o.Target.At >= o.Source.At {
+			if g.ActiveOnTarget() || o.Target.At < 0 || o.Target.At >= o.Source.At {
 				continue
 			}
 			if other, exists := lowest[o.Partition]; !exists || o.Target.At < other {
@@ -105,7 +105,7 @@ func outdatedCommits(s *observe.Snapshot) map[cluster.Partition]int64 {
 func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
 	outdated := outdatedCommits(s)
 	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *copier.Job) bool {
-		healthy := j.Active() // the job has not stopped, and has checked that the source has lost no tail
+		healthy := j.CheckedAndRunning()
 		mirrorStart := j.Stored.TargetStart
 		hasRecordsToDelete := healthy && deletedOnPurpose(s, j) && nextStart(s, j, outdated) > mirrorStart
 		return !hasRecordsToDelete
@@ -121,14 +121,13 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 	for i, j := range jobs {
 		start := nextStart(s, j, outdated)
 		reader, hasReader := readers[j.Name()] // the active group with the lowest commit in this partition
-		// The mirror has no record below FirstRecord, so a group with a lower commit will read from there.
-		firstUnread := max(reader.offset, j.Stored.FirstRecord())
+		// The mirror has no record below FirstPossibleOffset, so a group with a lower commit will read from there.
+		firstUnread := max(reader.offset, j.Stored.FirstPossibleOffset())
 		if hasReader && firstUnread < start {
 			start = firstUnread
-			m.findings.Add(assess.Warning, observe.GroupPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
+			m.findings.Add(assess.Warning, observe.GroupSubjectPrefix+reader.group, "it is active on the target, which keeps the records of %s that it has yet to read", j.Target.Topic)
 		}
-		// The import names the log end offset that it expects the mirror to have (End), and the new log start offset.
-		imports[i] = cluster.Import{Ref: j.Target, Source: j.Mirror, End: j.Stored.End, LogStart: start}
+		imports[i] = cluster.Import{Ref: j.Target, MirrorSource: j.MirrorSource, ExpectedEnd: j.Stored.TargetEnd, NewLogStart: start}
 	}
 	for i, got := range m.pair.Target.Import(ctx, imports) {
 		if importRefused(got.Err) {
@@ -141,19 +140,18 @@ func (m mirrorKeeper) followStarts(ctx context.Context, s *observe.Snapshot, job
 // nextStart returns the log start offset that a mirror should have if no group is active on the target. That is the
 // source's log start offset, but not beyond the mirror's end, nor beyond an outdated commit.
 func nextStart(s *observe.Snapshot, j *copier.Job, outdated map[cluster.Partition]int64) int64 {
-	start := min(s.Partition(j.Name()).Source.Value.Start, j.Stored.End)
+	start := min(s.Partition(j.Name()).SourceBounds.Value.Start, j.Stored.TargetEnd)
 	commit, exists := outdated[j.Name()]
 	// On a full disk, the newer commit cannot be copied until records are deleted, so the deletion must not wait for it.
 	if !exists || j.TargetFull() {
 		return start
 	}
-	return min(start, max(commit, j.Stored.FirstRecord()))
+	return min(start, max(commit, j.Stored.FirstPossibleOffset()))
 }
 
 // deletedOnPurpose reports whether the source is known not to have lost the records before its log start offset.
 func deletedOnPurpose(s *observe.Snapshot, j *copier.Job) bool {
-	// LostStart is present if the source, a gateway, reports that its first records are lost, as with a missing file.
-	return s.Partition(j.Name()).LostStart.Presence == observe.Absent
+	return s.Partition(j.Name()).FirstRecordsLost.Absent()
 }
 
 // excusePurges decides whether the offsets that the source has deleted before they were copied are a loss. They are not
@@ -165,34 +163,34 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 		name := j.Name()
 		t := s.Topic(j.Source.Topic)
 		// Both are counts of offsets over the whole life of the copy. If they are equal, nothing is left to decide.
-		neverCopied, excused := j.Stored.Deleted, t.State.Purged(name.Index)
-		if excused == neverCopied || !s.AllGroupsKnown() || !t.Configs.Known() {
+		neverCopied, excused := j.Stored.DeletedBeforeCopy, t.Stored.PurgedCount(name.Index)
+		if excused == neverCopied || !s.AllGroupsKnown() || !t.SourceConfigs.Known() {
 			continue
 		}
 		// skippedTo is the log start offset that the source had when the copy last skipped deleted offsets. A deletion
 		// is final, so if the source's log now starts earlier again, those records were missing by accident.
-		skippedTo := j.Stored.SourceStart
-		if !deletedOnPurpose(s, j) || s.Partition(name).Source.Value.Start < skippedTo {
+		skippedTo := j.Stored.SkippedBelow
+		if !deletedOnPurpose(s, j) || s.Partition(name).SourceBounds.Value.Start < skippedTo {
 			continue
 		}
 		// It was a purge only if neither compaction nor retention can have deleted the records. Compaction and a size
 		// limit can delete a record of any age, so only a topic without them qualifies. A negative retention is no
 		// limit.
-		configs := t.Configs.Value.Configs
+		configs := t.SourceConfigs.Value.Effective
 		onlyTimeLimit := !configs.Compacts() && configs.Retention("retention.bytes") < 0
 		if onlyTimeLimit && m.allHaveRead(s, name, skippedTo) {
 			retentionMs := configs.Retention("retention.ms")
-			lastCompleteMs := t.State.Complete            // when the mirror last had all of the source's records
-			lagMs := s.Began.UnixMilli() - lastCompleteMs // no record that was skipped since is older than this
-			if retentionMs < 0 {                          // records never expire, so all were purged
+			lastCompleteMs := t.Stored.RecordsAsOfMs
+			lagMs := s.BeganAt.UnixMilli() - lastCompleteMs // no record that was skipped since is older than this
+			if retentionMs < 0 {                            // records never expire, so all were purged
 				excused = neverCopied
 			} else if lagMs < retentionMs { // the latest skipped records were too young to expire
-				excused += j.Skipped() // the count of offsets that were skipped since the last decision
+				excused += j.UnjudgedSkipCount()
 			}
 		}
-		j.Handle(partition.SkipsJudged{}) // resets Skipped
+		j.Handle(partition.SkipsJudged{})
 		if excused > 0 {
-			entries = append(entries, s.State.Renote(t.Name, state.PurgedKey(name.Index), strconv.FormatInt(excused, 10))...)
+			entries = append(entries, s.State.EntriesToSetNote(t.Name, state.PurgedCountNote(name.Index), strconv.FormatInt(excused, 10))...)
 		}
 	}
 	return entries
@@ -203,7 +201,7 @@ func (m mirrorKeeper) excusePurges(s *observe.Snapshot, jobs []*copier.Job) (ent
 // If no group reads the partition, the result depends on the run. It is true in an in-gateway replica. It is false in the
 // migrate command, whose operator must be told that records were deleted before they could be copied.
 func (m mirrorKeeper) allHaveRead(s *observe.Snapshot, name cluster.Partition, offset int64) bool {
-	read := m.pair.Options.Replica != nil
+	read := m.pair.Options.InGateway()
 	for _, g := range s.Groups {
 		i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == name })
 		if i < 0 {
@@ -229,19 +227,18 @@ type reader struct {
 func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (slowest map[cluster.Partition]reader, known bool, err error) {
 	groups, listing, err := m.observer.TargetGroups(ctx, s)
 	// listing is a fact that says whether the target's groups could be listed. Groups without members may show only in
-	// __consumer_offsets, and Unscanned is the error of reading that topic.
-	if err := listing.Value.Unscanned; err != nil {
+	// __consumer_offsets, which may be unreadable.
+	if err := listing.Value.OffsetsTopicErr; err != nil {
 		m.findings.Add(assess.Warning, assess.GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
 	slowest = map[cluster.Partition]reader{}
 	known = listing.Known()
 	for _, g := range groups {
 		known = known && g.Known()
-		if !g.Known() && !cluster.Temporary(g.Reason) {
-			// Update replaces this group's earlier finding with the label "reader", whose message may differ.
-			m.findings.Update("reader", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: "no mirror deletes records, because " + g.Reason.Error()})
+		if !g.Known() && !cluster.IsTemporary(g.Err) {
+			m.findings.PutLabeled("reader", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: "no mirror deletes records, because " + g.Err.Error()})
 		}
-		if !g.Active() {
+		if !g.ActiveOnTarget() {
 			continue
 		}
 		for _, o := range g.Offsets {
@@ -256,9 +253,9 @@ func (m mirrorKeeper) slowestReaders(ctx context.Context, s *observe.Snapshot) (
 // forgetGroups drops the groups that neither side has from the state. A group that is gone only from the source
 // stays: without the state, its copied offsets would look like those of a group that has switched to the target.
 func (m mirrorKeeper) forgetGroups(ctx context.Context, s *observe.Snapshot) error {
-	// Remembered maps each group in the state to the entries that would drop it. Take away the groups that the source
-	// still has (s.Groups), and drop those of the rest that the target lacks too.
-	gone := s.State.Remembered()
+	// Of the groups in the state, take away the groups that the source still has (s.Groups), and drop those of the rest
+	// that the target lacks too.
+	gone := s.State.EntriesToForgetGroups()
 	for _, g := range s.Groups {
 		delete(gone, g.Name)
 	}
@@ -273,5 +270,5 @@ func (m mirrorKeeper) forgetGroups(ctx context.Context, s *observe.Snapshot) err
 	for _, name := range names {
 		entries = append(entries, gone[name]...)
 	}
-	return m.pair.Log.Append(ctx, entries...)
+	return m.pair.StateLog.Append(ctx, entries...)
 }

@@ -51,26 +51,26 @@ func newParts(u *setup, pool *copier.Pool, producer int64) (parts, error) {
 		return parts{}, err
 	}
 	// The audit reads both sides in the background. Its clients are paced, which limits the bytes that they read per
-	// second, so that it does not slow down the copy. The auditor calls paced.Advance to compare the next records.
+	// second, so that it does not slow down the copy.
 	copyRate := cmp.Or(u.Rate, math.MaxInt64) // a rate of zero is no limit
 	compareRate := cmp.Or(u.CompareRate, min(defaultCompareRate, copyRate/2))
-	paced := observe.Comparer{Source: auditSource.Paced(compareRate), Target: auditTarget.Paced(compareRate)}
+	paced := observe.Comparer{Source: auditSource.RateLimited(compareRate), Target: auditTarget.RateLimited(compareRate)}
 	// guardTimeout is how long the guard holds back changes while it cannot check some partition for a lost tail.
 	var guardTimeout time.Duration
-	if u.replicates() {
-		// A replica compares the settings every settingsEvery intervals. The timeout is one interval shorter, so it has
-		// passed by the next comparison, which then makes the change. In any other run the timeout is zero, so
-		// only a loss that the guard has found holds back a change.
-		guardTimeout = (settingsEvery - 1) * u.Interval
+	if u.isReplica() {
+		// A replica compares the settings every intervalsPerComparison intervals. The timeout is one interval shorter,
+		// so it has passed by the next comparison, which then makes the change. In any other run the timeout is zero,
+		// so only a loss that the guard has found holds back a change.
+		guardTimeout = (intervalsPerComparison - 1) * u.Interval
 	}
 	guard := tailguard.New(pool, guardTimeout)
 	return parts{
 		preparer: newPreparer(u, producer),
 		pool:     pool,
-		keys:     keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, u.pair.Log, u.Follow),
-		auditor:  audit.New(paced.Advance),
+		keys:     keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, u.pair.StateLog, u.Following),
+		auditor:  audit.New(paced.AdvancePass),
 		guard:    guard,
-		commits:  commits.New(u.pair, u.observer, guard, u.findings, u.Removes),
+		commits:  commits.New(u.pair, u.observer, guard, u.findings, u.RemovesCommits),
 		mirrors:  mirrorKeeper{u},
 		access:   &accessCopier{setup: u, guard: guard},
 		settings: &settingsSync{setup: u, guard: guard, refused: map[observe.Config]error{}},
@@ -85,5 +85,5 @@ func comparisonClients(p *pair.Pair) (source, target *cluster.Cluster, err error
 	if err != nil {
 		return nil, nil, err
 	}
-	return source.Within(comparisonRetries), target.Within(comparisonRetries), nil
+	return source.WithRetryLimit(comparisonRetries), target.WithRetryLimit(comparisonRetries), nil
 }

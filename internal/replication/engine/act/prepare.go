@@ -25,8 +25,8 @@ import (
 // preparer makes the target's topics ready for a run, and keeps a job for each partition.
 type preparer struct {
 	*setup
-	// producer is the producer ID for the translated partitions that begin in this run.
-	producer int64
+	// producerID is the producer ID for the translated partitions that begin in this run.
+	producerID int64
 
 	// configured has, for each topic, the source's configs from which this run has last derived the target's. The
 	// preparer sets a mirror's configs only when its copy begins, and settingsSync copies later changes.
@@ -34,12 +34,12 @@ type preparer struct {
 	created    map[string]bool // topics that this run has created, and not yet added to the state
 	failed     map[string]bool // topics with an error since prepare last began
 	jobs       jobSet          // keeps each partition's job from one review to the next
-	missing    cluster.Outage  // how long a new partition has been missing on a broker; see waiting
+	missing    cluster.Outage  // how long a new partition has been missing on a broker; see awaitsPartition
 }
 
 func newPreparer(u *setup, producer int64) *preparer {
 	return &preparer{
-		setup: u, producer: producer, configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{},
+		setup: u, producerID: producer, configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{},
 		jobs: jobSet{setup: u, byState: map[*state.Partition]*copier.Job{}},
 	}
 }
@@ -83,18 +83,17 @@ func (p *preparer) provisionAll(ctx context.Context) (*observe.Snapshot, error) 
 // workable reports whether a topic can be copied, and has had no error in this review.
 func (p *preparer) workable(t *observe.Topic) bool { return assess.Copyable(t) && !p.failed[t.Name] }
 
-// waiting reports whether a partition that can be copied has not begun, because a broker does not show it yet.
+// awaitsPartition reports whether a partition that can be copied has not begun, because a broker does not show it yet.
 // It fails once that has lasted for the timeout.
-func (p *preparer) waiting(s *observe.Snapshot) (bool, error) {
+func (p *preparer) awaitsPartition(s *observe.Snapshot) (bool, error) {
 	for _, t := range s.Topics {
-		if !p.workable(t) || t.Promoted() || !t.Configs.Known() {
+		if !p.workable(t) || t.Promoted() || !t.SourceConfigs.Known() {
 			continue
 		}
 		for _, partition := range t.Partitions {
-			if partition.Copy() == nil && partition.Source.Known() && partition.Target.Known() {
-				// Both sides have responded, yet the partition is not in the state, so one of them lacks it. Tolerate
-				// times that in p.missing, and returns nil until it has lasted for the timeout.
-				return true, p.pair.Target.Tolerate(&p.missing, cluster.ErrNoTopic)
+			if partition.Stored() == nil && partition.SourceBounds.Known() && partition.TargetBounds.Known() {
+				// Both sides have responded, yet the partition is not in the state, so one of them lacks it.
+				return true, p.pair.Target.TolerateUntilTimeout(&p.missing, cluster.ErrNoTopic)
 			}
 		}
 	}
@@ -110,13 +109,12 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 			continue
 		}
 		err := do(t)
-		if Ends(ctx, err) { // the error ends the whole run
+		if EndsRun(ctx, err) {
 			return err
 		}
 		if err != nil {
 			p.failed[t.Name] = true
-			// Update replaces this topic's earlier finding with the label "failed", whose message may differ.
-			p.findings.Update("failed", assess.Finding{Severity: assess.Error, Subject: t.Name, Message: err.Error()})
+			p.findings.PutLabeled("failed", assess.Finding{Severity: assess.Error, Subject: t.Name, Message: err.Error()})
 		}
 	}
 	return nil
@@ -125,7 +123,7 @@ func (p *preparer) each(ctx context.Context, s *observe.Snapshot, do func(*obser
 // provision creates the target topic, or gives an existing one the configs for the copy and any missing partitions. If
 // it has added partitions, it notes the topic's new partition count in grown, so that the caller can wait for them.
 func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[string]int) error {
-	if t.Promoted() || !t.Configs.Known() {
+	if t.Promoted() || !t.SourceConfigs.Known() {
 		return nil
 	}
 	if !t.Target.Present() {
@@ -139,9 +137,9 @@ func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[st
 			return err
 		}
 	}
-	partitions, onTarget := len(t.Partitions), len(t.Target.Value.Leaders) // Leaders has one element for each partition
+	partitions, onTarget := len(t.Partitions), t.Target.Value.PartitionCount()
 	if partitions > onTarget {
-		if err := p.target.GrowTopic(ctx, t.Name, t.Mirror, partitions); err != nil {
+		if err := p.target.GrowTopic(ctx, t.Name, t.MirrorSource, partitions); err != nil {
 			return fmt.Errorf("partitions cannot be added: %w", err)
 		}
 		grown[t.Name] = partitions
@@ -151,12 +149,11 @@ func (p *preparer) provision(ctx context.Context, t *observe.Topic, grown map[st
 
 // create creates a topic on the target, with the configs for the copy.
 func (p *preparer) create(ctx context.Context, t *observe.Topic, grown map[string]int) error {
-	// ConfigsFor derives the target's configs from the source's. Copying are those that apply until finish.
 	configs, err := p.profile.ConfigsFor(ctx, t, p.findings)
 	if err != nil {
 		return err
 	}
-	created, err := p.target.CreateTopic(ctx, t.Name, len(t.Partitions), configs.Copying)
+	created, err := p.target.CreateTopic(ctx, t.Name, len(t.Partitions), configs.WhileCopying)
 	if err != nil {
 		return err
 	}
@@ -166,7 +163,7 @@ func (p *preparer) create(ctx context.Context, t *observe.Topic, grown map[strin
 		p.configured[t.Name] = nil // the configs for the copy have yet to be set
 		return nil
 	}
-	p.configured[t.Name] = t.Configs.Value.Configs
+	p.configured[t.Name] = t.SourceConfigs.Value.Effective
 	grown[t.Name] = len(t.Partitions)
 	return nil
 }
@@ -175,27 +172,27 @@ func (p *preparer) create(ctx context.Context, t *observe.Topic, grown map[strin
 // not in the state yet. It is also so for an unfinished translated copy, if this run has not set its configs since the
 // source's last changed.
 func (p *preparer) needsConfigs(t *observe.Topic) bool {
-	if t.State == nil {
+	if t.Stored == nil {
 		return true
 	}
-	if t.Mirror != "" || t.Finished() {
+	if t.SameOffsets() || t.Finished() {
 		return false
 	}
 	last := p.configured[t.Name]
-	return last == nil || !maps.Equal(last, t.Configs.Value.Configs)
+	return last == nil || !maps.Equal(last, t.SourceConfigs.Value.Effective)
 }
 
 // setCopyConfigs gives a topic the configs that it has while it is being copied.
 func (p *preparer) setCopyConfigs(ctx context.Context, t *observe.Topic) error {
 	c, err := p.profile.ConfigsFor(ctx, t, p.findings)
-	err = cmp.Or(t.Configs.Reason, err) // Reason is nil unless the source's configs could not be read
+	err = cmp.Or(t.SourceConfigs.Err, err)
 	if err == nil {
-		err = p.target.SetConfigs(ctx, t.Name, c.Copying)
+		err = p.target.SetConfigs(ctx, t.Name, c.WhileCopying)
 	}
 	if err != nil {
 		return fmt.Errorf("the configs cannot be set: %w", err)
 	}
-	p.configured[t.Name] = t.Configs.Value.Configs
+	p.configured[t.Name] = t.SourceConfigs.Value.Effective
 	return nil
 }
 
@@ -204,30 +201,30 @@ func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 	var (
 		entries []state.Entry
 		adopted []*observe.Topic
-		source  = s.State.Source // the entry that lists the topics that the source has deleted
+		source  = s.State.SourceSummary // the entry that lists the topics that the source has deleted
 	)
 	for _, t := range s.Topics {
 		if !p.canBegin(t) {
 			continue
 		}
 		if p.isNewCopy(t) {
-			t.State = nil // forget any earlier topic of this name, so that the loop below adds every partition
+			t.Stored = nil // forget any earlier topic of this name, so that the loop below adds every partition
 			adopted = append(adopted, t)
 			entries = append(entries, adoption(t, &source)...)
 		}
 		delete(p.created, t.Name)
 		for _, partition := range t.Partitions {
-			if partition.Copy() == nil && onBothSides(partition) { // the state lacks the partition
+			if partition.Stored() == nil && onBothSides(partition) { // the state lacks the partition
 				entries = append(entries, p.beginning(s, partition)...)
 			}
 		}
 	}
-	if err := p.pair.Log.Append(ctx, entries...); err != nil {
+	if err := p.pair.StateLog.Append(ctx, entries...); err != nil {
 		return err
 	}
 	// Append has added the adopted topics to the state, so the snapshot can now refer to them.
 	for _, t := range adopted {
-		t.State = s.State.Topics[t.Name]
+		t.Stored = s.State.Topics[t.Name]
 	}
 	return nil
 }
@@ -237,37 +234,38 @@ func (p *preparer) canBegin(t *observe.Topic) bool {
 	if !p.workable(t) || !t.Target.Present() || t.Promoted() {
 		return false
 	}
-	return t.State != nil || p.configured[t.Name] != nil
+	return t.Stored != nil || p.configured[t.Name] != nil
 }
 
 // isNewCopy reports whether the state has no entry for the target topic, or only that of an earlier topic of the same
-// name. The snapshot normally detects the second case by the topic ID, and leaves t.State nil. If the target has no
+// name. The snapshot normally detects the second case by the topic ID, and leaves t.Stored nil. If the target has no
 // topic IDs, the only evidence is that this run has just created the topic.
 func (p *preparer) isNewCopy(t *observe.Topic) bool {
 	recreated := p.created[t.Name] && t.Target.Value.ID == (cluster.TopicID{})
-	return t.State == nil || recreated
+	return t.Stored == nil || recreated
 }
 
-func onBothSides(p *observe.Partition) bool { return p.Source.Present() && p.Target.Present() }
+func onBothSides(p *observe.Partition) bool {
+	return p.SourceBounds.Present() && p.TargetBounds.Present()
+}
 
 // adoption returns the entries that add a topic to the state. The topic's name may still be in source.DeletedTopics,
 // from an earlier topic. adoption then removes it, and also returns the changed source as an entry. Otherwise the
 // command discard, which deletes the copies of deleted topics, would delete the new copy.
-func adoption(t *observe.Topic, source *state.Source) (entries []state.Entry) {
+func adoption(t *observe.Topic, source *state.SourceSummary) (entries []state.Entry) {
 	if i := slices.Index(source.DeletedTopics, t.Name); i >= 0 {
 		source.DeletedTopics = slices.Delete(slices.Clone(source.DeletedTopics), i, i+1)
 		entries = append(entries, new(*source))
 	}
-	return append(entries, &state.Adopt{Topic: t.Name, Source: t.Source.Value.ID, Target: t.Target.Value.ID})
+	return append(entries, &state.Adopt{Topic: t.Name, SourceID: t.Source.Value.ID, TargetID: t.Target.Value.ID})
 }
 
-// beginning returns the entries that add a partition to the state. In the Begin entry, Next is the source offset to
-// copy first, and End is the target offset at which that record is expected. A mirror continues at its own log end
-// offset. A translated copy begins at the source's log start offset.
+// beginning returns the entries that add a partition to the state. A mirror continues at its own log end offset. A
+// translated copy begins at the source's log start offset.
 func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) []state.Entry {
-	from, to := partition.Source.Value, partition.Target.Value
+	from, to := partition.SourceBounds.Value, partition.TargetBounds.Value
 	now := time.Now().UnixMilli()
-	if s.Same {
+	if s.SameOffsets {
 		// The Trimmed entry stores that the copy has no records below first. For an empty mirror, first is the source's
 		// log start offset. But a mirror can have records that the state has forgotten, including some that the source
 		// no longer has. Then first is the lower of the two log start offsets.
@@ -276,13 +274,13 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 			first = min(first, to.Start)
 		}
 		return []state.Entry{
-			&state.Begin{Partition: partition.Name, Next: to.End, End: to.End, Time: now},
-			&state.Trimmed{Partition: partition.Name, Start: first},
+			&state.Begin{Partition: partition.Name, SourcePosition: to.End, TargetEnd: to.End, UnixMs: now},
+			&state.Trimmed{Partition: partition.Name, SkippedBelow: first},
 		}
 	}
-	// End is the target's log start offset, and not its log end offset. So if the target has records already, they lie
-	// beyond End, where the run finds them and reports them as another producer's.
-	return []state.Entry{&state.Begin{Partition: partition.Name, Next: from.Start, End: to.Start, Producer: p.producer, Time: now}}
+	// TargetEnd is the target's log start offset, and not its log end offset. So if the target has records already,
+	// they lie beyond TargetEnd, where the run finds them and reports them as another producer's.
+	return []state.Entry{&state.Begin{Partition: partition.Name, SourcePosition: from.Start, TargetEnd: to.Start, ProducerID: p.producerID, UnixMs: now}}
 }
 
 // resume returns the jobs of a topic's partitions. Each job first reconciles: it checks that the target's log ends
@@ -290,18 +288,18 @@ func (p *preparer) beginning(s *observe.Snapshot, partition *observe.Partition) 
 func (p *preparer) resume(ctx context.Context, s *observe.Snapshot, t *observe.Topic) (jobs []*copier.Job, err error) {
 	if needsNoCopying(t) {
 		for _, partition := range t.Partitions {
-			// No job will report on the partition's health, so note here that it has no fault.
-			partition.Fault = observe.FaultOf(nil, s.Began)
+			// No job will report on the partition's health, so note here that nothing has stopped it.
+			partition.StopCause = observe.StopCauseFact(nil, s.BeganAt)
 		}
 		return nil, nil
 	}
 	for _, partition := range t.Partitions {
-		if partition.Copy() == nil || !onBothSides(partition) {
+		if partition.Stored() == nil || !onBothSides(partition) {
 			continue
 		}
 		j := p.jobs.jobFor(s, partition)
-		// Within limits the retries, so that a failing partition does not hold up the others.
-		if err := j.Reconcile(ctx, p.pair.Target.Within(objectRetries), p.pair.Log, partition.Target.Value); err != nil {
+		// The retries are limited, so that a failing partition does not hold up the others.
+		if err := j.ReconcileTarget(ctx, p.pair.Target.WithRetryLimit(briefRetryLimit), p.pair.StateLog, partition.TargetBounds.Value); err != nil {
 			return nil, err
 		}
 		jobs = append(jobs, j)
@@ -317,21 +315,20 @@ func needsNoCopying(t *observe.Topic) bool {
 	if t.Promoted() {
 		return true
 	}
-	// A partition is Complete if its copy has reached the source's log end offset.
-	behind := func(p *observe.Partition) bool { return p.Source.Present() && !p.Complete() }
+	behind := func(p *observe.Partition) bool { return p.SourceBounds.Present() && !p.ReachedSourceEnd() }
 	return t.Finished() && !slices.ContainsFunc(t.Partitions, behind)
 }
 
 // undoFinish resumes the copy of a finished topic whose source has received more records. It returns the jobs that may run.
 func (p *preparer) undoFinish(ctx context.Context, t *observe.Topic, jobs []*copier.Job) ([]*copier.Job, error) {
-	// A job has an error if it has stopped. The topic then stays finished, and none of its jobs runs.
-	if i := slices.IndexFunc(jobs, func(j *copier.Job) bool { return j.Err() != nil }); i >= 0 {
-		return nil, fmt.Errorf("the source has received %d offsets after finish, which cannot be copied: %w", t.Lag(), jobs[i].Err())
+	// If a job has stopped, the topic stays finished, and none of its jobs runs.
+	if i := slices.IndexFunc(jobs, func(j *copier.Job) bool { return j.StopErr() != nil }); i >= 0 {
+		return nil, fmt.Errorf("the source has received %d offsets after finish, which cannot be copied: %w", t.Lag(), jobs[i].StopErr())
 	}
 	p.findings.Add(assess.Warning, t.Name, "the source has received records after finish, so the topic must be finished again")
 	if err := p.setCopyConfigs(ctx, t); err != nil {
 		return nil, err
 	}
 	unfinished := &state.Finish{Topic: t.Name} // with its flags unset, this entry undoes the earlier one
-	return jobs, p.pair.Log.Append(ctx, unfinished)
+	return jobs, p.pair.StateLog.Append(ctx, unfinished)
 }

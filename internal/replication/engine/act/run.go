@@ -34,15 +34,15 @@ type Run struct {
 	Profile  *provision.Profile // the target's limits and default configs
 	// Findings are the warnings and errors about the run's own actions. Each review drops the errors that have gone.
 	Findings assess.Findings
-	// Wait is nil, except in the command finish. It says how long each topic must have received no records on the
+	// QuietRule is nil, except in the command finish. It says how long each topic must have received no records on the
 	// source before it can be finished.
-	Wait *assess.Wait
+	QuietRule *assess.QuietRule
 	// Snapshot and Verdict are those of the last review.
 	Snapshot *observe.Snapshot
 	Verdict  *assess.Verdict
 
-	pair  *pair.Pair
-	began time.Time
+	pair    *pair.Pair
+	beganAt time.Time
 	// generation is the number of claims that the state had when New was called. An in-gateway replica stores its own
 	// claim only if there has been no other since, so it never interrupts a command that has started meanwhile.
 	generation int64
@@ -53,11 +53,11 @@ type Run struct {
 	jobs []*copier.Job // of the last review
 	// caughtUp becomes true once the run has copied what the source held when CatchUp began, as far as it can.
 	caughtUp bool
-	// settingsAt is when the settings were read for their last comparison. That may have reused the topic configs of an
-	// earlier snapshot, and settingsAt is then the time of that snapshot.
-	settingsAt time.Time
-	// overlapped is how long the workers have copied during this review; see whileCopying.
-	overlapped time.Duration
+	// settingsReadAt is when the settings were read for their last comparison. That may have reused the topic configs
+	// of an earlier snapshot, and settingsReadAt is then the time of that snapshot.
+	settingsReadAt time.Time
+	// copiedDuringReview is how long the workers have copied during this review; see whileCopying.
+	copiedDuringReview time.Duration
 }
 
 // New returns a run that has not started.
@@ -68,10 +68,10 @@ func New(p *pair.Pair, o Options) *Run {
 	if o.Interval <= 0 {
 		o.Interval = 2 * time.Second
 	}
-	o.Removes = o.Removes || p.Options.Replica != nil // an in-gateway replica always removes commits
+	o.RemovesCommits = o.RemovesCommits || p.Options.InGateway() // an in-gateway replica always removes commits
 	return &Run{
-		Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, Findings: assess.Findings{Added: o.Found},
-		pair: p, began: time.Now(), generation: p.State().Generation(),
+		Options: o, Observer: observe.New(p, briefRetryLimit), Target: provision.Target{Pair: p}, Findings: assess.Findings{OnNew: o.OnFinding},
+		pair: p, beganAt: time.Now(), generation: p.State().Generation(),
 	}
 }
 
@@ -101,19 +101,19 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	// Same reports whether the run keeps offsets. The options decide that only until a first run has started, and the
-	// state decides it afterwards. CreateState reloads the state, so ask before it: if another run has started in the
-	// other mode meanwhile, the claim below must fail on that mismatch.
-	same := r.pair.Same()
+	// The options decide the mode only until a first run has started, and the state decides it afterwards. CreateState
+	// reloads the state, so ask before it: if another run has started in the other mode meanwhile, the claim below must
+	// fail on that mismatch.
+	same := r.pair.SameOffsets()
 	if err := r.Target.CreateState(ctx); err != nil {
 		return err
 	}
-	producer, err := r.pair.Target.NewProducer(ctx) // a producer ID
+	producer, err := r.pair.Target.NewProducerID(ctx)
 	if err != nil {
 		return err
 	}
 	pool, err := copier.NewPool(r.pair, copier.Config{
-		Follow: r.Follow, Same: same, BatchBytes: batchBytes, RequestLimit: r.Profile.RequestLimit, Rate: r.Rate, Retries: objectRetries, Progress: r.Progress,
+		Following: r.Following, SameOffsets: same, BatchBytes: batchBytes, RequestLimit: r.Profile.RequestLimit, Rate: r.Rate, RetryLimit: briefRetryLimit, Progress: r.Progress,
 	})
 	if err != nil {
 		return err
@@ -123,10 +123,10 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 	if err != nil {
 		return err
 	}
-	if r.setup.replicates() { // the run is a replica
-		// Requests about groups can be slow. The observer and package commits send them through the hook Await, so this
+	if r.setup.isReplica() {
+		// Requests about groups can be slow. The observer and package commits send them through this hook, so this
 		// makes the workers copy records meanwhile, and keeps the replica from falling behind.
-		r.Observer.Await = r.whileCopying
+		r.Observer.RunSlowRequests = r.whileCopying
 	}
 	return r.claim(ctx, source, selection, same)
 }
@@ -134,25 +134,25 @@ func (r *Run) start(ctx context.Context, source, target cluster.Metadata, scope 
 // claim stores in the state topic that this run has taken over.
 func (r *Run) claim(ctx context.Context, source cluster.Metadata, selection pair.Selection, same bool) error {
 	host, _ := os.Hostname()
-	claim := state.Claim{Source: source.ID, Host: host, Selection: selection, Finishing: r.Finishing, Same: same}
-	if r.pair.Options.Replica != nil {
-		return r.pair.Log.ClaimForGateway(ctx, claim, r.generation)
+	claim := state.Claim{SourceClusterID: source.ID, Host: host, Selection: selection, ByFinishOrPromote: r.Finishing, SameOffsets: same}
+	if r.pair.Options.InGateway() {
+		return r.pair.StateLog.ClaimForGateway(ctx, claim, r.generation)
 	}
-	return r.pair.Log.Claim(ctx, claim)
+	return r.pair.StateLog.Claim(ctx, claim)
 }
 
-// CatchUp alternates reviews and copying until each partition has reached its goal, or cannot get further. With Follow,
-// it goes on until ctx ends.
+// CatchUp alternates reviews and copying until each partition has reached its aim, or cannot get further. A following
+// run goes on until ctx ends.
 //
-// A partition's goal is the source's log end offset in the run's latest snapshot. A new run has none yet, and takes the
-// goals from its first review.
+// A partition's aim is the source's log end offset in the run's latest snapshot. A new run has none yet, and takes the
+// aims from its first review.
 func (r *Run) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.keys.Wait()
 	defer r.auditor.Wait()
 	defer cancel()
-	for _, j := range r.jobs { // Handle passes an event to the job's state machine, and Aimed sets the goal
-		j.Handle(partition.Aimed{End: r.Snapshot.Partition(j.Name()).Source.Value.End})
+	for _, j := range r.jobs {
+		j.Handle(partition.Aimed{End: r.Snapshot.Partition(j.Name()).SourceBounds.Value.End})
 	}
 	r.caughtUp = false
 	var previousReview time.Duration // how long the review before the latest one took
@@ -161,15 +161,15 @@ func (r *Run) CatchUp(ctx context.Context) error {
 		if err := r.Review(ctx, nil); err != nil {
 			return err
 		}
-		if r.caughtUp && !r.Follow {
+		if r.caughtUp && !r.Following {
 			return nil
 		}
-		if r.setup.replicates() { // nobody restarts a replica after an error, so it retries its stopped partitions itself
+		if r.setup.isReplica() { // nobody restarts a replica after an error, so it retries its stopped partitions itself
 			for _, j := range r.jobs {
 				j.Handle(partition.Resumed{})
 			}
 		}
-		review := time.Since(began) - r.overlapped // how long the review has kept the workers from copying
+		review := time.Since(began) - r.copiedDuringReview // how long the review has kept the workers from copying
 		phase := r.copyPhase(review, previousReview)
 		previousReview = review
 		if err := r.pool.Copy(ctx, r.Snapshot, r.jobs, phase); err != nil {
@@ -189,17 +189,16 @@ func (r *Run) copyPhase(review, previousReview time.Duration) time.Duration {
 // Review does everything but copy records, and publishes the verdict. earlier is nil, or an older snapshot that the
 // command finish passes. The verdict then also names the clients that have used the source since that snapshot.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
-	r.overlapped = 0
-	// With mirrors, all settings are compared every settingsEvery intervals, and in each review of the command finish.
-	settingsDue := r.pair.Same() && (r.Finishing || time.Since(r.settingsAt) >= settingsEvery*r.Interval)
-	// ConfigsEvery is how long the observer may reuse the topic configs that it has read.
-	r.Observer.ConfigsEvery = settingsEvery * r.Interval
+	r.copiedDuringReview = 0
+	// With mirrors, all settings are compared every intervalsPerComparison intervals, and in each review of the command
+	// finish.
+	settingsDue := r.pair.SameOffsets() && (r.Finishing || time.Since(r.settingsReadAt) >= intervalsPerComparison*r.Interval)
+	r.Observer.ConfigsMaxAge = intervalsPerComparison * r.Interval
 	if settingsDue || r.Finishing {
-		r.Observer.ConfigsEvery = 0 // read the configs now, instead of using those of an earlier snapshot
+		r.Observer.ConfigsMaxAge = 0 // read the configs now, instead of using those of an earlier snapshot
 	}
 	var s *observe.Snapshot
-	// Recheck calls the function once, and then drops the run's errors that the function has not reported again.
-	err := r.Findings.Recheck(func() (err error) {
+	err := r.Findings.RefreshErrors(func() (err error) {
 		s, r.jobs, err = r.preparer.prepare(ctx)
 		if err != nil {
 			return err
@@ -211,40 +210,38 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 		return err
 	}
 	v := r.assess(s, earlier)
-	for _, f := range v.News(r.Verdict) { // the findings that the previous verdict did not have
-		if r.Found != nil {
-			r.Found(f)
+	for _, f := range v.NewFindings(r.Verdict) {
+		if r.OnFinding != nil {
+			r.OnFinding(f)
 		}
 	}
 	r.Snapshot, r.Verdict = s, v
 	r.Progress.Verdict.Store(v)
 	// The recorder needs to know whether this review has compared all settings, because only then does it know that no
-	// change is waiting. reviewSettings sets settingsAt to the start of the snapshot (s.Began) only if it has compared
-	// freshly read configs. usersKnown says that the comparison has covered the users too.
-	allCompared := r.settingsAt.Equal(s.Began) && r.settings.usersKnown
+	// change is waiting. reviewSettings sets settingsReadAt to the start of the snapshot only if it has compared
+	// freshly read configs.
+	allCompared := r.settingsReadAt.Equal(s.BeganAt) && r.settings.usersCompared
 	if err := r.recorder.store(ctx, s, v, allCompared); err != nil {
 		return err
 	}
 	// An in-gateway replica takes over from a command that stores nothing for a while. KeepAlive prevents that by storing
 	// an empty entry now and then.
-	return r.pair.Log.KeepAlive(ctx)
+	return r.pair.StateLog.KeepAlive(ctx)
 }
 
 // assess returns the verdict on the snapshot s, together with what only this run knows.
 func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	// timeout is how long a fact may be unknown before that is an error. A Timeout of zero is no limit.
 	timeout := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
-	if r.Follow {
+	if r.Following {
 		timeout = assess.MaxLag
 	}
-	// Gate lets the verdict say what the commits are waiting for: it has the source offsets that the mirrors must reach
-	// before the next commits can be copied.
 	run := &assess.Run{
-		Following: r.Follow, Finishing: r.Finishing, Removes: r.Removes,
-		Findings: r.Findings.Sorted(), Differences: r.settings.differences, Compared: r.settingsAt,
-		UnknownTimeout: timeout, Gate: r.commits.Mark(), Wait: r.Wait,
+		Following: r.Following, Finishing: r.Finishing, RemovesCommits: r.RemovesCommits,
+		Findings: r.Findings.Sorted(), Differences: r.settings.differences, SettingsComparedAt: r.settingsReadAt,
+		UnknownTimeout: timeout, CommitMark: r.commits.PendingMark(), QuietRule: r.QuietRule,
 	}
-	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: run})
+	return assess.Assess(assess.Input{Snapshot: s, EarlierSnapshot: earlier, PreviousVerdict: r.Verdict, Options: r.pair.Options, Run: run})
 }
 
 // refresh does the steps of a review that follow the snapshot. It copies the commits, settings and access, and decides
@@ -257,20 +254,20 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 	// A group may switch to the target as soon as its commits are there. Its consumers could rewind if they had seen a
 	// higher leader epoch on the source than the mirror has. So raise the mirrors' leader epochs before the commits are
 	// copied.
-	r.mirrors.raiseEpochs(ctx, s)
+	r.mirrors.raiseLeaderEpochs(ctx, s)
 	if err := r.commits.Sync(ctx, s, r.jobs); err != nil {
 		return err
 	}
-	if s.Same {
+	if s.SameOffsets {
 		// Among other upkeep, the mirrors now delete the records that the source has deleted.
 		if err := r.mirrors.maintain(ctx, s, r.jobs, settingsDue); err != nil {
 			return err
 		}
 	}
-	// Finish is about to give the copies the source's retention limits. Usage adds their sizes to the snapshot, so that
-	// the verdict can tell whether those limits would delete records.
+	// Finish is about to give the copies the source's retention limits. AddUsage adds their sizes to the snapshot, so
+	// that the verdict can tell whether those limits would delete records.
 	if r.Finishing {
-		if err := r.Observer.Usage(ctx, s); err != nil {
+		if err := r.Observer.AddUsage(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -278,7 +275,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 	if err != nil {
 		return err
 	}
-	copying := slices.ContainsFunc(r.jobs, func(j *copier.Job) bool { return !j.Done() })
+	copying := slices.ContainsFunc(r.jobs, func(j *copier.Job) bool { return !j.StoppedOrCaughtUp() })
 	justCaughtUp := !r.caughtUp && !copying && !waiting
 	if justCaughtUp {
 		r.caughtUp = true
@@ -291,7 +288,7 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 		return err
 	}
 	// The run must go on, but the workers have nothing to copy and would return at once. Pause, or CatchUp would spin.
-	if waiting && !copying && !r.Follow {
+	if waiting && !copying && !r.Following {
 		return backoff.Sleep(ctx, copier.IdlePause)
 	}
 	return nil
@@ -301,15 +298,15 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot, settingsDue bool
 // that have ended. It then adds the health of each job to the snapshot.
 func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
 	// Compacted offsets differ between the sides, so the comparisons must first know which those may be.
-	if err := noteCompaction(ctx, r.pool.Comparer(), r.pair.Log, s, r.jobs); err != nil {
+	if err := storeCompaction(ctx, r.pool.Comparer(), r.pair.StateLog, s, r.jobs); err != nil {
 		return err
 	}
 	if err := r.keys.Review(ctx, r.jobs); err != nil {
 		return err
 	}
-	if r.setup.replicates() {
+	if r.setup.isReplica() {
 		entries := r.auditor.Review(ctx, s, r.jobs)
-		if err := r.pair.Log.Append(ctx, entries...); err != nil {
+		if err := r.pair.StateLog.Append(ctx, entries...); err != nil {
 			return err
 		}
 	}
@@ -321,15 +318,15 @@ func (r *Run) reviewRecords(ctx context.Context, s *observe.Snapshot) error {
 // only does what earlier calls have missed, such as the configs of a new topic.
 func (r *Run) reviewSettings(ctx context.Context, s *observe.Snapshot, due bool) error {
 	if due {
-		r.access.expire() // so that copy reads the ACLs and quotas again
+		r.access.markOutdated() // so that copy reads the ACLs and quotas again
 	}
 	// A run that is not following copies access only once it has caught up. An in-gateway replica skips this step,
 	// because compareSettings copies its access.
 	if err := r.access.copy(ctx, s, r.caughtUp); err != nil {
 		return err
 	}
-	if s.Same && (due || r.settings.missed(s)) {
-		r.settingsAt = s.ConfigsAsOf() // when the oldest of the snapshot's topic configs were read
+	if s.SameOffsets && (due || r.settings.hasUncomparedMirror(s)) {
+		r.settingsReadAt = s.ConfigsAsOf() // when the oldest of the snapshot's topic configs were read
 		return r.compareSettings(ctx, s)
 	}
 	return nil
@@ -342,7 +339,7 @@ func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	return r.recorder.storeSource(ctx, s, settings.ACLs, settings.Quotas)
+	return r.recorder.storeSourceSummary(ctx, s, settings.ACLs, settings.Quotas)
 }
 
 // SetLastQuotas is the last step of the command finish. It sets the quotas that were left out because they could
@@ -352,7 +349,7 @@ func (r *Run) SetLastQuotas(ctx context.Context) error {
 		return err
 	}
 	// With mirrors, the state lists the quotas that the target lacks, for promote to set. Bring that list up to date.
-	if r.pair.Same() {
+	if r.pair.SameOffsets() {
 		if err := r.compareSettings(ctx, r.Snapshot); err != nil {
 			return err
 		}
@@ -364,21 +361,20 @@ func (r *Run) SetLastQuotas(ctx context.Context) error {
 // has not begun, a transaction still hides records, or keys have yet to be compared.
 func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 	// A partition that has not begun always counts. The reasons further down count only until the run has caught up.
-	waiting, err := r.preparer.waiting(s)
+	waiting, err := r.preparer.awaitsPartition(s)
 	if waiting || r.caughtUp {
 		return waiting, err
 	}
-	// A job that is Behind has not reached its goal. It is worth waiting for, unless a transaction that stays open
-	// hides the records (HeldUp).
+	// A job that is short of its aim is worth waiting for, unless a transaction that stays open hides the records.
 	unfinished := func(j *copier.Job) bool {
-		if j.Behind() && !j.HeldUp(s.Began) {
+		if j.ShortOfAim() && !j.WaitsForTransaction(s.BeganAt) {
 			return true
 		}
-		// A job that may have missed a tombstone needs a comparison of keys (KeysDue, whose argument is Follow). Only a
-		// run that is about to end has to wait for that.
-		return !r.Follow && j.KeysDue(false)
+		// A job that may have missed a tombstone needs a comparison of keys. Only a run that is about to end has to
+		// wait for that.
+		return !r.Following && j.KeyComparisonDue(false)
 	}
-	awaitsFact := r.assess(s, nil).Waiting() // a fact is unknown, and a retry may still bring it
+	awaitsFact := r.assess(s, nil).AwaitsRetry()
 	return awaitsFact || slices.ContainsFunc(r.jobs, unfinished), nil
 }
 
@@ -386,8 +382,8 @@ func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
 const shortPhase = 250 * time.Millisecond
 
 // whileCopying calls work, which sends requests about groups. With many groups that is slow, and the mirrors would fall
-// behind. So if work takes longer than shortPhase, the workers copy records until it returns. work must therefore not
-// use the jobs, or the parts of the state that the workers change. The run installs whileCopying as Observer.Await.
+// behind. So if work takes longer than shortPhase, the workers copy records until it returns. work must therefore not use
+// the jobs, or the parts of the state that the workers change. The run installs whileCopying as Observer.RunSlowRequests.
 func (r *Run) whileCopying(ctx context.Context, s *observe.Snapshot, work func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	working, done := context.WithCancel(ctx)
@@ -400,7 +396,7 @@ func (r *Run) whileCopying(ctx context.Context, s *observe.Snapshot, work func(c
 		for err == nil && working.Err() == nil {
 			began := time.Now()
 			err = r.pool.Copy(ctx, s, r.jobs, shortPhase)
-			r.overlapped += time.Since(began)
+			r.copiedDuringReview += time.Since(began)
 		}
 		return err
 	})

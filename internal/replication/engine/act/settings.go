@@ -32,10 +32,10 @@ type settingsSync struct {
 	// differences are the items that still differed after the last sync, and failures are its errors.
 	differences []assess.Problem
 	failures    []assess.Finding
-	// configured is true for each topic whose configs the last sync has compared.
-	configured map[string]bool
-	// usersKnown is true if the last sync has compared the users.
-	usersKnown bool
+	// configsCompared is true for each topic whose configs the last sync has compared.
+	configsCompared map[string]bool
+	// usersCompared is true if the last sync has compared the users.
+	usersCompared bool
 }
 
 // sync compares and changes the settings in passes, because one change may have to wait for another. For example,
@@ -46,7 +46,7 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 	independent := y.targetIsIndependent(s)
 	// Only a replica that still follows its source syncs all settings. Any other run syncs only topics and their
 	// configs.
-	all := y.replicates() && !independent
+	all := y.isReplica() && !independent
 	progress := true
 	for pass := 0; progress; pass++ {
 		settings, err = y.read(ctx, s, all)
@@ -58,17 +58,15 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 			return settings, err
 		}
 	}
-	y.configured = map[string]bool{}
-	for _, t := range settings.Topics.Value.Settings {
-		// Note which topics' configs were compared, for the method missed. t pairs the two sides' topics of one name.
-		// Source is nil if the source lacks the topic, and Configured is true if its configs could be read there.
-		y.configured[t.Item().Name] = t.Source != nil && t.Source.Configured
+	y.configsCompared = map[string]bool{}
+	for _, t := range settings.Topics.Value.Pairs {
+		y.configsCompared[t.Either().Name] = t.Source != nil && t.Source.ConfigsKnown
 	}
-	if y.pair.Options.Replica == nil {
+	if !y.pair.Options.InGateway() {
 		return settings, nil
 	}
 	// The rest is only for an in-gateway replica.
-	failures, err := expireDeleted(ctx, y.pair, s) // applies retention to the mirrors of deleted topics
+	failures, err := expireMirrorsOfDeletedTopics(ctx, y.pair, s)
 	y.failures = append(y.failures, failures...)
 	if independent && err == nil {
 		y.failures = append(y.failures, assess.Finding{Severity: assess.Error, Subject: assess.TopicsSubject,
@@ -80,7 +78,7 @@ func (y *settingsSync) sync(ctx context.Context, s *observe.Snapshot) (settings 
 // read reads the settings of both sides for one pass. It always reads the topics, their configs, the ACLs and the
 // quotas. If all is true, it adds the users, and the configs of groups, of brokers and of the cluster.
 func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) (observe.Settings, error) {
-	settings, err := y.observer.Settings(ctx, s.Scope, all)
+	settings, err := y.observer.CompareSettings(ctx, s.Scope, all)
 	if err != nil {
 		return settings, err
 	}
@@ -88,14 +86,14 @@ func (y *settingsSync) read(ctx context.Context, s *observe.Snapshot, all bool) 
 		return settings, err
 	}
 	if all {
-		settings.Brokers, err = y.observer.Brokers(ctx, s.Source, s.Target, assess.BrokerConfigNames())
+		settings.Brokers, err = y.observer.ReadBrokers(ctx, s.SourceMetadata, s.TargetMetadata, assess.BrokerConfigNames())
 		if err != nil {
 			return settings, err
 		}
 	}
 	// The state is read last, because an operator may have changed it meanwhile, for example to accept a lost tail. The
 	// read also fails if promote has taken over, after which the target's settings must not be overwritten.
-	return settings, y.pair.Log.Refresh(ctx)
+	return settings, y.pair.StateLog.Refresh(ctx)
 }
 
 // reconcile makes the changes of one pass, and reports whether any has succeeded. Unless all is true, it covers only
@@ -115,27 +113,27 @@ func (y *settingsSync) reconcile(ctx context.Context, s *observe.Snapshot, setti
 		progress, err = y.apply(ctx, c, &failures)
 	}
 	y.differences, y.failures = c.Differences, failures.Sorted()
-	y.usersKnown = settings.Users.Known()
+	y.usersCompared = settings.Users.Known()
 	return progress, err
 }
 
-// missed reports whether there is a mirror whose configs can be compared now, but were not by the last sync. That
-// happens if the mirror is new, or if its configs could not be read then.
-func (y *settingsSync) missed(s *observe.Snapshot) bool {
+// hasUncomparedMirror reports whether there is a mirror whose configs can be compared now, but were not by the last
+// sync. That happens if the mirror is new, or if its configs could not be read then.
+func (y *settingsSync) hasUncomparedMirror(s *observe.Snapshot) bool {
 	return slices.ContainsFunc(s.Topics, func(t *observe.Topic) bool {
-		if !t.Mirrored() || !t.Configs.Known() {
+		if !t.IsLiveMirror() || !t.SourceConfigs.Known() {
 			return false
 		}
 		// The first comparison of a mirror's configs sets this note, when it lists those that the replica owns.
-		neverCompared := t.State.Notes[state.ConfigsOwned] == ""
-		return !y.configured[t.Name] || neverCompared
+		neverCompared := t.Stored.Notes[state.ConfigsOwnedNote] == ""
+		return !y.configsCompared[t.Name] || neverCompared
 	})
 }
 
 // changes returns the changes that the target needs. Changes of ACLs, quotas and users may come from a restored backup
 // of the source, so they are left out unless the guard allows them.
 func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, settings observe.Settings) (assess.Changes, error) {
-	rules := assess.SettingRules{Replica: y.pair.Options.Replica, State: s.State, Refused: y.refused}
+	rules := assess.SettingRules{Gateway: y.pair.Options.Gateway, State: s.State, RefusedConfigs: y.refused}
 	c := assess.Reconcile(settings, rules)
 	if len(c.ACLs)+len(c.Quotas)+len(c.Users) == 0 {
 		return c, nil
@@ -154,23 +152,22 @@ func (y *settingsSync) changes(ctx context.Context, s *observe.Snapshot, setting
 // killed in between would leave a copied item that is not listed. The next run would take that item for the target's
 // own, and never remove it.
 func (y *settingsSync) apply(ctx context.Context, c assess.Changes, failures *assess.Findings) (progress bool, err error) {
-	// c.Own has the keys to add to the list of owned items, and c.Disown has those whose item neither side has any
-	// more. state.Own returns the entries that add keys (true) or drop them (false).
+	// Neither side has the items of c.KeysToDisown any more.
 	//
-	// Each owned item also has a note with a hash of its copied value, whose name CopyKey returns. c.Notes sets those
-	// notes, and the loop removes the notes of the dropped keys.
-	gone := y.longGone(c.Disown)
-	entries := slices.Concat(state.Own(c.Own, true), c.Notes, state.Own(gone, false))
+	// Each owned item also has a note with a hash of its copied value, which goes with its key. c.NoteEntries sets
+	// those notes, and the loop removes the notes of the dropped keys.
+	gone := y.longGone(c.KeysToDisown)
+	entries := slices.Concat(state.OwnershipEntries(c.KeysToOwn, true), c.NoteEntries, state.OwnershipEntries(gone, false))
 	for _, key := range gone {
-		entries = append(entries, y.pair.State().Renote("", state.CopyKey(key), "")...)
+		entries = append(entries, y.pair.State().EntriesToSetNote("", state.CopiedValuesNote(key), "")...)
 	}
-	if err := y.pair.Log.Append(ctx, entries...); err != nil {
+	if err := y.pair.StateLog.Append(ctx, entries...); err != nil {
 		return false, err
 	}
 	// Apply adds each config that the target rejects to y.refused, for later passes, and its errors to failures.
 	progress, err = y.target.Apply(ctx, c, y.refused, failures)
 	// A config that belongs to neither a group nor a topic is a default of the cluster.
-	isDefault := func(s observe.Setting[observe.Config]) bool { return s.Item().Group == "" && s.Item().Topic == "" }
+	isDefault := func(s observe.ItemPair[observe.Config]) bool { return s.Either().Group == "" && s.Either().Topic == "" }
 	if err == nil && slices.ContainsFunc(c.Configs, isDefault) {
 		err = y.profile.ReadDefaults(ctx) // the defaults decide which configs a new topic must override
 	}
@@ -189,7 +186,7 @@ func (y *settingsSync) longGone(keys []string) (gone []string) {
 	absent := make(map[string]time.Time, len(keys))
 	for _, key := range keys {
 		absent[key] = cmp.Or(y.absent[key], time.Now())
-		isUser := strings.HasPrefix(key, observe.UserKeys)
+		isUser := strings.HasPrefix(key, observe.UserKeyPrefix)
 		if time.Since(absent[key]) >= writeBack || isUser {
 			gone = append(gone, key)
 		}

@@ -21,12 +21,12 @@ import (
 
 // Options apply to a run.
 type Options struct {
-	// Follow keeps the run going until its context ends.
-	Follow bool
+	// Following keeps the run going until its context ends.
+	Following bool
 	// Finishing is true if the command finish has started the run, to copy the last records.
 	Finishing bool
-	// Removes makes the run delete the commits that the source has deleted. An in-gateway replica always does.
-	Removes bool
+	// RemovesCommits makes the run delete the commits that the source has deleted. An in-gateway replica always does.
+	RemovesCommits bool
 	// Rate limits the bytes that are copied per second. With translated offsets, it counts them before compression.
 	// Zero is no limit.
 	Rate int64
@@ -38,7 +38,7 @@ type Options struct {
 	// Progress, unless nil, gets the run's counters and its latest verdict, for progress lines and metrics.
 	Progress *monitor.Progress
 	// Found, unless nil, is called with each new finding, so that the caller can print it at once.
-	Found func(assess.Finding)
+	OnFinding func(assess.Finding)
 }
 
 const (
@@ -47,10 +47,10 @@ const (
 	// RequestOverhead is an upper bound of the bytes that a produce request for one partition needs beside the batch.
 	RequestOverhead = copier.RequestOverhead
 
-	// objectRetries is how long a run retries one partition or group before it turns to the others.
-	objectRetries = 50 * time.Millisecond
-	// settingsEvery is the number of intervals between comparisons of configs, ACLs and quotas.
-	settingsEvery = 5
+	// briefRetryLimit is how long a run retries one partition or group before it turns to the others.
+	briefRetryLimit = 50 * time.Millisecond
+	// intervalsPerComparison is the number of intervals between comparisons of configs, ACLs and quotas.
+	intervalsPerComparison = 5
 )
 
 // setup holds the options and dependencies of a run. The parts of the run embed it, and its fields never change.
@@ -64,28 +64,27 @@ type setup struct {
 	findings *assess.Findings   // the run's warnings and errors
 }
 
-// replicates reports whether the run is a replica, standalone or in-gateway: it follows the source, and keeps the
+// isReplica reports whether the run is a replica, standalone or in-gateway: it follows the source, and keeps the
 // offsets. Such a run reports every setting that differs between the sides.
-func (u *setup) replicates() bool { return u.Follow && u.pair.Same() }
+func (u *setup) isReplica() bool { return u.Following && u.pair.SameOffsets() }
 
 // targetIsIndependent reports whether the target has taken over from the source: a topic has been promoted, and no
 // mirror is left to follow. If the source comes back after that, its ACLs, quotas and users are out of date, and must
 // not be copied.
 func (u *setup) targetIsIndependent(s *observe.Snapshot) bool {
-	if !s.Same || u.Finishing {
+	if !s.SameOffsets || u.Finishing {
 		return false
 	}
-	// The last step of a promotion gives the topic the source's configs, and sets Applied.
-	promoted := slices.ContainsFunc(slices.Collect(maps.Values(s.State.Topics)), func(t *state.Topic) bool { return t.Applied })
+	promoted := slices.ContainsFunc(slices.Collect(maps.Values(s.State.Topics)), func(t *state.Topic) bool { return t.FullyFinished })
 	// NothingToFollow is true if no mirror is left, unless the promotion was a drill. A drill only rehearses a
 	// failover, so the source is still in use after it.
-	return promoted && u.pair.NothingToFollow(s.Target)
+	return promoted && u.pair.NothingToFollow(s.TargetMetadata)
 }
 
-// Ends reports whether an error ends the whole run or command. Any other error ends only the work on one topic.
-func Ends(ctx context.Context, err error) bool {
-	return cluster.Fatal(ctx, err) || errors.Is(err, state.ErrSuperseded)
+// EndsRun reports whether an error ends the whole run or command. Any other error ends only the work on one topic.
+func EndsRun(ctx context.Context, err error) bool {
+	return cluster.IsFatal(ctx, err) || errors.Is(err, state.ErrSuperseded)
 }
 
 // isLiveCopy reports whether a topic has a copy that can still follow its source.
-func isLiveCopy(t *observe.Topic) bool { return t.State != nil && !t.Promoted() && assess.Copyable(t) }
+func isLiveCopy(t *observe.Topic) bool { return t.Stored != nil && !t.Promoted() && assess.Copyable(t) }

@@ -22,15 +22,15 @@ type Summary struct {
 	// ACLs and Quotas count those that the run has added or changed.
 	ACLs   int `json:"acls"`
 	Quotas int `json:"quotas"`
-	// Deleted counts the offsets that the source deleted before any run copied them.
-	Deleted  int64    `json:"deleted_before_copy"`
-	Finished []string `json:"finished"`
+	// DeletedBeforeCopy counts the offsets that the source deleted before any run copied them.
+	DeletedBeforeCopy int64    `json:"deleted_before_copy"`
+	Finished          []string `json:"finished"`
 	// Unfinished counts the topics that finish has yet to complete. They are still mirrors, or lack the source's
 	// retention and compaction.
 	Unfinished int              `json:"unfinished"`
 	Findings   []assess.Finding `json:"findings"`
-	// LeftOut names what the operator has excluded from the copy, such as "the topic logs" or "the ACLs".
-	LeftOut []string `json:"left_out,omitempty"`
+	// Exclusions names what the operator has excluded from the copy, such as "the topic logs" or "the ACLs".
+	Exclusions []string `json:"left_out,omitempty"`
 	// Offsets says whether the records keep their offsets, or get translated ones.
 	Offsets pair.Offsets `json:"offsets"`
 }
@@ -51,18 +51,18 @@ func (r *Run) Result(err error) (*Summary, error) {
 // summary combines the run's counters and findings with its last verdict. It also works before the first review.
 func (r *Run) summary() *Summary {
 	s := &Summary{
-		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.began).Seconds(),
+		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.beganAt).Seconds(),
 		Finished: []string{}, Offsets: r.pair.Offsets(),
 	}
 	if r.access != nil { // it is nil until the run has started
-		s.ACLs, s.Quotas = r.access.acls, r.access.quotas
+		s.ACLs, s.Quotas = r.access.aclCount, r.access.quotaCount
 	}
 	var all assess.Findings // a set, so a finding of both the verdict and the run appears once
 	if r.Verdict != nil {
 		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
 		r.countTopics(s)
 		r.countGroups(s) // may add to r.Findings, so it comes before those are collected
-		s.LeftOut = r.Verdict.LeftOut
+		s.Exclusions = r.Verdict.Exclusions
 	}
 	all.Put(r.Findings.Sorted()...)
 	s.Findings = all.Sorted()
@@ -72,12 +72,11 @@ func (r *Run) summary() *Summary {
 // countTopics adds the copies of the last review to the summary. It leaves out those that wait for an operator.
 func (r *Run) countTopics(s *Summary) {
 	for i, t := range r.Snapshot.Topics {
-		// An obstacle is what an operator must resolve first, such as a recreated source topic.
-		if t.State != nil && assess.Obstacle(t) == "" {
+		if t.Stored != nil && assess.WhyBlocked(t) == "" {
 			s.Topics++
-			s.Partitions += len(t.State.Partitions)
-			s.Deleted += r.Verdict.Topics[i].Deleted
-			if !t.State.Applied { // finish has not given it the source's configs yet
+			s.Partitions += len(t.Stored.Partitions)
+			s.DeletedBeforeCopy += r.Verdict.Topics[i].DeletedBeforeCopy
+			if !t.Stored.FullyFinished {
 				s.Unfinished++
 			}
 		}
@@ -93,14 +92,14 @@ func (r *Run) countGroups(s *Summary) {
 	}
 	for _, g := range r.Snapshot.Groups {
 		// A consumer group without offsets is one whose offsets cannot be read, so it does not count as copied. A share
-		// group (Share is not nil) may really have none, and is still copied, because it has configs too.
+		// group may really have none, and is still copied, because it has configs too.
 		offsetsHidden := len(g.Offsets) == 0 && g.Share == nil
-		if g.Active() || offsetsHidden {
+		if g.ActiveOnTarget() || offsetsHidden {
 			continue
 		}
-		if g.Copied() { // the target has all of the group's commits
+		if g.FullyCopied() {
 			s.Groups++
-		} else if why := g.Unreached(); why != "" { // why describes a commit that is ahead of the copied records
+		} else if why := g.WhyNotCommittable(); why != "" {
 			r.Findings.Add(severity, g.Subject(), "%s", why)
 		}
 	}

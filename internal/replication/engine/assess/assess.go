@@ -4,38 +4,32 @@
 // # Terms
 //
 // Package observe defines the basic terms. In short, a run is a process that copies topics from a source cluster to a
-// target cluster, and keeps its progress, the state, on the target. A replica is a run inside the target's gateway. A
-// command here means one that is not a run, such as status. A mirror is a copy with the source's offsets. Snapshot.Same
-// is true if the copies are mirrors, and false if their offsets are translated. A lost tail is copied records that the
-// source no longer has. This package adds these terms:
+// target cluster, and keeps its progress, the state, on the target. A replica here means a run inside the target's gateway.
+// A command here means one that is not a run, such as status. A mirror is a copy with the source's offsets. In any other
+// copy they are translated. A lost tail is copied records that the source no longer has. This package adds these terms:
 //
 //	problem  a reason why a topic or group is not safe, or deserves attention; it has a [Kind]
 //	finding  a warning or an error for the operator; every problem with a severity is one
 //	subject  what a problem or finding is about: a topic, a partition, a group or a kind of object
 //	switch   to move clients from the source to the target; safe means that they lose nothing by it
 //	mark     the source's log end offsets at one time; a copy that has reached it is at least that recent
-//	setting  an ACL, a quota, a user, a config, a topic or a commit, as a pair of the source's and the target's
+//	setting  an ACL, a quota, a user, a config, a topic or a commit
 //	owned    said of a setting on the target that a replica has copied, and so may change or remove
 //	finish   to open a copy to producers, and give it the source's configs; for a mirror, that is its promotion
 //	stale    said of a copy whose keys or records differ from the source's, as after a missed tombstone
-//	gate     a mark taken just after reading the source's commits; a run copies those once all mirrors have reached it
+//	gate     where a run's commits wait until all mirrors have reached the mark that it took just after reading them
 //	holder   a topic or partition that has not reached the gate, and so delays those commits
 //	accept   an operator's decision to go on despite a problem or a lost tail
 //	note     a named value in the state
 //
 // # Reading a check
 //
-// Most checks are methods of assessor, a, which embeds the snapshot. So a.Topics and a.Groups are what was observed,
-// a.Source is the source's metadata, a.Scope has the operator's patterns for topics and groups, a.State is the state,
-// and a.Began is the snapshot's time. The pointer a.Run describes the run, and is nil in a command. Its copy a.run is
-// zero in a command, and so needs no check for nil. The method a.notice adds a finding to the verdict, and a.unknown
-// builds the problem for an unknown fact.
+// Most checks are methods of assessor, a, which embeds the snapshot. The pointer a.Run describes the run, and is nil in
+// a command. Its copy a.run is zero in a command, and so needs no check for nil.
 //
-// The parameters t, p and g are an observed topic, partition and group, and v is the verdict on it. t.State and
-// p.Copy() are what the state has about the copy, or nil if there is no copy. Most observations are facts: a fact is
-// Present with a Value, or absent, or not Known. Its Reason is the error of a failed read, and is otherwise nil. The
-// facts p.Source and p.Target hold a partition's log start offset (Start), last stable offset (Stable) and log end
-// offset (End).
+// The parameters t, p and g are an observed topic, partition and group, and v is the verdict on it. t.Stored and
+// p.Stored() are what the state has about the copy, or nil if there is no copy. Most observations are facts: a fact is
+// Present with a Value, or Absent, or not Known. Its Err is the error of a failed read.
 //
 // # Invariants
 //
@@ -74,13 +68,13 @@ const MaxLag = time.Minute
 // Input is everything that a verdict depends on.
 type Input struct {
 	*observe.Snapshot
-	// Earlier is an older snapshot, or nil. If offsets on the source have changed since then, clients still use it.
-	Earlier *observe.Snapshot
-	// Previous is the last verdict of the same operation, or nil.
-	Previous *Verdict
-	Options  pair.Options
-	// Approving is true if the verdict is used to approve a switch. Selecting nothing is then an error.
-	Approving bool
+	// EarlierSnapshot is an older snapshot, or nil. If offsets on the source have changed since then, clients still use it.
+	EarlierSnapshot *observe.Snapshot
+	// PreviousVerdict is the last verdict of the same operation, or nil.
+	PreviousVerdict *Verdict
+	Options         pair.Options
+	// ApprovesSwitch is true if the verdict is used to approve a switch. Selecting nothing is then an error.
+	ApprovesSwitch bool
 	// Differences are the settings that a command knows to differ, from its own comparison or the replica's status.
 	Differences []Problem
 	// Run is nil for a command that does not copy. Its verdict uses the problems that a run has stored instead.
@@ -91,120 +85,122 @@ type Input struct {
 type Run struct {
 	// Following is true if the run keeps copying new records. Finishing is true if it is going to finish the topics.
 	Following, Finishing bool
-	// Removes is true if the run deletes from the target the commits that the source has deleted.
-	Removes bool
+	// RemovesCommits is true if the run deletes from the target the commits that the source has deleted.
+	RemovesCommits bool
 	// Findings are about the run's own actions.
 	Findings []Finding
-	// Differences are the settings that differed in the run's last [Reconcile]. Compared is when that comparison began.
-	Differences []Problem
-	Compared    time.Time
+	// Differences are the settings that differed in the run's last [Reconcile]. SettingsComparedAt is when that
+	// comparison began.
+	Differences        []Problem
+	SettingsComparedAt time.Time
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
 	UnknownTimeout time.Duration
 	// Gate, unless nil, is the mark that the copy must reach before the run copies the commits that it has read.
-	Gate *observe.Mark
+	CommitMark *observe.Mark
 	// Wait, unless nil, says how long a topic must have received no records before the run finishes it.
-	Wait *Wait
+	QuietRule *QuietRule
 }
 
 // Verdict says what is safe, how recent the copy is, and what is wrong with it.
 type Verdict struct {
-	// Time is when the observations began.
-	Time   time.Time
-	Topics []Topic
-	Groups []Group
-	// Commits is the time up to which the target has all of the source's commits. It is zero if that is unknown.
-	Commits time.Time
-	// Compared is when a run last began to compare the settings.
-	Compared time.Time
-	// RecordsCompared is the time as of which a run has compared all records. It is zero if none has.
-	RecordsCompared time.Time
-	// LeftOut lists what is not copied on purpose.
-	LeftOut []string
+	// ObservedAt is when the observations began.
+	ObservedAt time.Time
+	Topics     []Topic
+	Groups     []Group
+	// CommitsAsOf is the time up to which the target has all of the source's commits. It is zero if that is unknown.
+	CommitsAsOf time.Time
+	// SettingsComparedAt is when a run last began to compare the settings.
+	SettingsComparedAt time.Time
+	// RecordsComparedAsOf is the time as of which a run has compared all records. It is zero if none has.
+	RecordsComparedAsOf time.Time
+	// Exclusions lists what is not copied on purpose.
+	Exclusions []string
 	// Problems are those of all topics and groups, and those that belong to none.
 	Problems []Problem
 	// Findings are the problems that have a severity, and the findings of the run, errors first.
 	Findings []Finding
 
-	// general are the errors that belong to no single topic or group. While there is one, ReadyFor refuses every step.
-	general []Finding
+	// generalErrors are the errors that belong to no single topic or group. While there is one, ReadyFor refuses every
+	// step.
+	generalErrors []Finding
 }
 
 // assessor holds the input and the intermediate results of one call of Assess.
 type assessor struct {
 	Input
 	run Run // zero for a command
-	// topics are the verdicts so far, and previous those of the previous verdict, by name.
-	topics, previous map[string]*Topic
-	// problems are those that belong to no single topic or group.
-	problems []Problem
-	// unreliable is true for the topics whose copy is faulty or unknown, so that no group that reads them is safe.
-	unreliable map[string]bool
-	// hidden are the topics that the source does not describe.
-	hidden []string
-	// recreated are the topics whose copy is that of a deleted topic.
-	recreated []*observe.Topic
-	// readersOf has, for each topic, the groups with offsets for it. onSource is true for the groups that are still
-	// active on the source.
-	readersOf map[string][]*observe.Group
-	onSource  map[string]bool
-	// leftovers are commits that the source has deleted, and whose copies a run has yet to remove from the target. The
-	// map has one of them for each affected topic, under its name, and for each affected group, under "group NAME".
-	leftovers map[string]observe.Commit
+	// topicVerdicts are the verdicts so far, and previousTopics those of the previous verdict, by name.
+	topicVerdicts, previousTopics map[string]*Topic
+	// generalProblems are those that belong to no single topic or group.
+	generalProblems []Problem
+	// unreliableTopics is true for the topics whose copy is faulty or unknown, so that no group that reads them is safe.
+	unreliableTopics map[string]bool
+	// hiddenTopics are the topics that the source does not describe.
+	hiddenTopics []string
+	// recreatedTopics are the topics whose copy is that of a deleted topic.
+	recreatedTopics []*observe.Topic
+	// readersOf has, for each topic, the groups with offsets for it. activeOnSource is true for the groups that are
+	// still active on the source.
+	readersOf      map[string][]*observe.Group
+	activeOnSource map[string]bool
+	// commitsToRemove are commits that the source has deleted, and whose copies a run has yet to remove from the target.
+	// The map has one of them for each affected topic, under its name, and for each affected group, under "group NAME".
+	commitsToRemove map[string]observe.Commit
 }
 
 // Assess returns the verdict on a snapshot.
 func Assess(in Input) *Verdict {
-	a := &assessor{Input: in, topics: map[string]*Topic{}, previous: map[string]*Topic{}}
+	a := &assessor{Input: in, topicVerdicts: map[string]*Topic{}, previousTopics: map[string]*Topic{}}
 	if in.Run != nil {
 		a.run = *in.Run
 	}
-	if in.Previous == nil {
-		a.Previous = &Verdict{}
+	if in.PreviousVerdict == nil {
+		a.PreviousVerdict = &Verdict{}
 	}
-	for i, t := range a.Previous.Topics {
-		a.previous[t.Name] = &a.Previous.Topics[i]
+	for i, t := range a.PreviousVerdict.Topics {
+		a.previousTopics[t.Name] = &a.PreviousVerdict.Topics[i]
 	}
-	v := &Verdict{Time: in.Began, Compared: a.run.Compared, Topics: make([]Topic, len(in.Topics)), Groups: []Group{}}
+	v := &Verdict{ObservedAt: in.BeganAt, SettingsComparedAt: a.run.SettingsComparedAt, Topics: make([]Topic, len(in.Topics)), Groups: []Group{}}
 	for i, t := range in.Topics {
-		a.topics[t.Name] = &v.Topics[i]
-		v.Topics[i] = Topic{Name: t.Name, Finished: t.Finished(), copy: t.State}
+		a.topicVerdicts[t.Name] = &v.Topics[i]
+		v.Topics[i] = Topic{Name: t.Name, Finished: t.Finished(), stored: t.Stored}
 	}
 	// Until a run has compared all records, the note is missing, and the time stays zero.
-	v.RecordsCompared, _ = time.Parse(time.RFC3339, in.State.Notes[state.RecordsCompared])
+	v.RecordsComparedAsOf, _ = time.Parse(time.RFC3339, in.State.Notes[state.RecordsComparedNote])
 	if in.TargetOnly { // the source was not asked, so use the list that the last run has stored, one item on each line
-		v.LeftOut = strings.FieldsFunc(in.State.Notes[state.LeftOut], func(r rune) bool { return r == '\n' })
-		a.withoutSource()
+		v.Exclusions = strings.FieldsFunc(in.State.Notes[state.ExclusionsNote], func(r rune) bool { return r == '\n' })
+		a.assessTargetOnly()
 	} else {
-		v.LeftOut = in.Scope.LeftOut(in.Source, in.Options) // such as the topics that are not selected
-		a.withSource(v)
+		v.Exclusions = in.Scope.Exclusions(in.SourceMetadata, in.Options)
+		a.assessBothSides(v)
 	}
 	a.collect(v)
 	return v
 }
 
-// withSource makes the checks for a snapshot of both sides. The topics come before the groups, because a group is safe
-// only if its topics are. disaster.go has withoutSource.
-func (a *assessor) withSource(v *Verdict) {
+// assessBothSides makes the checks for a snapshot of both sides. The topics come before the groups, because a group is
+// safe only if its topics are. disaster.go has assessTargetOnly.
+func (a *assessor) assessBothSides(v *Verdict) {
 	a.indexGroups()
-	a.commits() // reports commits that differ, and fills a.leftovers
+	a.checkCommits()
 	for _, t := range a.Topics {
-		a.assessTopic(t, a.topics[t.Name])
+		a.assessTopic(t, a.topicVerdicts[t.Name])
 	}
-	a.unreliable = having(v.Topics, Recreated, Stopped, Stale, Unknown) // true for each topic with one of these
+	a.unreliableTopics = topicsHaving(v.Topics, Recreated, Stopped, Stale, Unknown) // true for each topic with one of these
 	for _, g := range a.Groups {
 		v.Groups = append(v.Groups, a.assessGroup(g))
 	}
-	v.Commits = a.commitsAsOf()
+	v.CommitsAsOf = a.commitsAsOf()
 	a.checkSelection()
-	a.checkListing() // of the source's groups
+	a.checkGroupListing()
 	a.checkHeldCommits()
-	a.checkAccess() // ACLs and quotas
-	a.problems = slices.Concat(a.problems, a.run.Differences, a.Differences)
+	a.checkACLsAndQuotas()
+	a.generalProblems = slices.Concat(a.generalProblems, a.run.Differences, a.Differences)
 }
 
 // collect gathers the problems and the findings.
 func (a *assessor) collect(v *Verdict) {
-	v.Problems = slices.Clone(a.problems)
+	v.Problems = slices.Clone(a.generalProblems)
 	for _, t := range v.Topics {
 		v.Problems = append(v.Problems, t.Problems...)
 	}
@@ -214,7 +210,7 @@ func (a *assessor) collect(v *Verdict) {
 	var all Findings
 	all.Put(slices.Concat(FindingsOf(v.Problems), a.run.Findings)...)
 	v.Findings = all.Sorted()
-	v.general = errorsOf(slices.Concat(FindingsOf(a.problems), a.run.Findings))
+	v.generalErrors = errorsOf(slices.Concat(FindingsOf(a.generalProblems), a.run.Findings))
 }
 
 // Counts are the numbers of errors, of differences, and of topics and groups with problems. A topic has vanished if the
@@ -229,8 +225,8 @@ func (v *Verdict) Count(now time.Time) Counts {
 	}
 	n := Counts{
 		Errors:         len(errorsOf(v.Findings)),
-		Differences:    count(v.Problems, func(p Problem) bool { return p.Kind == Vanished || p.Kind == Differs }),
-		VanishedTopics: count(v.Problems, func(p Problem) bool { return p.Kind == Vanished }),
+		Differences:    count(v.Problems, func(p Problem) bool { return p.Kind == DeletedOnSource || p.Kind == Differs }),
+		VanishedTopics: count(v.Problems, func(p Problem) bool { return p.Kind == DeletedOnSource }),
 	}
 	for _, t := range v.Topics {
 		n.StaleTopics += oneIfAny(t.Problems, Stale)
@@ -238,9 +234,9 @@ func (v *Verdict) Count(now time.Time) Counts {
 	}
 	for _, g := range v.Groups {
 		n.UnknownGroups += oneIfAny(g.Problems, Unknown)
-		n.SkippedGroups += oneIfAny(g.Problems, Skipped)
+		n.SkippedGroups += oneIfAny(g.Problems, CommitsSkipped)
 	}
-	if now.Sub(v.Time) > MaxLag {
+	if now.Sub(v.ObservedAt) > MaxLag {
 		n.UnknownTopics = len(v.Topics)
 	}
 	return n
@@ -260,13 +256,13 @@ func (v *Verdict) Has(kind Kind) bool {
 	return slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.Kind == kind })
 }
 
-// Waiting reports whether a fact is unknown for a temporary reason, and the run has not given up on it yet.
-func (v *Verdict) Waiting() bool {
-	return slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.Temporary && p.Severity != Error })
+// AwaitsRetry reports whether a fact is unknown for a temporary reason, and the run has not given up on it yet.
+func (v *Verdict) AwaitsRetry() bool {
+	return slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.Retriable && p.Severity != Error })
 }
 
-// News returns the findings that are new since an earlier verdict, which may be nil.
-func (v *Verdict) News(earlier *Verdict) []Finding {
+// NewFindings returns the findings that are new since an earlier verdict, which may be nil.
+func (v *Verdict) NewFindings(earlier *Verdict) []Finding {
 	known := map[Problem]bool{}
 	if earlier != nil {
 		for _, p := range earlier.Problems {
@@ -291,8 +287,8 @@ const (
 	StepProducers = "producers"
 )
 
-// ReadyFor returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target.
-// Every step needs all topics to be described by the source, no group to be unknown, and no error in v.general. Beyond
+// ReadyFor returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target. Every
+// step needs all topics to be described by the source, no group to be unknown, and no error in v.generalErrors. Beyond
 // that, the steps need the following:
 //
 //   - StepConsumers: every group can switch.
@@ -301,12 +297,12 @@ const (
 func (v *Verdict) ReadyFor(step string) error {
 	var reasons []string
 	for _, t := range v.Topics {
-		if t.hidden || !t.stateAllows(step) { // hidden: the source does not describe it
+		if t.hiddenBySource || !t.stateAllows(step) {
 			reasons = append(reasons, fmt.Sprintf("the topic %s is in the state %q", t.Name, t.State))
 			continue
 		}
-		p, refused := t.Refusal()                               // the main reason not to finish it
-		if step == StepFinish && refused && p.Kind != Commits { // missing commits do not count: finish copies them
+		p, refused := t.WhyNotFinish()
+		if step == StepFinish && refused && p.Kind != CommitsBehind { // missing commits do not count: finish copies them
 			reasons = append(reasons, t.Name+": "+p.Message)
 		}
 	}
@@ -316,7 +312,7 @@ func (v *Verdict) ReadyFor(step string) error {
 			reasons = append(reasons, fmt.Sprintf("the group %s is in the state %q: %s", g.Name, g.State, g.Detail))
 		}
 	}
-	return because(reasons, v.general)
+	return because(reasons, v.generalErrors)
 }
 
 // stateAllows reports whether the topic has come far enough for a step of the cut-over.
@@ -335,22 +331,21 @@ func (t *Topic) stateAllows(step string) bool {
 func (v *Verdict) Healthy(now time.Time) error {
 	var reasons []string
 	for _, t := range v.Topics {
-		// Complete is the time up to which the copy has all records.
-		if !t.Finished && now.Sub(t.Complete) > MaxLag {
+		if !t.Finished && now.Sub(t.RecordsAsOf) > MaxLag {
 			reasons = append(reasons, fmt.Sprintf("the topic %s is more than a minute behind", t.Name))
 		}
 	}
-	if now.Sub(v.Commits) > MaxLag {
+	if now.Sub(v.CommitsAsOf) > MaxLag {
 		reasons = append(reasons, "the commits are more than a minute behind")
 	}
 	if len(reasons) == 0 && !HasErrors(v.Findings) {
 		return nil
 	}
-	// Add the warnings that explain the lag: unknown facts, open transactions, and commits that wait at the gate (Held)
-	// or are not copied at all (Skipped).
+	// Add the warnings that explain the lag: unknown facts, open transactions, and commits that wait at the gate or are
+	// not copied at all.
 	var causes []Problem
 	for _, p := range v.Problems {
-		if p.Severity == Warning && slices.Contains([]Kind{Unknown, Transaction, Held, Skipped}, p.Kind) {
+		if p.Severity == Warning && slices.Contains([]Kind{Unknown, TransactionOpen, CommitsHeld, CommitsSkipped}, p.Kind) {
 			causes = append(causes, p)
 		}
 	}

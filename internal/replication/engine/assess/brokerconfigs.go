@@ -18,22 +18,22 @@ import (
 // brokerConfig is one config to compare, under Kafka's name for it.
 type brokerConfig struct {
 	name string
-	// key is the name of the equivalent setting in the gateway's configuration file. It is empty for a topic default,
-	// which an operator sets as a dynamic config instead. unit is the suffix that a value needs in that file, such as
-	// "ms".
-	key, unit string
-	// deletes compares two values of the config. It reports whether the first can delete records that the second keeps.
+	// gatewayKey is the name of the equivalent setting in the gateway's configuration file. It is empty for a topic
+	// default, which an operator sets as a dynamic config instead. unit is the suffix that a value needs in that file,
+	// such as "ms".
+	gatewayKey, unit string
+	// deletesMore compares two values of the config. It reports whether the first can delete records that the second keeps.
 	// It is nil if the config never deletes records.
-	deletes func(value, other string) bool
-	// recent is true if older versions of Kafka do not have the config.
-	recent bool
-	// shared is true if several of Kafka's configs have the same key. One setting cannot equal them all, so it only has
-	// to be at least as high as each of them.
-	shared bool
+	deletesMore func(value, other string) bool
+	// onlyInNewerKafka is true if older versions of Kafka do not have the config.
+	onlyInNewerKafka bool
+	// sharesGatewayKey is true if several of Kafka's configs have the same key. One setting cannot equal them all, so
+	// it only has to be at least as high as each of them.
+	sharesGatewayKey bool
 }
 
 // isTopicDefault reports whether the config is a default for topics, rather than a limit for clients.
-func (c brokerConfig) isTopicDefault() bool { return c.key == "" }
+func (c brokerConfig) isTopicDefault() bool { return c.gatewayKey == "" }
 
 const (
 	retentionMillis  = "log.retention.ms"
@@ -49,37 +49,37 @@ const (
 )
 
 var brokerConfigs = []brokerConfig{
-	{name: retentionMillis, deletes: isLower},
-	{name: retentionBytes, deletes: isLower},
-	{name: cleanupPolicy, deletes: addsPolicy},
-	{name: "log.cleaner.delete.retention.ms", deletes: isLower},
-	{name: "log.cleaner.min.compaction.lag.ms", deletes: isLower},
-	{name: "log.cleaner.max.compaction.lag.ms", recent: true},
+	{name: retentionMillis, deletesMore: isLower},
+	{name: retentionBytes, deletesMore: isLower},
+	{name: cleanupPolicy, deletesMore: addsPolicy},
+	{name: "log.cleaner.delete.retention.ms", deletesMore: isLower},
+	{name: "log.cleaner.min.compaction.lag.ms", deletesMore: isLower},
+	{name: "log.cleaner.max.compaction.lag.ms", onlyInNewerKafka: true},
 	// With CreateTime, retention counts from the producer's timestamp, which can be old when the record arrives.
-	{name: "log.message.timestamp.type", deletes: func(value, _ string) bool { return value == "CreateTime" }},
+	{name: "log.message.timestamp.type", deletesMore: func(value, _ string) bool { return value == "CreateTime" }},
 	{name: timestampBefore},
 	{name: timestampAfter},
 	{name: "compression.type"},
 	{name: "message.max.bytes"},
 
-	{name: requestBytes, key: "max_frame_size"},
-	{name: "fetch.max.bytes", key: "fetch.max_bytes", recent: true},
-	{name: "num.partitions", key: "topics.default_partitions"},
-	{name: "auto.create.topics.enable", key: "topics.auto_create"},
-	{name: "delete.topic.enable", key: "topics.delete_enable", deletes: func(value, _ string) bool { return value == "true" }},
+	{name: requestBytes, gatewayKey: "max_frame_size"},
+	{name: "fetch.max.bytes", gatewayKey: "fetch.max_bytes", onlyInNewerKafka: true},
+	{name: "num.partitions", gatewayKey: "topics.default_partitions"},
+	{name: "auto.create.topics.enable", gatewayKey: "topics.auto_create"},
+	{name: "delete.topic.enable", gatewayKey: "topics.delete_enable", deletesMore: func(value, _ string) bool { return value == "true" }},
 
-	{name: "group.min.session.timeout.ms", key: "groups.min_session_timeout", unit: "ms"},
-	{name: "group.max.session.timeout.ms", key: "groups.max_session_timeout", unit: "ms"},
-	{name: "group.max.size", key: "groups.max_members", recent: true, shared: true},
-	{name: "group.consumer.max.size", key: "groups.max_members", recent: true, shared: true},
-	{name: "group.consumer.session.timeout.ms", key: "groups.consumer_session_timeout", unit: "ms", recent: true},
-	{name: "group.consumer.heartbeat.interval.ms", key: "groups.consumer_heartbeat_interval", unit: "ms", recent: true},
-	{name: offsetsRetention, key: "groups.offsets_retention", unit: "m"},
-	{name: "offset.metadata.max.bytes", key: "offsets.metadata_max"},
+	{name: "group.min.session.timeout.ms", gatewayKey: "groups.min_session_timeout", unit: "ms"},
+	{name: "group.max.session.timeout.ms", gatewayKey: "groups.max_session_timeout", unit: "ms"},
+	{name: "group.max.size", gatewayKey: "groups.max_members", onlyInNewerKafka: true, sharesGatewayKey: true},
+	{name: "group.consumer.max.size", gatewayKey: "groups.max_members", onlyInNewerKafka: true, sharesGatewayKey: true},
+	{name: "group.consumer.session.timeout.ms", gatewayKey: "groups.consumer_session_timeout", unit: "ms", onlyInNewerKafka: true},
+	{name: "group.consumer.heartbeat.interval.ms", gatewayKey: "groups.consumer_heartbeat_interval", unit: "ms", onlyInNewerKafka: true},
+	{name: offsetsRetention, gatewayKey: "groups.offsets_retention", unit: "m"},
+	{name: "offset.metadata.max.bytes", gatewayKey: "offsets.metadata_max"},
 
-	{name: "transaction.max.timeout.ms", key: "transactions.max_timeout", unit: "ms"},
-	{name: "transactional.id.expiration.ms", key: "transactions.id_expiration", unit: "ms"},
-	{name: "producer.id.expiration.ms", key: "producer.id_expiration", unit: "ms", recent: true},
+	{name: "transaction.max.timeout.ms", gatewayKey: "transactions.max_timeout", unit: "ms"},
+	{name: "transactional.id.expiration.ms", gatewayKey: "transactions.id_expiration", unit: "ms"},
+	{name: "producer.id.expiration.ms", gatewayKey: "producer.id_expiration", unit: "ms", onlyInNewerKafka: true},
 }
 
 // BrokerConfigNames returns the configs that [CompareBrokers] needs: those in the list, the older configs that can
@@ -110,10 +110,10 @@ func addsPolicy(value, other string) bool {
 	return slices.ContainsFunc(policiesOf(value), func(policy string) bool { return !slices.Contains(policiesOf(other), policy) })
 }
 
-// effective returns the value that is in effect for a config, given a broker's configs c. It normalizes the value, so
+// effectiveValue returns the value that is in effect for a config, given a broker's configs c. It normalizes the value, so
 // that equal behavior gives equal strings: a retention of 168 hours becomes 604800000 ms. known is false if the broker
 // has not reported the config.
-func effective(c cluster.Configs, name string) (value string, known bool) {
+func effectiveValue(c cluster.Configs, name string) (value string, known bool) {
 	value, known = c[name]
 	switch name {
 	case retentionMillis:
@@ -166,14 +166,14 @@ func (c brokerConfig) settable(value string) string {
 
 // differs reports whether the target's value would make it behave differently from the source.
 func (c brokerConfig) differs(source, target string) bool {
-	if c.shared {
+	if c.sharesGatewayKey {
 		return isLower(target, source)
 	}
 	return c.settable(source) != c.settable(target)
 }
 
 func (c brokerConfig) canDelete(value, other string) bool {
-	return c.deletes != nil && c.deletes(value, other)
+	return c.deletesMore != nil && c.deletesMore(value, other)
 }
 
 // remedy returns the instruction with which an operator can set the config to value on a broker of the target.
@@ -184,13 +184,13 @@ func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string 
 		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --broker %d --set %s=%s", target.ID, c.name, value)
 	case c.isTopicDefault():
 		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --set %s=%s", c.name, value)
-	case !target.Configs.OfGateway(): // the target is a Kafka broker
+	case !target.Effective.AreOfGateway(): // the target is a Kafka broker
 		return fmt.Sprintf("set this in the target's server.properties: %s=%s", c.name, value)
 	}
-	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.key, c.settable(value), c.unit)
+	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.gatewayKey, c.settable(value), c.unit)
 	// A gateway's default group coordinator, memory, never expires offsets, and reports that as MaxInt32. The retention
 	// takes effect only with the durable coordinator.
-	if c.name == offsetsRetention && target.Configs.Int(c.name) == math.MaxInt32 {
+	if c.name == offsetsRetention && target.Effective.Int(c.name) == math.MaxInt32 {
 		remedy += " and groups.coordinator: durable"
 	}
 	// A gateway refuses to start if its setting memory_budget has no room for the largest request. The target's budget

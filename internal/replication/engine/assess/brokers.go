@@ -14,7 +14,7 @@ import (
 // commands call CompareBrokers, and Reconcile does for a replica.
 //
 // Each config c in that list is either a default for topics, which an operator sets as a dynamic config, or a limit for
-// clients. A gateway takes a limit from its configuration file, where the setting's name is c.key.
+// clients. A gateway takes a limit from its configuration file, where the setting's name is c.gatewayKey.
 //
 // A copied topic behaves like its source even if the defaults differ, because it gets the source's default as a config
 // of its own. But somebody may remove that config. Say that Kafka keeps records for ever through log.retention.ms, so
@@ -39,8 +39,8 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 	for _, c := range brokerConfigs {
 		for _, source := range valuesOf(c.name, "source", b.Source) {
 			for _, target := range valuesOf(c.name, "target", b.Target) {
-				// A gateway may have one setting for several of Kafka's configs (c.shared). Report only one of those.
-				if c.shared && target.broker.Configs.OfGateway() && !decidesKey(c, source.value, b.Source) {
+				// A gateway may have one setting for several of Kafka's configs. Report only one of those.
+				if c.sharesGatewayKey && target.broker.Effective.AreOfGateway() && !decidesKey(c, source.value, b.Source) {
 					continue
 				}
 				if c.differs(source.value, target.value) {
@@ -58,7 +58,7 @@ func CompareBrokers(b observe.Brokers) (differences []BrokerDifference) {
 func decidesKey(c brokerConfig, value string, source []cluster.BrokerConfigs) bool {
 	var name, highest string
 	for _, other := range brokerConfigs {
-		if other.key != c.key {
+		if other.gatewayKey != c.gatewayKey {
 			continue
 		}
 		for _, v := range valuesOf(other.name, "source", source) {
@@ -76,20 +76,19 @@ func unknownConfigs(side string, brokers []cluster.BrokerConfigs) (unknown []Bro
 		message := fmt.Sprintf("it is unknown whether the defaults and limits differ, including %s: %v", retentionMillis, brokers[i].Err)
 		unknown = append(unknown, BrokerDifference{Message: message, Deletes: true})
 	}
-	// A broker can omit a config for two reasons. An old Kafka lacks the newer configs (c.recent), which deserves no
-	// warning. A hosted one hides configs. So warn only if a config is missing that every version has, and then name
-	// all missing ones.
+	// A broker can omit a config for two reasons. An old Kafka lacks the newer configs, which deserves no warning. A hosted
+	// one hides configs. So warn only if a config is missing that every version has, and then name all missing ones.
 	var names []string
 	hides, deletes := false, false
 	for _, c := range brokerConfigs {
 		omits := func(b cluster.BrokerConfigs) bool {
-			_, known := effective(b.Configs, c.name)
+			_, known := effectiveValue(b.Effective, c.name)
 			return b.Err == nil && !known
 		}
 		if slices.ContainsFunc(brokers, omits) {
 			names = append(names, c.name)
-			hides = hides || !c.recent
-			deletes = deletes || c.deletes != nil // only a config that can delete records has this function
+			hides = hides || !c.onlyInNewerKafka
+			deletes = deletes || c.deletesMore != nil // only a config that can delete records has this function
 		}
 	}
 	if hides {
@@ -110,7 +109,7 @@ type brokerValue struct {
 // valuesOf returns the distinct values that the brokers of a side have reported.
 func valuesOf(name, side string, brokers []cluster.BrokerConfigs) (values []brokerValue) {
 	for _, b := range brokers {
-		value, known := effective(b.Configs, name) // normalized, so that 168 hours equal 604800000 ms
+		value, known := effectiveValue(b.Effective, name) // normalized, so that 168 hours equal 604800000 ms
 		if known && !slices.ContainsFunc(values, func(v brokerValue) bool { return v.value == value }) {
 			values = append(values, brokerValue{value, b, fmt.Sprintf("the %s's broker %d", side, b.ID)})
 		}
@@ -137,35 +136,35 @@ func differenceOf(c brokerConfig, source, target brokerValue) BrokerDifference {
 	return BrokerDifference{Name: c.name, Message: message + c.remedy(target.broker, source.value), Deletes: deletes}
 }
 
-// brokers is the step of Reconcile that adds the result of CompareBrokers to r.Differences. A difference that is known
-// to delete records gets the kind Differs, which the replica's metrics count. The others get the kind Notice, because a
-// replica may well have other limits on purpose.
-func (r *reconciler) brokers(s observe.Settings) {
+// reportBrokers is the step of Reconcile that adds the result of CompareBrokers to r.Differences. A difference that is
+// known to delete records gets the kind Differs, which the replica's metrics count. The others get the kind Notice,
+// because a replica may well have other limits on purpose.
+func (r *reconciler) reportBrokers(s observe.Settings) {
 	for _, d := range CompareBrokers(s.Brokers) {
-		// s.Defaults compares the topic defaults that are set as dynamic configs. Reconcile reports those in a later
-		// step, so skip them here.
-		sameDifference := func(c configSetting) bool { return !c.Equal && c.Item().Name == d.Name }
-		if slices.ContainsFunc(s.Defaults.Value.Settings, sameDifference) {
+		// s.TopicDefaults compares the topic defaults that are set as dynamic configs. Reconcile reports those in a
+		// later step, so skip them here.
+		sameDifference := func(c configPair) bool { return !c.Equal && c.Either().Name == d.Name }
+		if slices.ContainsFunc(s.TopicDefaults.Value.Pairs, sameDifference) {
 			continue
 		}
 		kind := Notice
 		if d.Deletes && d.Name != "" { // without a Name, the configs could not be compared
 			kind = Differs
 		}
-		r.Differences = append(r.Differences, problem(kind, Warning, BrokerSubject, "%s", d.Message))
+		r.Differences = append(r.Differences, newProblem(kind, Warning, BrokerSubject, "%s", d.Message))
 	}
 }
 
 // withoutRemedies returns the comparison of the dynamic topic defaults, minus the differences that come from following
 // this file's advice. Say that the source has log.retention.ms in its server.properties, and an operator has set the
 // same value as a dynamic default on the target. Only the target then lists that default, but both sides behave alike.
-func (r *reconciler) withoutRemedies(s observe.Settings) []configSetting {
-	return slices.DeleteFunc(slices.Clone(s.Defaults.Value.Settings), func(c configSetting) bool {
-		if c.Source != nil || r.State.Owned[c.Target.Key()] { // the source lists it too, or the replica has copied it
+func (r *reconciler) withoutRemedies(s observe.Settings) []configPair {
+	return slices.DeleteFunc(slices.Clone(s.TopicDefaults.Value.Pairs), func(c configPair) bool {
+		if c.Source != nil || r.State.OwnedKeys[c.Target.Key()] { // the source lists it too, or the replica has copied it
 			return false
 		}
 		name := c.Target.Name
-		own, _ := effective(cluster.Configs{name: c.Target.Value}, name) // the target's value, normalized
+		own, _ := effectiveValue(cluster.Configs{name: c.Target.Value}, name) // the target's value, normalized
 		return slices.ContainsFunc(valuesOf(name, "source", s.Brokers.Source), func(v brokerValue) bool { return v.value == own })
 	})
 }

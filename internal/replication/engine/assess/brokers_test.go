@@ -26,7 +26,7 @@ func brokerWith(configs string) []cluster.BrokerConfigs {
 			delete(all, name)
 		}
 	}
-	return []cluster.BrokerConfigs{{ID: 1, Description: cluster.Description{Configs: all}}}
+	return []cluster.BrokerConfigs{{ID: 1, Description: cluster.Description{Effective: all}}}
 }
 
 func TestBrokerDifferences(t *testing.T) {

@@ -30,16 +30,16 @@ type Finding struct {
 // Findings is a set of findings. The zero value is empty.
 type Findings struct {
 	set map[findingKey]Finding
-	// unconfirmed are the findings that have not been added again since the last Recheck began.
+	// unconfirmed are the findings that have not been added again since the last RefreshErrors began.
 	unconfirmed map[findingKey]Finding
 	// Added, unless nil, is called for each new finding.
-	Added func(Finding)
+	OnNew func(Finding)
 }
 
-// findingKey identifies a finding. Its kind is not a problem's Kind, but the message, or a text that stands for it.
+// findingKey identifies a finding. Its label is the message, or a text that stands for it.
 type findingKey struct {
-	severity      Severity
-	subject, kind string
+	severity       Severity
+	subject, label string
 }
 
 // Add adds a finding with a formatted message.
@@ -50,13 +50,13 @@ func (f *Findings) Add(severity Severity, subject, format string, args ...any) {
 // Put adds findings.
 func (f *Findings) Put(findings ...Finding) {
 	for _, finding := range findings {
-		f.Update(finding.Message, finding)
+		f.PutLabeled(finding.Message, finding)
 	}
 }
 
-// Update adds a finding whose message may change while a run goes on. The caller chooses a fixed text, kind, to stand
-// for the message. The finding replaces an earlier one with the same severity, subject and kind.
-func (f *Findings) Update(kind string, finding Finding) {
+// PutLabeled adds a finding whose message may change while a run goes on. The caller chooses a fixed label to stand for
+// the message. The finding replaces an earlier one with the same severity, subject and label.
+func (f *Findings) PutLabeled(kind string, finding Finding) {
 	if f.set == nil {
 		f.set = map[findingKey]Finding{}
 	}
@@ -64,14 +64,14 @@ func (f *Findings) Update(kind string, finding Finding) {
 	_, known := f.set[key]
 	delete(f.unconfirmed, key)
 	f.set[key] = finding
-	if !known && f.Added != nil {
-		f.Added(finding)
+	if !known && f.OnNew != nil {
+		f.OnNew(finding)
 	}
 }
 
-// Recheck calls check, which is expected to add to f every error that still applies. Recheck then removes the older
+// RefreshErrors calls check, which is expected to add to f every error that still applies. It then removes the older
 // errors that check has not added again. Warnings stay. If check fails, nothing is removed.
-func (f *Findings) Recheck(check func() error) error {
+func (f *Findings) RefreshErrors(check func() error) error {
 	f.unconfirmed = maps.Clone(f.set)
 	if err := check(); err != nil {
 		return err
@@ -84,9 +84,9 @@ func (f *Findings) Recheck(check func() error) error {
 	return nil
 }
 
-// Failed reports whether a subject has an error. Once a Recheck has begun, an older error counts only if it has been
-// added again.
-func (f *Findings) Failed(subject string) bool {
+// HasError reports whether a subject has an error. Once RefreshErrors has begun, an older error counts only if it has
+// been added again.
+func (f *Findings) HasError(subject string) bool {
 	for key := range f.set {
 		_, old := f.unconfirmed[key]
 		if key.severity == Error && key.subject == subject && !old {

@@ -28,7 +28,7 @@ func newFollower(t *testing.T, replica bool) *follower {
 	f := &follower{t: t, log: new(state.Log)}
 	f.State = &f.log.State
 	if replica {
-		f.Replica = &pair.Replica{}
+		f.Gateway = &pair.Gateway{}
 	}
 	f.store(&state.Adopt{Topic: "t"})
 	return f
@@ -38,9 +38,9 @@ func (f *follower) store(entries ...state.Entry) {
 	require.NoError(f.t, f.log.Note(f.t.Context(), entries...))
 }
 
-func changesOf[T observe.Item](settings []observe.Setting[T]) (lines []string) {
+func changesOf[T observe.Item](settings []observe.ItemPair[T]) (lines []string) {
 	for _, s := range settings {
-		lines = append(lines, map[bool]string{true: "set ", false: "remove "}[s.Source != nil]+s.Item().String())
+		lines = append(lines, map[bool]string{true: "set ", false: "remove "}[s.Source != nil]+s.Either().String())
 	}
 	return lines
 }
@@ -49,7 +49,7 @@ func changesOf[T observe.Item](settings []observe.Setting[T]) (lines []string) {
 func (f *follower) expect(s observe.Settings, pattern string) Changes {
 	f.t.Helper()
 	c := Reconcile(s, f.SettingRules)
-	f.store(slices.Concat(state.Own(c.Own, true), state.Own(c.Disown, false), c.Notes)...)
+	f.store(slices.Concat(state.OwnershipEntries(c.KeysToOwn, true), state.OwnershipEntries(c.KeysToDisown, false), c.NoteEntries)...)
 	lines := slices.Concat(changesOf(c.ACLs), changesOf(c.Quotas), changesOf(c.Users), changesOf(c.Configs))
 	if len(lines) == 0 {
 		for _, p := range c.Differences {
@@ -61,7 +61,7 @@ func (f *follower) expect(s observe.Settings, pattern string) Changes {
 }
 
 func compared[T observe.Item](source, target []T) observe.Fact[observe.Comparison[T]] {
-	return observe.Found(observe.Compare(source, target, true, func(a, b T) bool { return a.Content() == b.Content() }), time.Time{})
+	return observe.PresentFact(observe.Compare(source, target, true, func(a, b T) bool { return a.Content() == b.Content() }), time.Time{})
 }
 
 // configValues compares one config. An empty value leaves it out.
@@ -74,7 +74,7 @@ func configValues(like observe.Config, source, target string) observe.Fact[obser
 }
 
 func defaults(name, source, target string) observe.Settings {
-	return observe.Settings{Defaults: configValues(observe.Config{Name: name}, source, target)}
+	return observe.Settings{TopicDefaults: configValues(observe.Config{Name: name}, source, target)}
 }
 
 func groupConfigs(source, target string) observe.Settings {
@@ -83,15 +83,15 @@ func groupConfigs(source, target string) observe.Settings {
 
 // overrides has the mirror's retention.ms. With longer, the target keeps more than the source.
 func overrides(source, target string, longer bool) observe.Settings {
-	shape := []observe.TopicShape{{Name: "t", Configured: true}}
+	shape := []observe.TopicShape{{Name: "t", ConfigsKnown: true}}
 	return observe.Settings{
 		Topics:       compared(shape, shape),
-		TopicConfigs: configValues(observe.Config{Topic: "t", Name: "retention.ms", Longer: longer}, source, target),
+		TopicConfigs: configValues(observe.Config{Topic: "t", Name: "retention.ms", TargetKeepsLonger: longer}, source, target),
 	}
 }
 
 func quotas(source, target []observe.Quota) observe.Settings {
-	return observe.Settings{Quotas: observe.Found(observe.QuotaDifference{Comparison: compared(source, target).Value}, time.Time{})}
+	return observe.Settings{Quotas: observe.PresentFact(observe.QuotaDifference{Comparison: compared(source, target).Value}, time.Time{})}
 }
 
 const (
@@ -131,14 +131,14 @@ func TestOwnershipEndsOnlyWithProof(t *testing.T) {
 	f := newFollower(t, true)
 	f.expect(groupConfigs("1", "1"), "")
 	unlisted := groupConfigs("", "")
-	unlisted.GroupConfigs.Value.Listed = false
+	unlisted.GroupConfigs.Value.SourceListed = false
 	for _, s := range []observe.Settings{unlisted, defaults("n", "", ""), {Topics: compared[observe.TopicShape](nil, nil)}} {
-		require.Empty(t, f.expect(s, "").Disown)
+		require.Empty(t, f.expect(s, "").KeysToDisown)
 	}
 	f.expect(overrides("1", "1", false), "")
-	f.Replica = nil
-	require.Empty(t, f.expect(groupConfigs("", ""), "").Disown, "it is the replica's")
-	require.Len(t, f.expect(overrides("", "", false), "").Disown, 1)
+	f.Gateway = nil
+	require.Empty(t, f.expect(groupConfigs("", ""), "").KeysToDisown, "it is the replica's")
+	require.Len(t, f.expect(overrides("", "", false), "").KeysToDisown, 1)
 }
 
 func TestLongerRetentionStays(t *testing.T) {
@@ -162,7 +162,7 @@ func TestLongerRetentionStays(t *testing.T) {
 		longer, set  bool
 	}{{retention, "", true, false}, {retention, "", false, true}, {retention, "9", true, true}, {"log.segment.bytes", "", true, true}} {
 		s := overrides("5", "", c.longer)
-		s.Defaults = defaults(c.name, c.source, "9").Defaults
+		s.TopicDefaults = defaults(c.name, c.source, "9").TopicDefaults
 		require.Equal(t, c.set, len(newFollower(t, true).expect(s, "(?s).*").Configs) == 1, c)
 	}
 }
@@ -170,7 +170,7 @@ func TestLongerRetentionStays(t *testing.T) {
 func TestOverridesOfAMirror(t *testing.T) {
 	t.Run("wait for the defaults", func(t *testing.T) {
 		s := overrides("5", "", false)
-		s.Defaults = defaults("n", "1", "").Defaults
+		s.TopicDefaults = defaults("n", "1", "").TopicDefaults
 		newFollower(t, true).expect(s, "set the topic default n=1")
 	})
 	t.Run("are all copies until they have been compared", func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestOverridesOfAMirror(t *testing.T) {
 	})
 	t.Run("can be removed although they are refused", func(t *testing.T) {
 		f := newFollower(t, false)
-		f.Refused = map[observe.Config]error{{Topic: "t", Name: "retention.ms", Value: "1"}: errors.New("no")}
+		f.RefusedConfigs = map[observe.Config]error{{Topic: "t", Name: "retention.ms", Value: "1"}: errors.New("no")}
 		f.expect(overrides("", "1", false), "remove .*")
 	})
 }
@@ -215,9 +215,9 @@ func TestWhichTopicsDiffer(t *testing.T) {
 		{0, 1, true, notCopied},
 	} {
 		side := func(partitions int) []observe.TopicShape {
-			return map[bool][]observe.TopicShape{true: {{Name: "t", Partitions: partitions}}}[partitions > 0]
+			return map[bool][]observe.TopicShape{true: {{Name: "t", PartitionCount: partitions}}}[partitions > 0]
 		}
-		require.Empty(t, newFollower(t, c.replica).expect(observe.Settings{Topics: compared(side(c.source), side(c.target))}, c.want).Own)
+		require.Empty(t, newFollower(t, c.replica).expect(observe.Settings{Topics: compared(side(c.source), side(c.target))}, c.want).KeysToOwn)
 	}
 }
 
@@ -225,31 +225,31 @@ func TestChangesOfAccess(t *testing.T) {
 	quota := []observe.Quota{{Name: "rate", Value: 1}}
 	f := newFollower(t, true)
 	f.expect(quotas(quota, nil), "set rate=1 .*")
-	f.store(state.Note("", state.LostTail, "t/0"))
-	f.expect(quotas(nil, quota), "error: .*"+AwaitsAccept)
+	f.store(state.NoteEntry("", state.LostTailNote, "t/0"))
+	f.expect(quotas(nil, quota), "error: .*"+AwaitsAcceptMessage)
 	f.expect(groupConfigs("1", ""), "set .*")
-	require.Empty(t, f.expect(access([]string{"+x a"}, []string{"+x a"}, nil, nil), "").Notes, "an ACL has no value to remember")
+	require.Empty(t, f.expect(access([]string{"+x a"}, []string{"+x a"}, nil, nil), "").NoteEntries, "an ACL has no value to remember")
 
 	f = newFollower(t, false)
 	f.expect(quotas(quota, nil), "")
 	f.expect(quotas(nil, quota), "warning: .* only adds")
-	f.expect(observe.Settings{ACLs: observe.Found(observe.ACLDifference{Unenforced: 1}, time.Time{})}, "warning: 1 are not copied.*")
+	f.expect(observe.Settings{ACLs: observe.PresentFact(observe.ACLDifference{UnenforcedCount: 1}, time.Time{})}, "warning: 1 are not copied.*")
 }
 
 func TestUsersThatCannotBeCompared(t *testing.T) {
 	withheld := func(source, target map[string]int32) observe.Settings {
 		s := access(nil, nil, source, target)
-		s.Users.Value.Withheld = "no"
+		s.Users.Value.WhyNoCredentials = "no"
 		return s
 	}
 	x := map[string]int32{"x": 1}
 	f := newFollower(t, true)
 	f.expect(withheld(x, x), "")
-	f.store(state.Own([]string{"user x"}, true)...)
+	f.store(state.OwnershipEntries([]string{"user x"}, true)...)
 	f.expect(withheld(x, nil), "warning: the target lacks the user x; set its password.*")
-	f.expect(observe.Settings{Users: observe.Fact[observe.UserComparison]{Certainty: observe.Certainty{Reason: errors.New("denied")}}},
+	f.expect(observe.Settings{Users: observe.Fact[observe.UserComparison]{Certainty: observe.Certainty{Err: errors.New("denied")}}},
 		"warning: they cannot be compared: denied")
-	f.Replica = nil
+	f.Gateway = nil
 	f.expect(withheld(x, x), "")
 	f.expect(access(nil, nil, x, nil), "warning: .* only adds")
 }
@@ -259,16 +259,16 @@ func TestAdoptedUserStaysIfItsPasswordChangesOnTheTarget(t *testing.T) {
 		return []observe.User{{Name: "x", Credentials: map[int8]security.ScramCredential{security.ScramSHA256: {StoredKey: []byte(key)}}}}
 	}
 	users := func(source, target []observe.User) observe.Settings {
-		return observe.Settings{Users: observe.Found(observe.UserComparison{Comparison: compared(source, target).Value}, time.Time{})}
+		return observe.Settings{Users: observe.PresentFact(observe.UserComparison{Comparison: compared(source, target).Value}, time.Time{})}
 	}
 	f := newFollower(t, true)
-	f.store(state.Own([]string{"user x"}, true)...)
+	f.store(state.OwnershipEntries([]string{"user x"}, true)...)
 	f.expect(users(with("1"), with("1")), "")
 	f.expect(users(nil, with("2")), wasChanged)
 }
 
 func TestWhichCommitsDiffer(t *testing.T) {
-	const none, waits = -1, AwaitsAccept
+	const none, waits = -1, AwaitsAcceptMessage
 	for name, c := range map[string]struct {
 		source, target       int64
 		local, removes, lost bool
@@ -288,9 +288,9 @@ func TestWhichCommitsDiffer(t *testing.T) {
 	} {
 		f := newFollower(t, false)
 		if c.lost {
-			f.store(state.Note("", state.LostTail, "t/0"))
+			f.store(state.NoteEntry("", state.LostTailNote, "t/0"))
 		}
-		s := &observe.Snapshot{State: f.State, Commits: compared(commitsAt(c.source, true), commitsAt(c.target, !c.local))}
+		s := &observe.Snapshot{State: f.State, CommitComparison: compared(commitsAt(c.source, true), commitsAt(c.target, !c.local))}
 		removals, differences := ReconcileCommits(s, c.removes)
 		require.Equal(t, name == "deleted", len(removals) == 2, name)
 		if c.want == "" {
@@ -306,7 +306,7 @@ func TestWhichCommitsDiffer(t *testing.T) {
 func commitsAt(offset int64, copied bool) (commits []observe.Commit) {
 	for index := int32(0); offset >= 0 && index < 2; index++ {
 		at := observe.GroupPartition{Group: "g", Partition: cluster.Partition{Topic: "t", Index: index}}
-		commits = append(commits, observe.Commit{GroupPartition: at, At: offset, Copy: copied})
+		commits = append(commits, observe.Commit{GroupPartition: at, Offset: offset, CountsAsCopied: copied})
 	}
 	return commits
 }
@@ -317,7 +317,7 @@ func TestDeletedCommitsPreventASwitchUntilTheyAreRemoved(t *testing.T) {
 		ofReplica, kept, local bool
 		unapproved, want       bool
 	}{
-		"a replica's run":         {run: &Run{Removes: true}, want: true},
+		"a replica's run":         {run: &Run{RemovesCommits: true}, want: true},
 		"the status of a replica": {ofReplica: true, want: true},
 		"another run":             {run: &Run{}, ofReplica: true},
 		"the status of that":      {},
@@ -325,19 +325,19 @@ func TestDeletedCommitsPreventASwitchUntilTheyAreRemoved(t *testing.T) {
 		"a local commit":          {ofReplica: true, local: true},
 		"no switch":               {ofReplica: true, unapproved: true},
 	} {
-		s := &observe.Snapshot{State: new(state.State), Commits: compared(nil, commitsAt(1, !c.local))}
+		s := &observe.Snapshot{State: new(state.State), CommitComparison: compared(nil, commitsAt(1, !c.local))}
 		if c.kept {
-			s.Commits = compared(commitsAt(1, true), commitsAt(1, true))
+			s.CommitComparison = compared(commitsAt(1, true), commitsAt(1, true))
 		}
 		if c.ofReplica {
 			s.State.Claim = state.Claim{Host: "the gateway 1"}
 		}
-		a := &assessor{Input: Input{Snapshot: s, Run: c.run, Approving: !c.unapproved}}
+		a := &assessor{Input: Input{Snapshot: s, Run: c.run, ApprovesSwitch: !c.unapproved}}
 		if c.run != nil {
 			a.run = *c.run
 		}
-		a.commits()
-		require.Equal(t, c.want, HasErrors(FindingsOf(a.problems)), name)
-		require.Equal(t, !c.kept, len(a.problems) > 0, name)
+		a.checkCommits()
+		require.Equal(t, c.want, HasErrors(FindingsOf(a.generalProblems)), name)
+		require.Equal(t, !c.kept, len(a.generalProblems) > 0, name)
 	}
 }

@@ -29,85 +29,84 @@ const (
 // for each copy whose topic the source has deleted.
 func (a *assessor) checkSelection() {
 	// names are the topics that a pattern can match: the selected ones, and those that the source has deleted since
-	// they were copied (a.Vanished).
-	names := slices.AppendSeq(slices.Clone(a.Vanished), maps.Keys(a.topics))
+	// they were copied.
+	names := slices.AppendSeq(slices.Clone(a.DeletedOnSource), maps.Keys(a.topicVerdicts))
 	switch {
-	case a.Hidden != nil: // an authorization error: the source shows no topic, but may be hiding some
-		a.problems = append(a.problems, a.unknown(TopicsSubject, "the source shows none", observe.Certainty{Reason: a.Hidden}))
-	case a.Approving && len(a.Topics) == 0: // the verdict is to approve a switch, which an empty selection must not pass
-		a.notice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
-	case len(names)+len(a.Scope.Topics) == 0: // no topic and no pattern; a pattern would get its own warning below
-		a.notice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
+	case a.TopicsDeniedErr != nil: // the source shows no topic, but may be hiding some
+		a.generalProblems = append(a.generalProblems, a.unknownProblem(TopicsSubject, "the source shows none", observe.Certainty{Err: a.TopicsDeniedErr}))
+	case a.ApprovesSwitch && len(a.Topics) == 0:
+		a.addNotice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
+	case len(names)+len(a.Scope.TopicPatterns) == 0: // no topic and no pattern; a pattern would get its own warning below
+		a.addNotice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
 	}
-	for _, pattern := range pair.Unmatched(a.Scope.Topics, names) {
-		a.notice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
+	for _, pattern := range pair.UnmatchedPatterns(a.Scope.TopicPatterns, names) {
+		a.addNotice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
 	}
-	withUnselected := slices.AppendSeq(names, maps.Keys(a.Source.Topics))
-	for _, pattern := range pair.Unmatched(a.Scope.ExcludeTopics, withUnselected) {
-		a.notice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
+	withUnselected := slices.AppendSeq(names, maps.Keys(a.SourceMetadata.Topics))
+	for _, pattern := range pair.UnmatchedPatterns(a.Scope.ExcludeTopics, withUnselected) {
+		a.addNotice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
 	}
 	fate := "unless it was finished, its copy has no retention or compaction"
-	if a.Options.Replica != nil { // the run is a replica
+	if a.Options.InGateway() {
 		fate = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"
-	} else if a.Same {
+	} else if a.SameOffsets {
 		fate = "its copy stays a mirror until you run migrate discard or promote"
 	}
-	for _, name := range a.Vanished {
-		a.problems = append(a.problems, problem(Vanished, Warning, name, "the source no longer has this topic; %s; %s", observe.SaveCopy, fate))
+	for _, name := range a.DeletedOnSource {
+		a.generalProblems = append(a.generalProblems, newProblem(DeletedOnSource, Warning, name, "the source no longer has this topic; %s; %s", observe.SaveAdvice, fate))
 	}
 }
 
-// Abandoned returns a warning for each of the mirrors that remain after a replica has ended, because the source has
-// deleted their topics.
-func Abandoned(topics []string) (findings []Finding) {
+// LeftoverMirrorFindings returns a warning for each of the mirrors that remain after a replica has ended, because the
+// source has deleted their topics.
+func LeftoverMirrorFindings(topics []string) (findings []Finding) {
 	for _, name := range topics {
 		findings = append(findings, Finding{Warning, name, "it stays a mirror without retention, because the source has deleted it; run migrate discard or promote"})
 	}
 	return findings
 }
 
-// checkAccess reports the ACLs that differ, and then calls checkQuotas. a.ACLs is the comparison of both sides: Missing
-// are the ACLs that only the source has, and ExtraNames describes those that only the target has.
+// checkACLsAndQuotas reports the ACLs that differ, and then calls checkQuotas.
 //
 // Missing ACLs are a warning. They are an error if the last run has failed to copy them.
-func (a *assessor) checkAccess() {
-	if a.Same { // the target of mirrors is meant to equal the source; any other may well have ACLs of its own
-		a.extraACLs(a.ACLs.Value.ExtraNames())
+func (a *assessor) checkACLsAndQuotas() {
+	if a.SameOffsets { // the target of mirrors is meant to equal the source; any other may well have ACLs of its own
+		a.warnOfExtraACLs(a.ACLs.Value.DescribeOnlyOnTarget())
 	}
 	// In a command, failed is true if the last run has stored a problem p about ACLs. In a run, it is always false.
-	p, failed := a.stored(ACLSubject)
+	p, failed := a.storedProblem(ACLSubject)
 	switch {
-	case failed && (len(a.ACLs.Value.Missing) > 0 || a.ACLs.Reason != nil):
-		a.notice(Error, ACLSubject, "%s", reported(p)) // the stored problem as a message
-	case len(a.ACLs.Value.Missing) > 0:
-		a.notice(Warning, ACLSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(a.ACLs.Value.Missing))
-	case a.ACLs.Reason != nil: // only a warning, because the operator may use --skip-acls for that very reason
-		a.notice(Warning, ACLSubject, "they cannot be compared: %v", a.ACLs.Reason)
+	case failed && (len(a.ACLs.Value.MissingOnTarget) > 0 || a.ACLs.Err != nil):
+		a.addNotice(Error, ACLSubject, "%s", storedMessage(p))
+	case len(a.ACLs.Value.MissingOnTarget) > 0:
+		a.addNotice(Warning, ACLSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(a.ACLs.Value.MissingOnTarget))
+	case a.ACLs.Err != nil: // only a warning, because the operator may use --skip-acls for that very reason
+		a.addNotice(Warning, ACLSubject, "they cannot be compared: %v", a.ACLs.Err)
 	}
 	a.checkQuotas()
 }
 
 // checkQuotas repeats the error that a run has stored about quotas, unless the target is known to have them all by now.
 func (a *assessor) checkQuotas() {
-	p, failed := a.stored(QuotaSubject)
-	mayLack := len(a.Quotas.Value.Missing) > 0 || a.Quotas.Reason != nil
+	p, failed := a.storedProblem(QuotaSubject)
+	mayLack := len(a.Quotas.Value.MissingOnTarget) > 0 || a.Quotas.Err != nil
 	if !failed || !mayLack {
 		return
 	}
 	// Quotas that could throttle the copy are set only after the last topic is finished. As a reminder, the finish
-	// command stores a problem with the flag Temporary. That reminder is no error while a topic is unfinished.
-	if p.Temporary && a.anyUnfinished() {
+	// command stores a problem with the flag Retrying. That reminder is no error while a topic is unfinished.
+	if p.Retrying && a.anyUnfinished() {
 		return
 	}
 	// Otherwise the flag means that a run is still retrying, and the message would say so. Clear it, because none is.
-	p.Temporary = false
-	a.notice(Error, QuotaSubject, "%s", reported(p))
+	p.Retrying = false
+	a.addNotice(Error, QuotaSubject, "%s", storedMessage(p))
 }
 
 // anyUnfinished reports whether finish has yet to be run for a copy whose topic the source may still have.
 func (a *assessor) anyUnfinished() bool {
 	for name, t := range a.State.Topics {
-		if a.Source.MayHave(name) && !t.Applied { // Applied is the last step of finish
+		if a.SourceMetadata.MayHave(name) && !t.FullyFinished {
 			return true
 		}
 	}
@@ -115,14 +114,14 @@ func (a *assessor) anyUnfinished() bool {
 }
 
 const (
-	extraItem  = "the target keeps one that the source does not have: "
-	unenforced = "%d are not copied, because the target has no authorizer: every client may do everything there"
+	onlyOnTargetPrefix = "the target keeps one that the source does not have: "
+	unenforcedFormat   = "%d are not copied, because the target has no authorizer: every client may do everything there"
 )
 
-// extraACLs warns of each ACL that only the target has.
-func (a *assessor) extraACLs(names []string) {
+// warnOfExtraACLs warns of each ACL that only the target has.
+func (a *assessor) warnOfExtraACLs(names []string) {
 	for _, name := range names {
-		a.notice(Warning, ACLSubject, extraItem+"%s", name)
+		a.addNotice(Warning, ACLSubject, onlyOnTargetPrefix+"%s", name)
 	}
 }
 
@@ -133,23 +132,23 @@ func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings
 	d := acls.Value
 	switch {
 	case !acls.Known():
-		f.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Reason)
-	case d.Unenforced > 0: // the number of the source's ACLs, if the target has no authorizer
-		f.Add(Warning, ACLSubject, unenforced, d.Unenforced)
+		f.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Err)
+	case d.UnenforcedCount > 0: // the target has no authorizer
+		f.Add(Warning, ACLSubject, unenforcedFormat, d.UnenforcedCount)
 	case same:
-		for _, name := range d.ExtraNames() {
-			f.Add(Warning, ACLSubject, extraItem+"%s", name)
+		for _, name := range d.DescribeOnlyOnTarget() {
+			f.Add(Warning, ACLSubject, onlyOnTargetPrefix+"%s", name)
 		}
-	case len(d.Extra) > 0:
-		f.Add(Warning, ACLSubject, "the target keeps %d that the source does not have", len(d.Extra))
+	case len(d.OnlyOnTarget) > 0:
+		f.Add(Warning, ACLSubject, "the target keeps %d that the source does not have", len(d.OnlyOnTarget))
 	}
 }
 
 // ReportQuotas adds a finding if the quotas cannot be copied, or if the target has quotas that the source lacks.
 func ReportQuotas(quotas observe.Fact[observe.QuotaDifference], f *Findings) {
 	if !quotas.Known() {
-		f.Add(Error, QuotaSubject, "they cannot be copied: %v; --skip-quotas leaves them out", quotas.Reason)
-	} else if n := quotas.Value.Extra; n > 0 {
+		f.Add(Error, QuotaSubject, "they cannot be copied: %v; --skip-quotas leaves them out", quotas.Err)
+	} else if n := quotas.Value.OnlyOnTargetCount; n > 0 {
 		f.Add(Warning, QuotaSubject, "the target keeps %d that the source does not have", n)
 	}
 }
@@ -175,13 +174,13 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	for _, p := range status.Problems {
 		onlyReplica := p.Subject == UserSubject || p.Subject == ConfigSubject || p.Subject == BrokerSubject
 		commandsFind := p.Subject == ACLSubject || p.Subject == GroupsSubject
-		// The message of a change that waits ends with AwaitsAccept. Sensitive is set for ACLs, quotas, users and
-		// configs. Requiring it leaves out the commits that wait, which a command finds by itself.
-		waitsForOperator := p.Sensitive && strings.HasSuffix(p.Message, AwaitsAccept)
+		// The message of a change that waits ends with AwaitsAcceptMessage. Sensitive is set for ACLs, quotas, users
+		// and configs. Requiring it leaves out the commits that wait, which a command finds by itself.
+		waitsForOperator := p.Sensitive && strings.HasSuffix(p.Message, AwaitsAcceptMessage)
 		if waitsForOperator {
-			differences = append(differences, problem(Differs, Error, p.Subject, "%s", p.Message))
+			differences = append(differences, newProblem(Differs, Error, p.Subject, "%s", p.Message))
 		} else if onlyReplica || (p.Difference && !commandsFind) { // Difference: the two sides differ in something
-			differences = append(differences, problem(Differs, Warning, p.Subject, "%s", p.Message))
+			differences = append(differences, newProblem(Differs, Warning, p.Subject, "%s", p.Message))
 		}
 	}
 	return differences
@@ -193,11 +192,11 @@ const streamsAdvice = "stop all instances, run finish, and delete the local stat
 // ReportStreams adds advice on how to move each Kafka Streams application, if offsets are translated. It recognizes an
 // application by its group or, if that is not selected, by its internal topics.
 func ReportStreams(s *observe.Snapshot, f *Findings) {
-	if s.Same { // its local state stays valid
+	if s.SameOffsets { // its local state stays valid
 		return
 	}
 	for _, g := range s.Groups {
-		if g.Streams {
+		if g.IsStreamsApp {
 			f.Add(Warning, g.Subject(), "it is a Kafka Streams application: "+streamsAdvice)
 		}
 	}
@@ -219,7 +218,7 @@ const (
 
 // ConnectAdvice says how to move a topic of Kafka Connect or of a schema registry.
 func ConnectAdvice(s *observe.Snapshot) string {
-	if s.Same {
+	if s.SameOffsets {
 		return connectMirrorAdvice
 	}
 	return connectAdvice

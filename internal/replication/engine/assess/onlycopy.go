@@ -11,21 +11,20 @@ import (
 // operator about them, and makes sure that no message advises deleting the topic without saving them first. assessTopic
 // (topics.go) calls it.
 
-// checkStart adds a problem if a mirror keeps records from before the source's log start offset, because the source has
-// lost them or may have. New records are still copied, so the problem does not make the topic unsafe.
-func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
-	// The fact p.LostStart is present if the source reports that it has lost those records. It is absent if the source
-	// has deleted them on purpose, and unknown if it cannot be asked. In the first and the last case the mirror keeps
-	// them, which is a problem of the kind Kept. observe.SaveCopy is the text that advises saving the copy.
+// checkFirstRecordsLost adds a problem if a mirror keeps records from before the source's log start offset, because the
+// source has lost them or may have. New records are still copied, so the problem does not make the topic unsafe.
+func (a *assessor) checkFirstRecordsLost(p *observe.Partition, v *Topic) {
+	// The source reports that it has lost those records, or has deleted them on purpose, or cannot be asked. In the
+	// first and the last case the mirror keeps them.
 	switch {
-	case p.LostStart.Present():
-		v.add(Kept, Error, p.Name, "the source has lost its first records, so the target keeps those before offset %d; %s; "+
-			"then restore the source's files, or run topics accept-loss against the source, after which the target deletes them", p.Source.Value.Start, observe.SaveCopy)
-	case p.LostStart.Reason != nil:
-		unknown := a.unknown(p.Name.String(), "the target keeps its first records, because the source does not say whether it has deleted or lost them", p.LostStart)
-		unknown.Kind = Kept
+	case p.FirstRecordsLost.Present():
+		v.add(FirstRecordsKept, Error, p.Name, "the source has lost its first records, so the target keeps those before offset %d; %s; "+
+			"then restore the source's files, or run topics accept-loss against the source, after which the target deletes them", p.SourceBounds.Value.Start, observe.SaveAdvice)
+	case p.FirstRecordsLost.Err != nil:
+		unknown := a.unknownProblem(p.Name.String(), "the target keeps its first records, because the source does not say whether it has deleted or lost them", p.FirstRecordsLost)
+		unknown.Kind = FirstRecordsKept
 		// A command does not retry, so it cannot tell whether a temporary failure will last. It only warns of one.
-		if unknown.Temporary && a.Run == nil {
+		if unknown.Retriable && a.Run == nil {
 			unknown.Severity = Warning
 		}
 		v.addProblem(unknown)
@@ -33,19 +32,21 @@ func (a *assessor) checkStart(p *observe.Partition, v *Topic) {
 }
 
 // MayBeOnlyCopy reports whether the target may have records of the topic that the source has lost. Every problem that
-// means this either has the kind Kept, or advises saving the copy.
+// means this either has the kind FirstRecordsKept, or advises saving the copy.
 func (t *Topic) MayBeOnlyCopy() bool {
-	return slices.ContainsFunc(t.Problems, func(p Problem) bool { return p.Kind == Kept || strings.Contains(p.Message, observe.SaveCopy) })
+	return slices.ContainsFunc(t.Problems, func(p Problem) bool {
+		return p.Kind == FirstRecordsKept || strings.Contains(p.Message, observe.SaveAdvice)
+	})
 }
 
-// protectOnlyCopy adds the advice to save the copy to every message that advises deleting it, if any partition may hold
-// the only copy of some records. The remedy for a fault in partition 0 deletes the whole topic, and so would also
-// destroy the records that only partition 1 has.
-func (t *Topic) protectOnlyCopy() {
+// adviseSavingOnlyCopy adds the advice to save the copy to every message that advises deleting it, if any partition may
+// hold the only copy of some records. The remedy for a problem in partition 0 deletes the whole topic, and so would
+// also destroy the records that only partition 1 has.
+func (t *Topic) adviseSavingOnlyCopy() {
 	if !t.MayBeOnlyCopy() {
 		return
 	}
 	for i, p := range t.Problems {
-		t.Problems[i].Message = observe.Cautious(p.Message) // puts SaveCopy before the advice to delete
+		t.Problems[i].Message = observe.WithSaveAdvice(p.Message)
 	}
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file orders a replica's changes of ACLs and users. Reconcile (settings.go) calls order last, to drop the changes
-// that must wait for a later round. The goal is that the target never allows what both its old state and the source
-// deny, whichever changes fail.
+// This file orders a replica's changes of ACLs and users. Reconcile (settings.go) calls dropChangesThatWait last, to
+// drop the changes that must wait for a later round. The goal is that the target never allows what both its old state
+// and the source deny, whichever changes fail.
 //
 // Say that the source has gained an ALLOW for all topics, and a DENY for the topic "pay". If the ALLOW were copied and
 // the DENY failed, the user could read "pay". So the ALLOW waits until the target has the DENY. A change waits only for
 // those that it could overtake in this way, so an ACL that the target refuses does not keep others from being revoked.
 //
-// A change widens access if it adds an ALLOW or removes a DENY, and narrows it otherwise. In a setting that differs, a
-// nil Source means that the change is a removal, and a nil Target that it is an addition.
+// A change widens access if it adds an ALLOW or removes a DENY, and narrows it otherwise. In a pair that differs, a nil
+// Source means that the change is a removal, and a nil Target that it is an addition.
 
 type (
-	aclSetting  = observe.Setting[observe.ACL]
-	userSetting = observe.Setting[observe.User]
+	aclPair  = observe.ItemPair[observe.ACL]
+	userPair = observe.ItemPair[observe.User]
 )
 
 // aclFacts is what the order of changes depends on.
@@ -39,10 +39,10 @@ type aclFacts struct {
 	lasting map[observe.ACL]bool
 }
 
-func (r *reconciler) aclFacts(acls []aclSetting) aclFacts {
-	f := aclFacts{allowIfNoACL: r.Replica.AllowIfNoACL, lasting: map[observe.ACL]bool{}}
+func (r *reconciler) aclFacts(acls []aclPair) aclFacts {
+	f := aclFacts{allowIfNoACL: r.Gateway.AllowIfNoACL, lasting: map[observe.ACL]bool{}}
 	for _, s := range acls {
-		a := s.Item() // the ACL, from whichever side has it
+		a := s.Either()
 		if s.Equal {
 			f.lasting[patternOf(a)] = true
 		} else if !widens(s) {
@@ -57,17 +57,17 @@ func (r *reconciler) aclFacts(acls []aclSetting) aclFacts {
 
 // affectsAll reports whether a change can concern every principal. If the target allows access to resources without any
 // ACL (AllowIfNoACL), a resource's first ACL closes it to everyone else, and the removal of its last opens it.
-func (f aclFacts) affectsAll(s aclSetting) bool {
-	return f.allowIfNoACL && !f.lasting[patternOf(s.Item())]
+func (f aclFacts) affectsAll(s aclPair) bool {
+	return f.allowIfNoACL && !f.lasting[patternOf(s.Either())]
 }
 
-// order removes the changes that must wait from r.ACLs and r.Users, which are the changes that the replica is about to
-// make. For each principal, permissions are taken away first. Then its password changes, and only then does it gain
-// permissions. acls is the comparison of all ACLs.
-func (r *reconciler) order(acls []aclSetting) {
+// dropChangesThatWait removes the changes that must wait from r.ACLs and r.Users, which are the changes that the
+// replica is about to make. For each principal, permissions are taken away first. Then its password changes, and only
+// then does it gain permissions. acls is the comparison of all ACLs.
+func (r *reconciler) dropChangesThatWait(acls []aclPair) {
 	f := r.aclFacts(acls)
-	mustWait := func(s aclSetting) bool {
-		a := s.Item()
+	mustWait := func(s aclPair) bool {
+		a := s.Either()
 		// Removing a resource's last ACL may open it to everyone. So the removal waits until the target has the
 		// source's ACLs for that resource.
 		mayOpen := s.Source == nil && f.affectsAll(s)
@@ -80,7 +80,7 @@ func (r *reconciler) order(acls []aclSetting) {
 		})
 		// While a user's old password is about to be changed or removed, the user must not gain permissions, because
 		// whoever knows that password would gain them too.
-		oldPassword := slices.ContainsFunc(r.Users, func(u userSetting) bool {
+		oldPassword := slices.ContainsFunc(r.Users, func(u userPair) bool {
 			gains := mayOpen || (widens(s) && covers(a, u))
 			return u.Target != nil && gains // a user that the target lacks has no old password
 		})
@@ -96,11 +96,11 @@ func (r *reconciler) order(acls []aclSetting) {
 // If one of those takes permissions from a user, the user's new password must wait. Otherwise it would come with the
 // old permissions for a while. The old password must not stay valid either, so the user is removed from the target, and
 // a later round adds it again.
-func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []userSetting) {
+func (f aclFacts) orderUsers(users []userPair, due []aclPair) (allowed []userPair) {
 	for _, u := range users {
-		restricts := func(s aclSetting) bool {
+		restricts := func(s aclPair) bool {
 			closes := s.Source != nil && f.affectsAll(s) // a resource's first ACL locks everyone else out
-			return closes || (!widens(s) && covers(s.Item(), u))
+			return closes || (!widens(s) && covers(s.Either(), u))
 		}
 		if slices.ContainsFunc(due, restricts) {
 			u.Source = nil // this turns the change into a removal
@@ -113,16 +113,16 @@ func (f aclFacts) orderUsers(users []userSetting, due []aclSetting) (allowed []u
 }
 
 // widens reports whether a change adds an ALLOW or removes a DENY.
-func widens(s aclSetting) bool {
+func widens(s aclPair) bool {
 	if removal := s.Source == nil; removal {
-		return s.Item().Denies()
+		return s.Either().Denies()
 	}
-	return !s.Item().Denies()
+	return !s.Either().Denies()
 }
 
 // covers reports whether an ACL applies to a user.
-func covers(a observe.ACL, u userSetting) bool {
-	return sharePrincipals(a.Principal, security.User(u.Item().Name).String())
+func covers(a observe.ACL, u userPair) bool {
+	return sharePrincipals(a.Principal, security.User(u.Either().Name).String())
 }
 
 // sharePrincipals reports whether some user matches both principals.

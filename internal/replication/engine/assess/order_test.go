@@ -41,8 +41,8 @@ func access(sourceACLs, targetACLs []string, sourceUsers, targetUsers map[string
 	fromACLs, fromUsers := items(sourceACLs, sourceUsers)
 	toACLs, toUsers := items(targetACLs, targetUsers)
 	return observe.Settings{
-		ACLs:  observe.Found(observe.ACLDifference{Comparison: observe.Compare(fromACLs, toACLs, true, observe.Identical)}, time.Time{}),
-		Users: observe.Found(observe.UserComparison{Comparison: comparedUsers(fromUsers, toUsers)}, time.Time{}),
+		ACLs:  observe.PresentFact(observe.ACLDifference{Comparison: observe.Compare(fromACLs, toACLs, true, observe.Identical)}, time.Time{}),
+		Users: observe.PresentFact(observe.UserComparison{Comparison: comparedUsers(fromUsers, toUsers)}, time.Time{}),
 	}
 }
 
@@ -63,10 +63,10 @@ func TestUnrelatedChangesDoNotWait(t *testing.T) {
 		"a grant beside an ACL that stays":  {source: acls{"+y a", "+z a"}, target: acls{"+z a"}, newPassword: true, allowIfNoACL: true},
 	} {
 		f, s := followAccess(t, c.source, c.target, c.newPassword)
-		f.Replica.AllowIfNoACL = c.allowIfNoACL
+		f.Gateway.AllowIfNoACL = c.allowIfNoACL
 		changes := Reconcile(s, f.SettingRules)
 		require.Len(t, changes.Differences, len(changes.ACLs)+len(changes.Users), name)
-		require.False(t, slices.ContainsFunc(changes.Users, func(u userSetting) bool { return u.Source == nil }), name)
+		require.False(t, slices.ContainsFunc(changes.Users, func(u userPair) bool { return u.Source == nil }), name)
 	}
 }
 
@@ -77,7 +77,7 @@ func followAccess(t *testing.T, source, target []string, newPassword bool) (*fol
 	for _, text := range target {
 		owned = append(owned, aclOf(text).Key())
 	}
-	f.store(state.Own(owned, true)...)
+	f.store(state.OwnershipEntries(owned, true)...)
 	return f, access(source, target, map[string]int32{"x": passwords[newPassword]}, map[string]int32{"x": 1})
 }
 
@@ -87,6 +87,6 @@ func TestOrderOfAPasswordAndItsPermissions(t *testing.T) {
 	f, s = followAccess(t, []string{"+x a"}, nil, true)
 	f.expect(s, "set the user x")
 	f, s = followAccess(t, nil, []string{"+y a"}, true)
-	f.Replica.AllowIfNoACL = true // the removal opens the topic to x
+	f.Gateway.AllowIfNoACL = true // the removal opens the topic to x
 	f.expect(s, "set the user x")
 }

@@ -59,7 +59,7 @@ var offsetKeepers = []offsetKeeper{
 // ReportOwnOffsets warns of applications that store offsets outside Kafka, if offsets are translated. It names
 // those whose topics or groups it recognizes.
 func ReportOwnOffsets(s *observe.Snapshot, f *Findings) {
-	if s.Same {
+	if s.SameOffsets {
 		return
 	}
 	f.Add(Warning, OffsetsSubject, "they will differ on the target, so applications that store offsets outside Kafka will break: "+

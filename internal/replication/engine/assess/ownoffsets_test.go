@@ -29,7 +29,7 @@ func TestApplicationsWithTheirOwnOffsetsAreNamed(t *testing.T) {
 		require.Contains(t, want, f.Subject)
 		require.Contains(t, f.Message, want[f.Subject])
 	}
-	s.Same = true
+	s.SameOffsets = true
 	ReportOwnOffsets(s, &same)
 	require.Empty(t, same.Sorted())
 }

@@ -21,40 +21,43 @@ type Kind string
 // The kinds of problems that keep a topic from being finished, the most serious first. If a topic has several, the
 // first in this order decides its state.
 const (
-	Diverged    Kind = "diverged"    // the source has received something that a promoted topic never gets
-	Recreated   Kind = "recreated"   // the source has deleted the copied topic, and created another of its name
-	Blocked     Kind = "blocked"     // the topic cannot be prepared on the target
-	Stopped     Kind = "stopped"     // nothing more can be copied to a partition
-	Stale       Kind = "stale"       // the keys of a compacted partition differ
-	Unknown     Kind = "unknown"     // a fact cannot be read
-	Retention   Kind = "retention"   // the target would delete records that the source keeps
-	Retrying    Kind = "retrying"    // a command has found in the state that a run gets temporary errors
-	Live        Kind = "live"        // producers write to the source
-	Transaction Kind = "transaction" // a transaction is open on the source
-	Behind      Kind = "behind"      // records are left to copy
-	Consumers   Kind = "consumers"   // a group reads the topic on the source
-	Commits     Kind = "commits"     // the target lacks a group's last commits
-	Pausing     Kind = "pausing"     // the producers may only be pausing
+	Diverged        Kind = "diverged"    // the source has received something that a promoted topic never gets
+	Recreated       Kind = "recreated"   // the source has deleted the copied topic, and created another of its name
+	Blocked         Kind = "blocked"     // the topic cannot be prepared on the target
+	Stopped         Kind = "stopped"     // nothing more can be copied to a partition
+	Stale           Kind = "stale"       // the keys of a compacted partition differ
+	Unknown         Kind = "unknown"     // a fact cannot be read
+	RetentionTooLow Kind = "retention"   // the target would delete records that the source keeps
+	Retrying        Kind = "retrying"    // a command has found in the state that a run gets temporary errors
+	ProducersActive Kind = "live"        // producers write to the source
+	TransactionOpen Kind = "transaction" // a transaction is open on the source
+	RecordsBehind   Kind = "behind"      // records are left to copy
+	ConsumersActive Kind = "consumers"   // a group reads the topic on the source
+	CommitsBehind   Kind = "commits"     // the target lacks a group's last commits
+	MaybePausing    Kind = "pausing"     // the producers may only be pausing
 )
 
 // byPriority lists those kinds in the same order.
-var byPriority = []Kind{Diverged, Recreated, Blocked, Stopped, Stale, Unknown, Retention, Retrying, Live, Transaction, Behind, Consumers, Commits, Pausing}
+var byPriority = []Kind{
+	Diverged, Recreated, Blocked, Stopped, Stale, Unknown, RetentionTooLow, Retrying,
+	ProducersActive, TransactionOpen, RecordsBehind, ConsumersActive, CommitsBehind, MaybePausing,
+}
 
 // The other kinds.
 const (
-	Vanished Kind = "vanished" // the source has deleted a topic, whose copy stays
-	Differs  Kind = "differs"  // an ACL, a quota, a user or a config differs
-	Skipped  Kind = "skipped"  // a group's commits are not copied
-	Held     Kind = "held"     // all commits wait at the gate for a topic
-	Lost     Kind = "lost"     // the target has lost what was copied
-	Kept     Kind = "kept"     // a mirror keeps its first records, because the source may have lost them
-	Notice   Kind = "notice"   // anything else
+	DeletedOnSource  Kind = "vanished" // the source has deleted a topic, whose copy stays
+	Differs          Kind = "differs"  // an ACL, a quota, a user or a config differs
+	CommitsSkipped   Kind = "skipped"  // a group's commits are not copied
+	CommitsHeld      Kind = "held"     // all commits wait at the gate for a topic
+	LostOnTarget     Kind = "lost"     // the target has lost what was copied
+	FirstRecordsKept Kind = "kept"     // a mirror keeps its first records, because the source may have lost them
+	Notice           Kind = "notice"   // anything else
 )
 
-// Acceptable are the kinds of problems that an operator can override with finish --accept. The other kinds in
+// AcceptableKinds are the kinds of problems that an operator can override with finish --accept. The other kinds in
 // byPriority make the finish command refuse the topic. Only the promote command, which is for a lost source, ignores
 // them.
-var Acceptable = []string{string(Stale), string(Retention)}
+var AcceptableKinds = []string{string(Stale), string(RetentionTooLow)}
 
 // Problem is one reason why something is not safe, or deserves attention.
 type Problem struct {
@@ -66,8 +69,8 @@ type Problem struct {
 	Severity Severity `json:"severity,omitempty"`
 	// Accepted is true if the operator has accepted the problem, so that the topic can be finished despite it.
 	Accepted bool `json:"accepted,omitempty"`
-	// Temporary is true if the problem is an unknown fact, and the failed request may succeed when it is retried.
-	Temporary bool `json:"-"`
+	// Retriable is true if the problem is an unknown fact, and the failed request may succeed when it is retried.
+	Retriable bool `json:"-"`
 }
 
 // identity returns a value by which two verdicts can tell that they have the same problem. It omits the message, which
@@ -79,21 +82,21 @@ func (p Problem) identity() Problem {
 	return p
 }
 
-// Located returns the message, prefixed with "partition N: " if the problem is about one partition.
-func (p Problem) Located() string {
+// MessageWithPartition returns the message, prefixed with "partition N: " if the problem is about one partition.
+func (p Problem) MessageWithPartition() string {
 	if _, index, isPartition := strings.Cut(p.Subject, "/"); isPartition { // a partition's subject is "topic/index"
 		return "partition " + index + ": " + p.Message
 	}
 	return p.Message
 }
 
-// Passing reports whether the problem is going to end by itself once the source's clients have stopped, so that it is
+// EndsByItself reports whether the problem is going to end by itself once the source's clients have stopped, so that it is
 // worth waiting for.
-func (p Problem) Passing() bool {
+func (p Problem) EndsByItself() bool {
 	if p.Kind == Unknown {
 		return p.Severity != Error
 	}
-	return slices.Index(byPriority, p.Kind) >= slices.Index(byPriority, Live) // Live and the kinds after it
+	return slices.Index(byPriority, p.Kind) >= slices.Index(byPriority, ProducersActive)
 }
 
 // FindingsOf returns the problems that have a severity.
@@ -106,28 +109,28 @@ func FindingsOf(problems []Problem) (findings []Finding) {
 	return findings
 }
 
-func problem(kind Kind, severity Severity, subject, format string, args ...any) Problem {
+func newProblem(kind Kind, severity Severity, subject, format string, args ...any) Problem {
 	return Problem{Kind: kind, Severity: severity, Subject: subject, Message: fmt.Sprintf(format, args...)}
 }
 
-// notice adds a finding that belongs to no topic or group.
-func (a *assessor) notice(severity Severity, subject, format string, args ...any) {
-	a.problems = append(a.problems, problem(Notice, severity, subject, format, args...))
+// addNotice adds a finding that belongs to no topic or group.
+func (a *assessor) addNotice(severity Severity, subject, format string, args ...any) {
+	a.generalProblems = append(a.generalProblems, newProblem(Notice, severity, subject, format, args...))
 }
 
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknown returns the problem for a fact that cannot be read. c holds the reason, and the time since which the fact is
-// unknown. The message is "text: reason", or only the reason if text is empty.
+// unknownProblem returns the problem for a fact that cannot be read. c holds the reason, and the time since which the
+// fact is unknown. The message is "text: reason", or only the reason if text is empty.
 //
 // The problem is an error, unless the reason is temporary and a run is retrying. Then it has no severity at first,
 // becomes a warning after grace, and an error after the run's UnknownTimeout.
-func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
-	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Reason), ": ")
-	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Temporary: cluster.Temporary(c.Reason)}
-	age := a.Began.Sub(c.Since)
-	if !p.Temporary || a.Run == nil || age >= a.run.UnknownTimeout {
+func (a *assessor) unknownProblem(subject, text string, c observe.Certainty) Problem {
+	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Err), ": ")
+	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Retriable: cluster.IsTemporary(c.Err)}
+	age := a.BeganAt.Sub(c.Since)
+	if !p.Retriable || a.Run == nil || age >= a.run.UnknownTimeout {
 		return p
 	}
 	if age >= grace {
@@ -138,25 +141,25 @@ func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
 	return p
 }
 
-// stored returns the problem that a run has stored in the state for a subject, so that a command can report it. In a
+// storedProblem returns the problem that a run has stored in the state for a subject, so that a command can report it. In a
 // run, exists is always false, because the run has its own, current findings.
-func (a *assessor) stored(subject string) (p state.Problem, exists bool) {
+func (a *assessor) storedProblem(subject string) (p state.Problem, exists bool) {
 	p, exists = a.State.Problems[subject]
 	return p, exists && a.Run == nil
 }
 
-// kindOf returns the kind for a stored problem p. That is Retrying if p.Temporary says that the run which stored it had
-// not given up. Otherwise it is the caller's choice, final.
-func kindOf(p state.Problem, final Kind) Kind {
-	if p.Temporary {
+// storedKind returns the kind for a stored problem p. That is Retrying if the run which stored it had not given up.
+// Otherwise it is the caller's choice, final.
+func storedKind(p state.Problem, final Kind) Kind {
+	if p.Retrying {
 		return Retrying
 	}
 	return final
 }
 
-// reported returns the message with which a command shows a problem that a run has stored.
-func reported(p state.Problem) string {
-	if p.Temporary {
+// storedMessage returns the message with which a command shows a problem that a run has stored.
+func storedMessage(p state.Problem) string {
+	if p.Retrying {
 		return "the run is retrying: " + p.Message
 	}
 	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix) // the prefix is "stopped: "

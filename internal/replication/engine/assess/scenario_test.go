@@ -40,7 +40,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		w := &world{t: t, now: time.UnixMilli(1_700_000_000_000), facts: map[string]settings{}}
-		w.store(&state.Claim{Same: true})
+		w.store(&state.Claim{SameOffsets: true})
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			var after time.Duration
 			d.MaybeScanArgs(t, "after", &after)
@@ -65,7 +65,7 @@ func (s settings) int(name string) int64 {
 func (s settings) certainty(name string, now time.Time) observe.Certainty {
 	reasons := map[string]error{"offline": kerr.LeaderNotAvailable, "loading": kerr.CoordinatorLoadInProgress, "denied": kerr.TopicAuthorizationFailed, "unknown": kerr.UnknownServerError}
 	if reason := reasons[s[name].Value]; reason != nil {
-		return observe.Certainty{Since: s[name].Since, Reason: failure{s[name].Value, reason}}
+		return observe.Certainty{Since: s[name].Since, Err: failure{s[name].Value, reason}}
 	}
 	return observe.Certainty{Presence: observe.Present, Since: now}
 }
@@ -106,7 +106,7 @@ func (w *world) change(words []string) {
 		w.storeLine(words[1], words[2], words[3:])
 		return
 	case "mark":
-		w.gate = &observe.Mark{At: w.now, Ends: map[cluster.Partition]int64{}}
+		w.gate = &observe.Mark{TakenAt: w.now, Ends: map[cluster.Partition]int64{}}
 		for name, s := range w.facts {
 			if p, is := partitionOf(name); is {
 				w.gate.Ends[p] = s.int("end")
@@ -120,7 +120,7 @@ func (w *world) change(words []string) {
 	s := w.facts[words[0]]
 	for _, word := range words[1:] {
 		name, value, _ := strings.Cut(word, "=")
-		if s[name] = observe.Found(value, w.now); value == "ok" {
+		if s[name] = observe.PresentFact(value, w.now); value == "ok" {
 			delete(s, name)
 		}
 	}
@@ -129,9 +129,9 @@ func (w *world) change(words []string) {
 			w.store(&state.Adopt{Topic: p.Topic})
 		}
 		if w.log.State.Partition(p) == nil {
-			w.store(&state.Begin{Partition: p, Time: w.now.UnixMilli()})
+			w.store(&state.Begin{Partition: p, UnixMs: w.now.UnixMilli()})
 		}
-		w.log.State.Partition(p).Reach(0, s.int("copied"))
+		w.log.State.Partition(p).SetMirrorBounds(0, s.int("copied"))
 	}
 }
 
@@ -139,36 +139,36 @@ func (w *world) storeLine(what, subject string, more []string) {
 	p, _ := partitionOf(subject)
 	if what == "complete" || what == "promoted" {
 		for index, copied := range w.log.State.Topics[subject].Partitions {
-			w.store(&state.Reached{Partition: cluster.Partition{Topic: subject, Index: index}, End: copied.End})
+			w.store(&state.ConfirmedEnd{Partition: cluster.Partition{Topic: subject, Index: index}, End: copied.TargetEnd})
 		}
 	}
 	switch what {
 	case "stale":
 		w.store(&state.Stale{Partition: p})
 	case "doubt":
-		w.store(&state.CaughtUp{Partition: p})
+		w.store(&state.KeyStatus{Partition: p})
 	case "compared":
-		w.store(&state.CaughtUp{Partition: p, Time: w.now.UnixMilli()})
+		w.store(&state.KeyStatus{Partition: p, KnownAtMs: w.now.UnixMilli()})
 	case "stop":
 		w.store(&state.Stop{Partition: p, Reason: "the source has lost records"})
 	case "complete":
-		w.store(&state.Complete{Topic: subject, Time: w.now.UnixMilli()}, &state.Groups{Topic: subject, Time: w.now.UnixMilli()})
+		w.store(&state.RecordsAsOf{Topic: subject, UnixMs: w.now.UnixMilli()}, &state.CommitStatus{Topic: subject, AsOfMs: w.now.UnixMilli()})
 	case "promoted":
-		w.store(&state.Finish{Topic: subject, Finished: true, Applied: true})
+		w.store(&state.Finish{Topic: subject, Finished: true, FullyFinished: true})
 	case "commit":
 		offset, _ := strconv.ParseInt(more[1], 10, 64)
-		w.store(&state.Commit{Partition: p, Group: more[0], Offset: offset, Done: true})
+		w.store(&state.Commit{Partition: p, Group: more[0], Offset: offset, Confirmed: true})
 	default:
 		w.t.Fatal("unknown entry ", what)
 	}
 }
 
 func (w *world) snapshot() *observe.Snapshot {
-	s := &observe.Snapshot{State: &w.log.State, Same: true, Began: w.now, Ended: w.now}
-	s.Listing.Certainty = w.facts["groups"].certainty("list", w.now)
+	s := &observe.Snapshot{State: &w.log.State, SameOffsets: true, BeganAt: w.now, EndedAt: w.now}
+	s.GroupListing.Certainty = w.facts["groups"].certainty("list", w.now)
 	for _, name := range slices.Sorted(maps.Keys(s.State.Topics)) {
 		if w.facts[name]["source"].Value == "deleted" {
-			s.Vanished = append(s.Vanished, name)
+			s.DeletedOnSource = append(s.DeletedOnSource, name)
 		} else {
 			s.Topics = append(s.Topics, w.topic(name, w.facts[name]))
 		}
@@ -182,56 +182,56 @@ func (w *world) snapshot() *observe.Snapshot {
 }
 
 func (w *world) topic(name string, facts settings) *observe.Topic {
-	t := &observe.Topic{Name: name, State: w.log.State.Topics[name], Mirror: "source", MirrorOf: observe.Found("source", w.now), Target: observe.Found(cluster.Topic{}, w.now)}
-	t.Source.Certainty, t.Configs.Certainty = facts.certainty("source", w.now), facts.certainty("configs", w.now)
+	t := &observe.Topic{Name: name, Stored: w.log.State.Topics[name], MirrorSource: "source", ActualMirrorSource: observe.PresentFact("source", w.now), Target: observe.PresentFact(cluster.Topic{}, w.now)}
+	t.Source.Certainty, t.SourceConfigs.Certainty = facts.certainty("source", w.now), facts.certainty("configs", w.now)
 	if facts["source"].Value == "recreated" {
 		t.Source.Value.ID = cluster.TopicID{1}
 	}
-	t.Configs.Value.Configs = cluster.Configs{"cleanup.policy": "delete", "segment.bytes": "1000", "segment.ms": "60000"}
+	t.SourceConfigs.Value.Effective = cluster.Configs{"cleanup.policy": "delete", "segment.bytes": "1000", "segment.ms": "60000"}
 	for config, value := range facts {
-		t.Configs.Value.Configs[config] = value.Value
+		t.SourceConfigs.Value.Effective[config] = value.Value
 	}
 	if facts["bytes"].Present() {
 		unread, _ := time.ParseDuration(facts["unread"].Value)
 		t.Usage = observe.Fact[observe.Usage]{Certainty: facts.certainty("bytes", w.now), Value: observe.Usage{Bytes: facts.int("bytes"), OnIggy: facts["on"].Present(), UnreadAge: unread}}
 	}
-	for t.Source.Known() && len(t.Partitions) < len(t.State.Partitions) {
+	for t.Source.Known() && len(t.Partitions) < len(t.Stored.Partitions) {
 		p := t.AddPartition()
 		s := w.facts[p.Name.String()]
-		if p.Source.Certainty = s.certainty("source", w.now); p.Source.Known() {
-			p.Source.Value = cluster.Bounds{Stable: cmp.Or(s.int("stable"), s.int("end")), End: s.int("end")}
+		if p.SourceBounds.Certainty = s.certainty("source", w.now); p.SourceBounds.Known() {
+			p.SourceBounds.Value = cluster.Bounds{LastStable: cmp.Or(s.int("stable"), s.int("end")), End: s.int("end")}
 		}
-		p.Target = observe.Fact[cluster.Bounds]{Certainty: s.certainty("target", w.now), Value: cluster.Bounds{End: s.int("copied")}}
+		p.TargetBounds = observe.Fact[cluster.Bounds]{Certainty: s.certainty("target", w.now), Value: cluster.Bounds{End: s.int("copied")}}
 		switch fault := s["fault"].Value; fault {
 		case "":
-			p.Fault = observe.FaultOf(nil, w.now)
+			p.StopCause = observe.StopCauseFact(nil, w.now)
 		case "refused":
-			p.Fault = observe.FaultOf(errors.New("the target refuses the records"), w.now)
+			p.StopCause = observe.StopCauseFact(errors.New("the target refuses the records"), w.now)
 		case "denied":
-			p.Fault.Certainty = s.certainty("fault", w.now)
+			p.StopCause.Certainty = s.certainty("fault", w.now)
 		}
 	}
 	return t
 }
 
 func (w *world) group(s *observe.Snapshot, name string, facts settings) *observe.Group {
-	g := &observe.Group{Name: name, Certainty: facts.certainty("read", w.now), OnSource: facts["members"].Value == "source", OnTarget: facts["members"].Value == "target"}
+	g := &observe.Group{Name: name, Certainty: facts.certainty("read", w.now), HasSourceMembers: facts["members"].Value == "source", HasTargetMembers: facts["members"].Value == "target"}
 	for _, key := range slices.Sorted(maps.Keys(facts)) {
 		at, _ := partitionOf(key)
 		p := s.Partition(at)
 		if p == nil || !g.Known() {
 			continue
 		}
-		o := observe.Offset{Partition: at, Translated: -1, Given: true, Promoted: p.Topic.Promoted()}
+		o := observe.Offset{Partition: at, Translated: -1, EverCopied: true, TopicPromoted: p.Topic.Promoted()}
 		_, err := fmt.Sscanf(facts[key].Value, "%d,%d", &o.Source.At, &o.Target.At)
 		require.NoError(w.t, err)
-		if copied := p.Copy(); copied != nil {
-			given, _ := copied.Given(name)
-			if o.Regressed, o.Late = o.Target.At < given, o.Promoted && !copied.Knew(name, o.Source.At); o.Source.At <= copied.Next {
+		if copied := p.Stored(); copied != nil {
+			given, _ := copied.CopiedCommits(name)
+			if o.BelowLastCopied, o.MissedByPromotion = o.Target.At < given, o.TopicPromoted && !copied.KnewCommitAtPromotion(name, o.Source.At); o.Source.At <= copied.SourcePosition {
 				o.Translated = o.Source.At
 			}
 		}
-		o.BeyondEnd = p.Source.Known() && o.Source.At > p.Source.Value.End
+		o.BeyondSourceEnd = p.SourceBounds.Known() && o.Source.At > p.SourceBounds.Value.End
 		g.Offsets = append(g.Offsets, o)
 	}
 	return g
@@ -239,15 +239,15 @@ func (w *world) group(s *observe.Snapshot, name string, facts settings) *observe
 
 func (w *world) assess(d *datadriven.TestData) string {
 	in := assess.Input{Snapshot: w.snapshot()}
-	d.MaybeScanArgs(w.t, "accept", &in.Options.Accept)
+	d.MaybeScanArgs(w.t, "accept", &in.Options.AcceptedKinds)
 	if d.HasArg("restart") {
 		w.previous, w.earlier = nil, nil
 	}
 	switch d.Cmd {
 	case "follow":
-		in.Previous, in.Run = w.previous, &assess.Run{Following: true, UnknownTimeout: assess.MaxLag, Gate: w.gate}
+		in.PreviousVerdict, in.Run = w.previous, &assess.Run{Following: true, UnknownTimeout: assess.MaxLag, CommitMark: w.gate}
 	case "finish":
-		in.Previous, in.Earlier, in.Run = w.previous, w.earlier, &assess.Run{Finishing: true, UnknownTimeout: assess.MaxLag, Wait: w.wait(d)}
+		in.PreviousVerdict, in.EarlierSnapshot, in.Run = w.previous, w.earlier, &assess.Run{Finishing: true, UnknownTimeout: assess.MaxLag, QuietRule: w.wait(d)}
 	case "promote":
 		in.TargetOnly = true
 	}
@@ -259,16 +259,16 @@ func (w *world) assess(d *datadriven.TestData) string {
 	return w.format(d.Cmd, v)
 }
 
-func (w *world) wait(d *datadriven.TestData) *assess.Wait {
+func (w *world) wait(d *datadriven.TestData) *assess.QuietRule {
 	if !d.HasArg("wait") {
 		return nil
 	}
-	wait := &assess.Wait{Gaps: map[string]time.Duration{}, Min: 2 * time.Second, Max: time.Minute}
+	wait := &assess.QuietRule{LongestPauses: map[string]time.Duration{}, Min: 2 * time.Second, Max: time.Minute}
 	var gaps []string
 	d.MaybeScanArgs(w.t, "gaps", &gaps)
 	for _, gap := range gaps {
 		topic, text, _ := strings.Cut(gap, ":")
-		wait.Gaps[topic], _ = time.ParseDuration(text)
+		wait.LongestPauses[topic], _ = time.ParseDuration(text)
 	}
 	return wait
 }
@@ -286,13 +286,13 @@ func (w *world) format(command string, v *assess.Verdict) string {
 	line := func(words ...any) { out.WriteString(strings.TrimSpace(fmt.Sprintln(words...)) + "\n") }
 	safe := map[bool]string{true: "safe", false: "unsafe"}
 	for _, t := range v.Topics {
-		switch p, refused := t.Refusal(); {
+		switch p, refused := t.WhyNotFinish(); {
 		case command == "status":
 			line(t.Name+":", safe[t.Safe], t.State, t.Detail)
 		case command == "follow":
-			line(t.Name+": lag", w.age(t.Complete))
+			line(t.Name+": lag", w.age(t.RecordsAsOf))
 		case command == "promote":
-			line(t.Name+": records", w.age(t.Complete), "commits", w.age(t.Commits), "limits", t.Limits)
+			line(t.Name+": records", w.age(t.RecordsAsOf), "commits", w.age(t.CommitsAsOf), "limits", t.SafeRetention)
 		case refused:
 			line(t.Name+": refused,", p.Kind+":", p.Message)
 		default:
@@ -307,7 +307,7 @@ func (w *world) format(command string, v *assess.Verdict) string {
 		steps := []string{assess.StepConsumers, assess.StepFinish, assess.StepProducers}
 		line("all:", safe[v.Safe()], "ready for", slices.DeleteFunc(steps, func(step string) bool { return v.ReadyFor(step) != nil }))
 	case "follow":
-		line("commits: lag", w.age(v.Commits))
+		line("commits: lag", w.age(v.CommitsAsOf))
 		line("healthy:", v.Healthy(w.now) == nil, fmt.Sprintf("%+v", v.Count(w.now)))
 	}
 	for _, f := range v.Findings {
@@ -319,12 +319,12 @@ func (w *world) format(command string, v *assess.Verdict) string {
 func TestChangingProblemIsReportedOnce(t *testing.T) {
 	verdict := func(held int64) *assess.Verdict {
 		present, absent := observe.Certainty{Presence: observe.Present}, observe.Certainty{Presence: observe.Absent}
-		topic := &observe.Topic{Name: "orders", Occupied: held}
-		topic.Source.Certainty, topic.Target.Certainty, topic.MirrorOf.Certainty = present, present, absent
+		topic := &observe.Topic{Name: "orders", TargetOffsetCount: held}
+		topic.Source.Certainty, topic.Target.Certainty, topic.ActualMirrorSource.Certainty = present, present, absent
 		return assess.Assess(assess.Input{Snapshot: &observe.Snapshot{State: &state.State{}, Topics: []*observe.Topic{topic}}})
 	}
-	require.Len(t, verdict(1).News(nil), 1)
-	require.Empty(t, verdict(2).News(verdict(1)))
+	require.Len(t, verdict(1).NewFindings(nil), 1)
+	require.Empty(t, verdict(2).NewFindings(verdict(1)))
 	require.Len(t, verdict(2).Findings, 1)
 	require.Contains(t, verdict(2).Findings[0].Message, "2 offsets")
 }

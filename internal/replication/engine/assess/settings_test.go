@@ -81,15 +81,15 @@ func (m accessModel) items() (acls []observe.ACL, users []observe.User) {
 func (m accessModel) steps(c Changes) (steps []func()) {
 	for _, s := range c.ACLs {
 		steps = append(steps, func() {
-			if m.acls[s.Item()] = true; s.Source == nil {
-				delete(m.acls, s.Item())
+			if m.acls[s.Either()] = true; s.Source == nil {
+				delete(m.acls, s.Either())
 			}
 		})
 	}
 	for _, s := range c.Users {
 		steps = append(steps, func() {
-			if m.passwords[s.Item().Name] = passwordOf(s.Item()); s.Source == nil {
-				delete(m.passwords, s.Item().Name)
+			if m.passwords[s.Either().Name] = passwordOf(s.Either()); s.Source == nil {
+				delete(m.passwords, s.Either().Name)
 			}
 		})
 	}
@@ -102,11 +102,11 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		source, old := randomAccess(random), randomAccess(random)
 		now := accessModel{maps.Clone(old.acls), maps.Clone(old.passwords)}
-		rules := SettingRules{Replica: &pair.Replica{AllowIfNoACL: random.IntN(2) == 0}, State: &state.State{Owned: map[string]bool{"user x": true, "user y": true}}}
+		rules := SettingRules{Gateway: &pair.Gateway{AllowIfNoACL: random.IntN(2) == 0}, State: &state.State{OwnedKeys: map[string]bool{"user x": true, "user y": true}}}
 		var local []observe.ACL
 		acls, _ := old.items()
 		for _, a := range acls {
-			if rules.State.Owned[a.Key()] = seed%4 != 0 || random.IntN(2) == 0; !rules.State.Owned[a.Key()] {
+			if rules.State.OwnedKeys[a.Key()] = seed%4 != 0 || random.IntN(2) == 0; !rules.State.OwnedKeys[a.Key()] {
 				local = append(local, a)
 			}
 		}
@@ -114,7 +114,7 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 			for _, user := range []string{"x", "y"} {
 				for _, topic := range []string{"a", "ab", "abc", "b", "c"} {
 					allows := func(m accessModel) bool {
-						return m.allows(user, topic, rules.Replica.AllowIfNoACL) && (len(local) > 0 || m.passwords[user] > 0 && m.passwords[user] == now.passwords[user])
+						return m.allows(user, topic, rules.Gateway.AllowIfNoACL) && (len(local) > 0 || m.passwords[user] > 0 && m.passwords[user] == now.passwords[user])
 					}
 					if allows(now) && !allows(old) && !allows(source) {
 						t.Fatalf("seed %d: %s may read %s\nold: %v\nnow: %v\nsource: %v", seed, user, topic, old, now, source)
@@ -127,11 +127,11 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 			sourceACLs, sourceUsers := source.items()
 			targetACLs, targetUsers := now.items()
 			c = Reconcile(observe.Settings{
-				ACLs:  observe.Found(observe.ACLDifference{Comparison: observe.Compare(sourceACLs, targetACLs, true, observe.Identical)}, time.Time{}),
-				Users: observe.Found(observe.UserComparison{Comparison: comparedUsers(sourceUsers, targetUsers)}, time.Time{}),
+				ACLs:  observe.PresentFact(observe.ACLDifference{Comparison: observe.Compare(sourceACLs, targetACLs, true, observe.Identical)}, time.Time{}),
+				Users: observe.PresentFact(observe.UserComparison{Comparison: comparedUsers(sourceUsers, targetUsers)}, time.Time{}),
 			}, rules)
-			for _, key := range c.Own {
-				rules.State.Owned[key] = true
+			for _, key := range c.KeysToOwn {
+				rules.State.OwnedKeys[key] = true
 			}
 			steps := now.steps(c)
 			if len(steps) == 0 {
@@ -156,10 +156,10 @@ func TestNoStateAllowsWhatBothSidesDenied(t *testing.T) {
 
 func outcome(c Changes) string {
 	var lines []string
-	for _, key := range c.Own {
+	for _, key := range c.KeysToOwn {
 		lines = append(lines, "own "+key)
 	}
-	for _, key := range c.Disown {
+	for _, key := range c.KeysToDisown {
 		lines = append(lines, "disown "+key)
 	}
 	for _, s := range c.Users {
@@ -204,16 +204,16 @@ func TestWhichSettingsChange(t *testing.T) {
 			}
 			return []observe.Config{{Name: "log.retention.ms", Value: value}}
 		}
-		s := observe.Settings{Defaults: observe.Found(observe.Compare(side(c.source), side(c.target), !c.unlisted, observe.Identical), time.Time{})}
+		s := observe.Settings{TopicDefaults: observe.PresentFact(observe.Compare(side(c.source), side(c.target), !c.unlisted, observe.Identical), time.Time{})}
 		if c.unknown {
-			s.Defaults.Certainty = observe.Certainty{Reason: errors.New("denied")}
+			s.TopicDefaults.Certainty = observe.Certainty{Err: errors.New("denied")}
 		}
-		rules := SettingRules{State: &state.State{Owned: map[string]bool{}}, Refused: map[observe.Config]error{side("bad")[0]: errors.New("no")}}
+		rules := SettingRules{State: &state.State{OwnedKeys: map[string]bool{}}, RefusedConfigs: map[observe.Config]error{side("bad")[0]: errors.New("no")}}
 		if c.owned {
-			rules.State.Owned[key] = true
+			rules.State.OwnedKeys[key] = true
 		}
 		if !c.onlyAdd {
-			rules.Replica = &pair.Replica{}
+			rules.Gateway = &pair.Gateway{}
 		}
 		require.Regexp(t, c.want, outcome(Reconcile(s, rules)), name)
 	}
@@ -250,8 +250,8 @@ func TestWhichUsersChange(t *testing.T) {
 		if c.target > 0 {
 			target = append(target, observe.User{Name: "ops", Credentials: map[int8]security.ScramCredential{security.ScramSHA256: {Iterations: c.target, Fixed: c.inFile}}})
 		}
-		users := observe.UserComparison{Comparison: comparedUsers(source, target), Withheld: c.withheld, SuperUsers: c.superThere}
-		rules := SettingRules{Replica: &pair.Replica{SuperUsers: c.supers}, State: &state.State{Owned: map[string]bool{"user ops": c.owned}}}
-		require.Regexp(t, c.want, outcome(Reconcile(observe.Settings{Users: observe.Found(users, time.Time{})}, rules)), name)
+		users := observe.UserComparison{Comparison: comparedUsers(source, target), WhyNoCredentials: c.withheld, SourceSuperUsers: c.superThere}
+		rules := SettingRules{Gateway: &pair.Gateway{SuperUsers: c.supers}, State: &state.State{OwnedKeys: map[string]bool{"user ops": c.owned}}}
+		require.Regexp(t, c.want, outcome(Reconcile(observe.Settings{Users: observe.PresentFact(users, time.Time{})}, rules)), name)
 	}
 }

@@ -46,7 +46,7 @@ func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLim
 	if b.Bytes, err = mirror.AppendBatch(mirror.AppendGap(b.Bytes, b.end, batch.BaseOffset), batch); err != nil {
 		return err
 	}
-	c.Compacted = c.Compacted || c.Next+int64(batch.Count) <= batch.LastOffset()
+	c.PassedGap = c.PassedGap || c.Next+int64(batch.Count) <= batch.LastOffset()
 	c.Next, c.batches = batch.LastOffset()+1, c.batches[len(raw):]
 	b.end, b.records = c.Next, b.records+int64(batch.Count)
 	return nil

@@ -27,7 +27,7 @@ func (c *Cluster) DescribeBrokers(ctx context.Context, ids []int32, names []stri
 		var asking sync.WaitGroup
 		for i, id := range slices.Sorted(slices.Values(ids)) {
 			all[i] = last[id]
-			if all[i].Configs == nil {
+			if all[i].Effective == nil {
 				asking.Go(func() { all[i] = BrokerConfigs{id, c.describeBroker(ctx, id, names)} })
 			}
 		}
@@ -38,7 +38,7 @@ func (c *Cluster) DescribeBrokers(ctx context.Context, ids []int32, names []stri
 		}
 		return err
 	})
-	if Fatal(ctx, err) {
+	if IsFatal(ctx, err) {
 		return nil, err
 	}
 	return all, nil
@@ -55,20 +55,20 @@ func (c *Cluster) describeBroker(ctx context.Context, id int32, names []string) 
 		return Description{Err: c.named(fmt.Errorf("broker %d: %w", id, err))}
 	}
 	r := resp.Resources[0]
-	if err := Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-		return Description{Err: c.named(Needing(err, "DESCRIBE_CONFIGS on the cluster"))}
+	if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
+		return Description{Err: c.named(WithPermissionHint(err, "DESCRIBE_CONFIGS on the cluster"))}
 	}
 	d := c.description(r)
 	for _, config := range r.Configs {
 		if config.Source == kmsg.ConfigSourceDynamicBrokerConfig {
-			d.Overrides[config.Name] = d.Configs[config.Name]
+			d.Overrides[config.Name] = d.Effective[config.Name]
 		}
 	}
 	return d
 }
 
-// GatewayTraits are the configs that OfGateway needs. Every Kafka broker has both, and a gateway only the first.
+// GatewayTraits are the configs that AreOfGateway needs. Every Kafka broker has both, and a gateway only the first.
 var GatewayTraits = []string{"socket.request.max.bytes", "num.network.threads"}
 
-// OfGateway reports whether the configs of a broker are those of a gateway.
-func (c Configs) OfGateway() bool { return c[GatewayTraits[0]] != "" && c[GatewayTraits[1]] == "" }
+// AreOfGateway reports whether the configs of a broker are those of a gateway.
+func (c Configs) AreOfGateway() bool { return c[GatewayTraits[0]] != "" && c[GatewayTraits[1]] == "" }

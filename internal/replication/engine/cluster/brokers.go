@@ -35,7 +35,7 @@ func (b *brokers) note(id int32, sent time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.probing, id)
-	if delete(b.silent, id); Temporary(err) && time.Since(sent) >= slowFailure && len(b.known) > 1 {
+	if delete(b.silent, id); IsTemporary(err) && time.Since(sent) >= slowFailure && len(b.known) > 1 {
 		b.silent[id] = err
 	}
 }
@@ -67,9 +67,9 @@ func (c *Cluster) AnyBroker() kmsg.Requestor {
 	return chosen
 }
 
-// Identified returns a view of c in which a response from AnyBroker counts only if that broker then
+// CheckingClusterID returns a view of c in which a response from AnyBroker counts only if that broker then
 // names a cluster ID. An address may have passed to another cluster. Metadata must have succeeded before.
-func (c *Cluster) Identified(id string) *Cluster {
+func (c *Cluster) CheckingClusterID(id string) *Cluster {
 	view := *c
 	view.id = id
 	return &view

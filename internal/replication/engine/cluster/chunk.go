@@ -35,9 +35,9 @@ type Chunk struct {
 	Next int64
 	// End is the offset up to which the partition could be read.
 	End int64
-	// Compacted says that Next has passed an offset whose record was removed. Markers and aborted
+	// PassedGap says that Next has passed an offset whose record was removed. Markers and aborted
 	// records do not count.
-	Compacted bool
+	PassedGap bool
 
 	fetch    func(context.Context, int64) Fetched // the partition from another offset
 	hide     func(record.Batch) bool
@@ -167,7 +167,7 @@ func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
 		case more.Err != nil:
 			return more.Err
 		default:
-			more.Chunk.Compacted = c.Compacted
+			more.Chunk.PassedGap = c.PassedGap
 			*c = *more.Chunk
 		}
 	}
@@ -205,7 +205,7 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 // skipTo passes offsets that have no record.
 func (c *Chunk) skipTo(offset int64) {
 	if offset > c.Next {
-		c.Next, c.Compacted = offset, true
+		c.Next, c.PassedGap = offset, true
 	}
 }
 

@@ -45,9 +45,12 @@ type Topic struct {
 	Name     string
 	ID       TopicID
 	Internal bool
-	// Leaders and their Epochs are by partition.
-	Leaders, Epochs []int32
+	// Leaders and their LeaderEpochs are by partition.
+	Leaders, LeaderEpochs []int32
 }
+
+// PartitionCount returns the number of the topic's partitions.
+func (t Topic) PartitionCount() int { return len(t.Leaders) }
 
 // Partitions returns the topic's partitions in order.
 func (t Topic) Partitions() (all []Partition) {
@@ -89,9 +92,9 @@ type Cluster struct {
 
 	topics  map[string]Topic
 	brokers *brokers      // shared with the clones
-	limit   time.Duration // of Within; 0: none
-	id      string        // of Identified, or empty
-	pacing  int64         // of Paced; 0: none
+	limit   time.Duration // of WithRetryLimit; 0: none
+	id      string        // of CheckingClusterID, or empty
+	pacing  int64         // of RateLimited; 0: none
 	// halvings is how often the size of fetches is halved, to fit a quota.
 	halvings int
 	// served is when a fetch of this Cluster or a clone last returned records, in Unix nanoseconds.
@@ -134,9 +137,9 @@ func (c *Cluster) Metadata(ctx context.Context) (m Metadata, err error) {
 	return m, err
 }
 
-// Resolve asks by name for the topics that m omits, because a list also omits those that the client
+// LookUpOmitted asks by name for the topics that m omits, because a list also omits those that the client
 // may not describe. Afterwards, such a topic is proven absent unless m may have it. It retries.
-func (c *Cluster) Resolve(ctx context.Context, m Metadata, names []string) error {
+func (c *Cluster) LookUpOmitted(ctx context.Context, m Metadata, names []string) error {
 	if names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), m.MayHave); len(names) == 0 {
 		return nil
 	}
@@ -150,8 +153,9 @@ func (c *Cluster) Resolve(ctx context.Context, m Metadata, names []string) error
 	})
 }
 
-// CheckID returns ErrNoTopic if a partition's topic was deleted or recreated. Requests that only name it cannot tell. It retries.
-func (c *Cluster) CheckID(ctx context.Context, ref Ref) error {
+// CheckTopicID returns ErrNoTopic if a partition's topic was deleted or recreated. Requests that only name it cannot
+// tell. It retries.
+func (c *Cluster) CheckTopicID(ctx context.Context, ref Ref) error {
 	var now Metadata
 	if err := c.Retry(ctx, func() (err error) {
 		now, err = c.metadata(ctx, []string{ref.Topic})
@@ -197,13 +201,13 @@ func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error
 		if err := kerr.ErrorForCode(t.ErrorCode); errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
 			continue
 		} else if err != nil {
-			m.Unknown[*t.Topic] = c.named(Needing(err, "DESCRIBE on the topic"))
+			m.Unknown[*t.Topic] = c.named(WithPermissionHint(err, "DESCRIBE on the topic"))
 			continue
 		}
-		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions)), Epochs: make([]int32, len(t.Partitions))}
+		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions)), LeaderEpochs: make([]int32, len(t.Partitions))}
 		for _, p := range t.Partitions {
 			if p.Partition >= 0 && int(p.Partition) < len(topic.Leaders) {
-				topic.Leaders[p.Partition], topic.Epochs[p.Partition] = p.Leader, p.LeaderEpoch
+				topic.Leaders[p.Partition], topic.LeaderEpochs[p.Partition] = p.Leader, p.LeaderEpoch
 			}
 		}
 		m.Topics[topic.Name], c.topics[topic.Name] = topic, topic

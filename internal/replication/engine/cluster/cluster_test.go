@@ -17,14 +17,14 @@ func TestThrottlingTimesOutOnlyWithoutAnyRecords(t *testing.T) {
 		for range 10 {
 			c.served.Store(time.Now().UnixNano()) // by a clone
 			time.Sleep(20 * time.Second)
-			require.NoError(t, c.Tolerate(&outage, ErrThrottled))
-			require.NoError(t, outage.Lasting(time.Now()))
+			require.NoError(t, c.TolerateUntilTimeout(&outage, ErrThrottled))
+			require.NoError(t, outage.LastingError(time.Now()))
 		}
 		time.Sleep(time.Minute)
-		require.NoError(t, c.Tolerate(&outage, ErrThrottled))
-		require.ErrorIs(t, outage.Lasting(time.Now()), ErrThrottled)
+		require.NoError(t, c.TolerateUntilTimeout(&outage, ErrThrottled))
+		require.ErrorIs(t, outage.LastingError(time.Now()), ErrThrottled)
 		time.Sleep(time.Minute)
-		require.ErrorContains(t, c.Tolerate(&outage, ErrThrottled), "consumer_byte_rate")
+		require.ErrorContains(t, c.TolerateUntilTimeout(&outage, ErrThrottled), "consumer_byte_rate")
 	})
 }
 

@@ -49,25 +49,25 @@ func (c Configs) Retention(name string) int64 {
 	return c.Int(name)
 }
 
-// WithImplied adds the configs that an older source lacks, with the values that it behaves by. Before
+// WithImpliedDefaults adds the configs that an older source lacks, with the values that it behaves by. Before
 // Kafka 3.6, one config limits timestamps in both directions, and by default it does not.
-func (c Configs) WithImplied() Configs {
+func (c Configs) WithImpliedDefaults() Configs {
 	limit := cmp.Or(c["message.timestamp.difference.max.ms"], strconv.FormatInt(math.MaxInt64, 10))
 	all := Configs{"message.timestamp.before.max.ms": limit, "message.timestamp.after.max.ms": limit}
 	maps.Copy(all, c)
 	return all
 }
 
-// LocalConfig reports whether a topic config belongs to one cluster.
-func LocalConfig(name string) bool {
+// IsClusterSpecific reports whether a topic config belongs to one cluster.
+func IsClusterSpecific(name string) bool {
 	return strings.HasSuffix(name, ".replication.throttled.replicas") || name == topicconfig.MirrorSource || topicconfig.IggyOnly(name)
 }
 
 // Description is the configs of a topic or group, or why they cannot be read.
 type Description struct {
-	// Configs are the effective values. Overrides are those that are set on the object itself.
-	Configs, Overrides Configs
-	Err                error
+	// Effective are the effective values. Overrides are those that are set on the object itself.
+	Effective, Overrides Configs
+	Err                  error
 }
 
 // NamesPerRequest bounds the size of responses about topics or groups.
@@ -87,7 +87,7 @@ func (c *Cluster) Describe(ctx context.Context, kind kmsg.ConfigResourceType, na
 			resp, err = req.RequestWith(ctx, c.AnyBroker())
 			return err
 		})
-		if Fatal(ctx, err) {
+		if IsFatal(ctx, err) {
 			return nil, err
 		}
 		if err == nil {
@@ -106,15 +106,15 @@ func (c *Cluster) Describe(ctx context.Context, kind kmsg.ConfigResourceType, na
 }
 
 func (c *Cluster) description(r kmsg.DescribeConfigsResponseResource) Description {
-	if err := Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
-		return Description{Err: c.named(Needing(err, "DESCRIBE_CONFIGS"))}
+	if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
+		return Description{Err: c.named(WithPermissionHint(err, "DESCRIBE_CONFIGS"))}
 	}
-	d := Description{Configs: Configs{}, Overrides: Configs{}}
+	d := Description{Effective: Configs{}, Overrides: Configs{}}
 	for _, config := range r.Configs {
 		if config.Value == nil {
 			continue
 		}
-		if d.Configs[config.Name] = *config.Value; config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Source == kmsg.ConfigSourceGroupConfig {
+		if d.Effective[config.Name] = *config.Value; config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Source == kmsg.ConfigSourceGroupConfig {
 			d.Overrides[config.Name] = *config.Value
 		}
 	}
@@ -143,8 +143,8 @@ func (c *Cluster) ValidateConfigs(ctx context.Context, resource kmsg.Incremental
 	return c.alterConfigs(ctx, resource, true)
 }
 
-// Setting returns the change that sets the configs on a topic or group.
-func (c Configs) Setting(kind kmsg.ConfigResourceType, name string) kmsg.IncrementalAlterConfigsRequestResource {
+// ChangeToSet returns the change that sets the configs on a topic or group.
+func (c Configs) ChangeToSet(kind kmsg.ConfigResourceType, name string) kmsg.IncrementalAlterConfigsRequestResource {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, config := range slices.Sorted(maps.Keys(c)) {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config, Value: new(c[config])})
@@ -158,5 +158,5 @@ func (c *Cluster) alterConfigs(ctx context.Context, resource kmsg.IncrementalAlt
 	if err != nil || len(resp.Resources) == 0 {
 		return err
 	}
-	return Refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	return ResponseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }

@@ -18,8 +18,8 @@ import (
 // ErrAgain marks an error as temporary.
 var ErrAgain = errors.New("no progress")
 
-// Temporary reports whether the same request may succeed later.
-func Temporary(err error) bool {
+// IsTemporary reports whether the same request may succeed later.
+func IsTemporary(err error) bool {
 	var (
 		shards *kadm.ShardErrors
 		code   *kerr.Error
@@ -30,7 +30,7 @@ func Temporary(err error) bool {
 	case errors.Is(err, ErrAgain):
 		return true
 	case errors.As(err, &shards):
-		return !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !Temporary(e.Err) })
+		return !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !IsTemporary(e.Err) })
 	case errors.As(err, &code):
 		return code.Retriable && code != kerr.CorruptMessage
 	}
@@ -48,8 +48,8 @@ func (e *TimeoutError) Error() string {
 	return fmt.Sprintf("gave up after %v (--timeout): %v", e.After, e.Last)
 }
 
-// Fatal reports whether an error ends the operation, rather than the work on one object.
-func Fatal(ctx context.Context, err error) bool {
+// IsFatal reports whether an error ends the operation, rather than the work on one object.
+func IsFatal(ctx context.Context, err error) bool {
 	return err != nil && (ctx.Err() != nil || errors.As(err, new(*TimeoutError)))
 }
 
@@ -63,8 +63,8 @@ func Denied(err error) bool {
 	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
 }
 
-// Needing names the permission that a denial is about.
-func Needing(err error, permission string) error {
+// WithPermissionHint names the permission that a denial is about.
+func WithPermissionHint(err error, permission string) error {
 	if Denied(err) {
 		return fmt.Errorf("missing permission %s: %w", permission, err)
 	}
@@ -93,13 +93,13 @@ func ofSide(side string, err error) error {
 // Explained joins an error of kadm and the broker's message.
 func Explained(err error, message string) error {
 	if code := (*kerr.Error)(nil); errors.As(err, &code) {
-		return Refusal(code.Code, &message)
+		return ResponseError(code.Code, &message)
 	}
 	return err
 }
 
-// Refusal returns the error of a response, with the broker's message if there is one.
-func Refusal(code int16, message *string) error {
+// ResponseError returns the error of a response, with the broker's message if there is one.
+func ResponseError(code int16, message *string) error {
 	err := kerr.TypedErrorForCode(code)
 	if err == nil {
 		return nil

@@ -132,7 +132,7 @@ func (c *Cluster) fetchWithinQuota(ctx context.Context, read Read, isolation Iso
 	return got
 }
 
-// The sizes of one fetch of Scan and of Sample.
+// The sizes of one fetch of Scan and of ScanFew.
 const (
 	scanBytes   = 1 << 20
 	sampleBytes = 64 << 10
@@ -144,11 +144,11 @@ func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isol
 	return c.scan(ctx, from, end, isolation, scanBytes, visit)
 }
 
-// requestCost is the number of bytes that Paced counts for a request itself.
+// requestCost is the number of bytes that RateLimited counts for a request itself.
 const requestCost = 16 << 10
 
-// Paced returns a view of c whose scans read at most so many bytes per second.
-func (c *Cluster) Paced(bytesPerSecond int64) *Cluster {
+// RateLimited returns a view of c whose scans read at most so many bytes per second.
+func (c *Cluster) RateLimited(bytesPerSecond int64) *Cluster {
 	view := *c
 	view.pacing = max(bytesPerSecond, 1)
 	return &view
@@ -158,11 +158,11 @@ func (c *Cluster) Paced(bytesPerSecond int64) *Cluster {
 // A broker withholds those, so it finds the outcome of each later transaction itself.
 func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log Bounds, visit func(*Record) bool) error {
 	more := true
-	err := c.Scan(ctx, from, min(end, log.Stable), Committed, func(r *Record) bool {
+	err := c.Scan(ctx, from, min(end, log.LastStable), Committed, func(r *Record) bool {
 		more = visit(r)
 		return more
 	})
-	if from.Offset = max(from.Offset, log.Stable); err != nil || !more || from.Offset >= end {
+	if from.Offset = max(from.Offset, log.LastStable); err != nil || !more || from.Offset >= end {
 		return err
 	}
 	committed, open := map[int64]bool{}, map[int64][]int64{} // base offsets; the latter by producer
@@ -184,8 +184,8 @@ func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log B
 	return c.Scan(ctx, from, end, Uncommitted, visit)
 }
 
-// Sample is Scan for a caller that wants only a few committed records.
-func (c *Cluster) Sample(ctx context.Context, from Read, end int64, visit func(*Record) bool) error {
+// ScanFew is Scan for a caller that wants only a few committed records.
+func (c *Cluster) ScanFew(ctx context.Context, from Read, end int64, visit func(*Record) bool) error {
 	return c.scan(ctx, from, end, Committed, sampleBytes, visit)
 }
 

@@ -43,7 +43,7 @@ func (c *Cluster) addStates(ctx context.Context, listed kadm.ListedGroups) error
 	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return listed[name].State != "" })
 	for chunk := range slices.Chunk(names, NamesPerRequest) {
 		described, err := c.Admin.DescribeGroups(ctx, chunk...)
-		if err = cmp.Or(err, described.Error()); Temporary(err) {
+		if err = cmp.Or(err, described.Error()); IsTemporary(err) {
 			return err
 		}
 		for name, d := range described {
@@ -66,8 +66,8 @@ type GroupOffsets struct {
 	Err error
 }
 
-// FetchOffsets returns the committed offsets of groups, and the start offsets of those that are
-// listed as share groups. Only the latter can be negative. Its own error is [Fatal]. It retries.
+// FetchOffsets returns the committed offsets of groups, and the start offsets of those that are listed as share groups.
+// Only the latter can be negative. Its own error is fatal. It retries.
 func (c *Cluster) FetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
 	all := make(map[string]GroupOffsets, len(names))
 	var (
@@ -111,13 +111,13 @@ func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.
 			err := cmp.Or(got.Err, got.Fetched.Error())
 			if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
 				all[name] = GroupOffsets{OffsetResponses: got.Fetched}
-			} else if all[name] = (GroupOffsets{Err: c.named(Needing(err, "DESCRIBE on the group"))}); Temporary(err) {
+			} else if all[name] = (GroupOffsets{Err: c.named(WithPermissionHint(err, "DESCRIBE on the group"))}); IsTemporary(err) {
 				again = err
 			}
-			return !Temporary(all[name].Err)
+			return !IsTemporary(all[name].Err)
 		})
 		return again
-	}); Fatal(ctx, err) {
+	}); IsFatal(ctx, err) {
 		return nil, err
 	}
 	return all, nil

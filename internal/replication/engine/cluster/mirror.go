@@ -21,13 +21,13 @@ func ImportOptions() []kgo.Opt {
 	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(mirror.Software, "1")}
 }
 
-// Import appends batches to a mirror of Source whose log ends at End, and advances its start to LogStart.
+// Import appends batches to a mirror of MirrorSource whose log ends at ExpectedEnd, and advances its start to NewLogStart.
 type Import struct {
 	Ref
-	Source        string
-	End, LogStart int64
-	SourceEpoch   int32
-	Batches       []byte
+	MirrorSource             string
+	ExpectedEnd, NewLogStart int64
+	SourceEpoch              int32
+	Batches                  []byte
 }
 
 // Imported is the outcome of an Import. It has the mirror's bounds if Err is nil or OffsetOutOfRange.
@@ -47,7 +47,7 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 		for _, i := range indexes {
 			in := imports[i]
 			req.Partitions = append(req.Partitions, mirror.Import{
-				TopicID: in.ID, Partition: in.Index, Source: in.Source, ExpectedEnd: in.End, LogStart: in.LogStart,
+				TopicID: in.ID, Partition: in.Index, Source: in.MirrorSource, ExpectedEnd: in.ExpectedEnd, LogStart: in.NewLogStart,
 				SourceEpoch: in.SourceEpoch, Batches: in.Batches,
 			})
 		}
@@ -58,7 +58,7 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 		for n, i := range indexes {
 			if results[i].Err = err; err == nil {
 				p := resp.Partitions[n]
-				results[i] = Imported{p.LogStart, p.End, Refusal(p.ErrorCode, p.ErrorMessage)}
+				results[i] = Imported{p.LogStart, p.End, ResponseError(p.ErrorCode, p.ErrorMessage)}
 			}
 			if results[i].Err != nil {
 				delete(c.topics, refs[i].Topic)
@@ -77,7 +77,7 @@ func (c *Cluster) ProbeImports(ctx context.Context, topics []string) (refusals [
 			return cmp.Or(err, errOmitted)
 		}
 		for _, p := range resp.Partitions {
-			refusals = append(refusals, Refusal(p.ErrorCode, p.ErrorMessage))
+			refusals = append(refusals, ResponseError(p.ErrorCode, p.ErrorMessage))
 		}
 		return nil
 	})
@@ -107,8 +107,8 @@ func (c *Cluster) ImportedEnds(ctx context.Context, t Topic) (map[Partition]int6
 
 // Mirror is a topic of the target, and the value of its mirror.source.
 type Mirror struct {
-	ID     TopicID
-	Source string
+	ID           TopicID
+	MirrorSource string
 }
 
 // CommitToMirrors commits offsets as an admin tool does, unless their topics were promoted.
@@ -117,7 +117,7 @@ func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kad
 	req.Group = group
 	for name, partitions := range offsets {
 		t := kmsg.OffsetCommitRequestTopic{Topic: name, TopicID: mirrors[name].ID}
-		mirror.Mark(&t.UnknownTags, mirrors[name].Source)
+		mirror.Mark(&t.UnknownTags, mirrors[name].MirrorSource)
 		for _, o := range partitions {
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Partition, p.Offset, p.Metadata = o.Partition, o.At, &o.Metadata
@@ -149,7 +149,7 @@ func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets kad
 	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
 	for name, partitions := range offsets {
 		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: name}
-		mirror.Mark(&t.UnknownTags, mirrors[name].Source)
+		mirror.Mark(&t.UnknownTags, mirrors[name].MirrorSource)
 		for _, o := range partitions {
 			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.At})
 		}

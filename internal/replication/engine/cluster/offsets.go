@@ -13,14 +13,14 @@ import (
 
 // Bounds are a partition's log start offset, last stable offset and log end offset.
 type Bounds struct {
-	Start, Stable, End int64
-	// Epoch is the leader epoch in which the log had these bounds. It is -1 before Kafka 2.1.
-	Epoch int32
+	Start, LastStable, End int64
+	// LeaderEpoch is the leader epoch in which the log had these bounds. It is -1 before Kafka 2.1.
+	LeaderEpoch int32
 }
 
 // Bounds returns the bounds of all partitions, or an error. It omits those whose topic is deleted, and retries.
 func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Partition]Bounds, error) {
-	bounds, failed, err := c.EachBounds(ctx, partitions)
+	bounds, failed, err := c.BoundsOrErrors(ctx, partitions)
 	for _, p := range partitions {
 		if err == nil && failed[p] != nil && !errors.Is(failed[p], ErrNoTopic) {
 			err = fmt.Errorf("%s: %w", p, failed[p])
@@ -29,8 +29,8 @@ func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Parti
 	return bounds, err
 }
 
-// EachBounds returns either the bounds or an error for each partition. Its own error is [Fatal]. It retries.
-func (c *Cluster) EachBounds(ctx context.Context, partitions []Partition) (bounds map[Partition]Bounds, failed map[Partition]error, err error) {
+// BoundsOrErrors returns either the bounds or an error for each partition. Its own error is fatal. It retries.
+func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (bounds map[Partition]Bounds, failed map[Partition]error, err error) {
 	bounds, failed = make(map[Partition]Bounds, len(partitions)), map[Partition]error{}
 	left := slices.Clone(partitions)
 	err = c.Retry(ctx, func() (again error) {
@@ -51,14 +51,14 @@ func (c *Cluster) EachBounds(ctx context.Context, partitions []Partition) (bound
 			}
 			if delete(failed, p); err == nil {
 				bounds[p] = Bounds{starts[i].Offset, stables[i].Offset, max(stables[i].Offset, ends[i].Offset), ends[i].Epoch}
-			} else if failed[p] = c.named(err); Temporary(err) && !errors.Is(err, ErrNoTopic) {
+			} else if failed[p] = c.named(err); IsTemporary(err) && !errors.Is(err, ErrNoTopic) {
 				temporary, again = append(temporary, p), fmt.Errorf("%s: %w", p, err)
 			}
 		}
 		left = temporary
 		return again
 	})
-	if Fatal(ctx, err) {
+	if IsFatal(ctx, err) {
 		return nil, nil, err
 	}
 	return bounds, failed, ctx.Err()

@@ -18,8 +18,8 @@ type Write struct {
 
 // Written is the outcome of a Write. After a temporary error the batch may be stored, now or later.
 type Written struct {
-	Base int64
-	Err  error
+	BaseOffset int64
+	Err        error
 }
 
 const produceTimeoutMillis = 30_000
@@ -52,7 +52,7 @@ func (c *Cluster) Produce(ctx context.Context, writes []Write) []Written {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
-					results[i] = Written{p.BaseOffset, Refusal(p.ErrorCode, p.ErrorMessage)}
+					results[i] = Written{p.BaseOffset, ResponseError(p.ErrorCode, p.ErrorMessage)}
 				}
 			}
 		}
@@ -65,8 +65,8 @@ func (c *Cluster) Produce(ctx context.Context, writes []Write) []Written {
 	return results
 }
 
-// NewProducer returns a new ID for an idempotent producer, whose epoch is 0. It retries.
-func (c *Cluster) NewProducer(ctx context.Context) (id int64, err error) {
+// NewProducerID returns a new ID for an idempotent producer, whose epoch is 0. It retries.
+func (c *Cluster) NewProducerID(ctx context.Context) (id int64, err error) {
 	err = c.Retry(ctx, func() error {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, c.Client)
 		if err != nil {
@@ -78,8 +78,8 @@ func (c *Cluster) NewProducer(ctx context.Context) (id int64, err error) {
 	return id, err
 }
 
-// Seal completes a batch as that of a producer which has stored a number of records before it.
-func Seal(b *record.Builder, producer, stored int64) ([]byte, error) {
+// SealBatch completes a batch as that of a producer which has stored a number of records before it.
+func SealBatch(b *record.Builder, producer, stored int64) ([]byte, error) {
 	batch, _, err := record.Parse(b.Finish(-1))
 	if err != nil {
 		return nil, err

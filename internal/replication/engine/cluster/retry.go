@@ -20,8 +20,8 @@ type Outage struct {
 // Since returns when the outage began.
 func (o Outage) Since() time.Time { return o.since }
 
-// Lasting returns the last error of an outage that has lasted for some seconds, or nil.
-func (o Outage) Lasting(now time.Time) error {
+// LastingError returns the last error of an outage that has lasted for some seconds, or nil.
+func (o Outage) LastingError(now time.Time) error {
 	if now.Sub(o.since) < reportEvery {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (c *Cluster) Failure(err error) Failure {
 // Add returns a failure as err, unless it is temporary and the outage is within the timeout. Zero is no timeout.
 // Every few seconds, it returns a tolerated failure as the report.
 func (o *Outage) Add(now time.Time, f Failure, timeout time.Duration) (report, err error) {
-	if !Temporary(f.Err) {
+	if !IsTemporary(f.Err) {
 		return nil, ofSide(f.Side, f.Err)
 	}
 	if o.since.IsZero() {
@@ -72,8 +72,8 @@ func (o *Outage) Add(now time.Time, f Failure, timeout time.Duration) (report, e
 	return o.last, nil
 }
 
-// Tolerate returns nil if err is temporary and the outage is within the timeout.
-func (c *Cluster) Tolerate(o *Outage, err error) error {
+// TolerateUntilTimeout returns nil if err is temporary and the outage is within the timeout.
+func (c *Cluster) TolerateUntilTimeout(o *Outage, err error) error {
 	report, err := o.Add(time.Now(), c.Failure(err), c.Timeout)
 	if report != nil && c.Waiting != nil {
 		c.Waiting(report)
@@ -83,10 +83,10 @@ func (c *Cluster) Tolerate(o *Outage, err error) error {
 
 var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
-// Within returns a view of c whose retries end after a limit, so that one failing partition or group
+// WithRetryLimit returns a view of c whose retries end after a limit, so that one failing partition or group
 // does not hold up the others. The error is then still temporary. The limit never interrupts a
 // request, and does not apply while the whole cluster is unreachable.
-func (c *Cluster) Within(limit time.Duration) *Cluster {
+func (c *Cluster) WithRetryLimit(limit time.Duration) *Cluster {
 	view := *c
 	if view.limit = limit; c.Timeout > 0 {
 		view.limit = min(limit, c.Timeout/2)
@@ -94,8 +94,8 @@ func (c *Cluster) Within(limit time.Duration) *Cluster {
 	return &view
 }
 
-// Retry calls try until it succeeds, fails permanently, or has failed for the timeout or the limit
-// of [Cluster.Within]. Its error names the side.
+// Retry calls try until it succeeds, fails permanently, or has failed for the timeout or the limit of
+// [Cluster.WithRetryLimit]. Its error names the side.
 func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 	var (
 		outage  Outage
@@ -106,7 +106,7 @@ func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 		if err == nil {
 			return nil
 		}
-		if err := c.Tolerate(&outage, err); err != nil {
+		if err := c.TolerateUntilTimeout(&outage, err); err != nil {
 			return err
 		}
 		// The client forgets a controller or a coordinator when a dial fails, but not when the address of a

@@ -9,8 +9,8 @@ import (
 
 // StartReport is what a partition's leader says of the records before its log start offset.
 type StartReport struct {
-	// Listed is false if the leader keeps no list of problems, as Kafka does not.
-	Listed bool
+	// TracksLosses is false if the leader keeps no list of problems, as Kafka does not.
+	TracksLosses bool
 	// Lost says that it has lost some of them, rather than deleted them.
 	Lost bool
 	// Err is why it cannot tell.
@@ -32,7 +32,7 @@ func (c *Cluster) ReportStarts(ctx context.Context, refs []Ref) []StartReport {
 			has := func(kind problem.Kind) bool {
 				return kinds[kindOf{kind, refs[i].Partition}] || kinds[kindOf{kind: kind}]
 			}
-			reports[i] = StartReport{Listed: listed, Lost: has(problem.LostRecords), Err: Needing(err, "DESCRIBE on the cluster")}
+			reports[i] = StartReport{TracksLosses: listed, Lost: has(problem.LostRecords), Err: WithPermissionHint(err, "DESCRIBE on the cluster")}
 			if has(problem.UnauditedStart) && !reports[i].Lost {
 				reports[i].Err = errUnaudited
 			}

@@ -78,11 +78,11 @@ func (p *Progress) Collect(out chan<- prometheus.Metric) {
 	} {
 		emit(prometheus.GaugeValue, gauge.name, gauge.help, float64(gauge.value), nil)
 	}
-	emit(prometheus.GaugeValue, "commit_lag_seconds", "Time since the source had only the commits that the target has.", secondsSince(v.Commits), nil)
+	emit(prometheus.GaugeValue, "commit_lag_seconds", "Time since the source had only the commits that the target has.", secondsSince(v.CommitsAsOf), nil)
 	for _, t := range v.Topics {
 		if topic := (prometheus.Labels{"topic": t.Name}); !t.Finished {
 			emit(prometheus.GaugeValue, "lag_records", "Offsets that were left to copy when the source was last reached.", float64(t.Lag), topic)
-			emit(prometheus.GaugeValue, "lag_seconds", "Time since the source had only the records that the target has.", secondsSince(t.Complete), topic)
+			emit(prometheus.GaugeValue, "lag_seconds", "Time since the source had only the records that the target has.", secondsSince(t.RecordsAsOf), topic)
 		}
 	}
 }

@@ -18,9 +18,8 @@ import (
 )
 
 // This file reads the ACLs and the client quotas of both sides, and pairs them with Compare (compare.go). A run copies
-// what the target lacks, and package assess reports the differences that remain. Compare takes Items, which have a Key
-// to pair them by and a Content that can differ. In each of the resulting Settings, Source or Target is nil if that
-// side lacks the item.
+// what the target lacks, and package assess reports the differences that remain. In each pair, Source or Target is nil
+// if that side lacks the item.
 
 // ACL is one access control entry with its resource.
 type ACL struct {
@@ -36,9 +35,9 @@ func (a ACL) String() string {
 	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.Permission, a.Principal, a.Host, a.Operation, a.Pattern, a.Resource, a.Name)
 }
 
-// Key implements Item. The prefix ACLKeys keeps it apart from the keys of other kinds of items.
+// Key implements Item.
 func (a ACL) Key() string {
-	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeys, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
+	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeyPrefix, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
 }
 
 // Content implements Item. It is empty, because all of an ACL is in its key.
@@ -50,15 +49,14 @@ func (a ACL) Denies() bool { return a.Permission == kmsg.ACLPermissionTypeDeny }
 // ACLDifference is how the selected ACLs of the two sides differ.
 type ACLDifference struct {
 	Comparison[ACL]
-	// Missing are those that the target lacks. Extra are those that only the target has.
-	Missing, Extra []ACL
-	// Unenforced is the number of the source's ACLs that cannot be copied, because the target has no authorizer.
-	Unenforced int
+	MissingOnTarget, OnlyOnTarget []ACL
+	// UnenforcedCount is the number of the source's ACLs that cannot be copied, because the target has no authorizer.
+	UnenforcedCount int
 }
 
-// ExtraNames describes the extra ACLs, in order.
-func (d ACLDifference) ExtraNames() (names []string) {
-	for _, a := range d.Extra {
+// DescribeOnlyOnTarget describes the ACLs that only the target has, in order.
+func (d ACLDifference) DescribeOnlyOnTarget() (names []string) {
+	for _, a := range d.OnlyOnTarget {
 		names = append(names, a.String())
 	}
 	slices.Sort(names)
@@ -68,21 +66,21 @@ func (d ACLDifference) ExtraNames() (names []string) {
 // factOf turns the result of a request into a fact, which is unknown after an error. It returns only a fatal error.
 func factOf[T any](ctx context.Context, value T, err error) (Fact[T], error) {
 	switch {
-	case cluster.Fatal(ctx, err):
+	case cluster.IsFatal(ctx, err):
 		return Fact[T]{}, err
 	case err != nil:
-		return Fact[T]{Certainty: Certainty{Since: time.Now(), Reason: err}}, nil
+		return Fact[T]{Certainty: Certainty{Since: time.Now(), Err: err}}, nil
 	}
-	return Found(value, time.Now()), nil
+	return PresentFact(value, time.Now()), nil
 }
 
-// ACLs compares the ACLs. The fact is absent if the operator has chosen not to copy them.
-func (o *Observer) ACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifference], error) {
+// CompareACLs compares the ACLs. The fact is absent if the operator has chosen not to copy them.
+func (o *Observer) CompareACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifference], error) {
 	if o.pair.Options.SkipACLs {
 		return Fact[ACLDifference]{Certainty: absent(time.Now())}, nil
 	}
-	d, err := o.compareACLs(ctx, scope)
-	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE on the cluster")) // names the permission in a denial
+	d, err := o.pairACLs(ctx, scope)
+	return factOf(ctx, d, cluster.WithPermissionHint(err, "DESCRIBE on the cluster"))
 }
 
 // outOfScope reports whether the ACL is about a single topic or group that is not selected for copying. An ACL with a
@@ -93,16 +91,16 @@ func (a ACL) outOfScope(scope pair.Scope) bool {
 	}
 	switch a.Resource {
 	case kmsg.ACLResourceTypeTopic:
-		return !scope.Names(a.Name) // Names: the scope selects that name, whether or not the topic exists
+		return !scope.CoversTopicName(a.Name)
 	case kmsg.ACLResourceTypeGroup:
-		return !scope.Group(a.Name)
+		return !scope.CoversGroup(a.Name)
 	}
 	return false
 }
 
-// compareACLs lists and pairs the selected ACLs of both sides. Kafka responds with SECURITY_DISABLED if it has no
+// pairACLs lists and pairs the selected ACLs of both sides. Kafka responds with SECURITY_DISABLED if it has no
 // authorizer, which is not an error here.
-func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
+func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (d ACLDifference, _ error) {
 	excluded := func(a ACL) bool { return a.outOfScope(scope) }
 	// A replica removes the ACLs that the source's list omits. checkingClusterID therefore makes it reject a list from
 	// another cluster that has taken over the source's address.
@@ -113,28 +111,28 @@ func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDiff
 	}
 	// A source without an authorizer has no ACLs to copy. A replica still goes on, to report the ACLs that it has
 	// copied earlier and that the target still has.
-	if !listed && o.pair.Options.Replica == nil {
+	if !listed && !o.pair.Options.InGateway() {
 		return d, nil
 	}
 	wanted = slices.DeleteFunc(wanted, excluded)
-	// If there is no ACL to copy, a migration with translated offsets is done, and err is nil. With mirrors (Same), the
+	// If there is no ACL to copy, a migration with translated offsets is done, and err is nil. With mirrors, the
 	// comparison goes on, to report the ACLs that only the target has.
-	if len(wanted) == 0 && !o.pair.Same() {
+	if len(wanted) == 0 && !o.pair.SameOffsets() {
 		return d, err
 	}
 	present, err := describeACLs(ctx, o.pair.Target)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return ACLDifference{Unenforced: len(wanted)}, nil
+		return ACLDifference{UnenforcedCount: len(wanted)}, nil
 	}
 	present = slices.DeleteFunc(present, excluded)
 	// Without a list from the source, it is unknown whether an ACL of the target is extra. So the result of Compare
 	// records whether there was one. Identical compares two ACLs with ==.
 	d.Comparison = Compare(wanted, present, listed, Identical)
-	for _, s := range d.Settings {
+	for _, s := range d.Pairs {
 		if s.Target == nil {
-			d.Missing = append(d.Missing, *s.Source)
+			d.MissingOnTarget = append(d.MissingOnTarget, *s.Source)
 		} else if s.Source == nil && listed {
-			d.Extra = append(d.Extra, *s.Target)
+			d.OnlyOnTarget = append(d.OnlyOnTarget, *s.Target)
 		}
 	}
 	return d, err // err is set if the target's ACLs could not be listed
@@ -158,7 +156,7 @@ func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error
 				all = append(all, ACL{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
 			}
 		}
-		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage) // nil for the code 0
+		return cluster.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 	return all, err
 }
@@ -173,7 +171,7 @@ type Quota struct {
 
 // Key implements Item.
 func (q Quota) Key() string {
-	key := QuotaKeys + q.Name
+	key := QuotaKeyPrefix + q.Name
 	for _, part := range q.Entity {
 		key += " " + part.Type
 		if part.Name != nil {
@@ -198,25 +196,25 @@ func (q Quota) Change(remove bool) kadm.AlterClientQuotaEntry {
 // QuotaDifference is how the quotas of the two sides differ.
 type QuotaDifference struct {
 	Comparison[Quota]
-	// Missing are the changes that set the quotas which the target lacks, or has with another value. Each change sets a
-	// single value, so that the target's refusal of one does not affect the others.
-	Missing []kadm.AlterClientQuotaEntry
-	// Extra is the number of quotas that only the target has.
-	Extra int
+	// MissingOnTarget are the changes that set the quotas which the target lacks, or has with another value. Each
+	// change sets a single value, so that the target's refusal of one does not affect the others.
+	MissingOnTarget []kadm.AlterClientQuotaEntry
+	// OnlyOnTargetCount is the number of quotas that only the target has.
+	OnlyOnTargetCount int
 }
 
-// Quotas compares the quotas. The fact is absent if the operator has chosen not to copy them.
-func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
+// CompareQuotas compares the quotas. The fact is absent if the operator has chosen not to copy them.
+func (o *Observer) CompareQuotas(ctx context.Context) (Fact[QuotaDifference], error) {
 	if o.pair.Options.SkipQuotas {
 		return Fact[QuotaDifference]{Certainty: absent(time.Now())}, nil
 	}
-	d, err := o.compareQuotas(ctx)
-	return factOf(ctx, d, cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster"))
+	d, err := o.pairQuotas(ctx)
+	return factOf(ctx, d, cluster.WithPermissionHint(err, "DESCRIBE_CONFIGS on the cluster"))
 }
 
-// compareQuotas lists and pairs the quotas of both sides. It is not an error if the source lacks that API, but no quota
+// pairQuotas lists and pairs the quotas of both sides. It is not an error if the source lacks that API, but no quota
 // of the target then counts as extra.
-func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
+func (o *Observer) pairQuotas(ctx context.Context) (d QuotaDifference, _ error) {
 	wanted, err := DescribeQuotas(ctx, o.checkingClusterID(o.pair.Source))
 	listed := !cluster.Unsupported(err)
 	if listed && err != nil {
@@ -224,16 +222,16 @@ func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ erro
 	}
 	present, err := DescribeQuotas(ctx, o.pair.Target)
 	// If there is nothing to copy, it does not matter that the target's quotas cannot be read.
-	if err != nil && (len(wanted) > 0 || cluster.Fatal(ctx, err)) {
+	if err != nil && (len(wanted) > 0 || cluster.IsFatal(ctx, err)) {
 		return d, err
 	}
 	bothListed := listed && err == nil
 	d.Comparison = Compare(wanted, present, bothListed, func(a, b Quota) bool { return a.Value == b.Value })
-	for _, s := range d.Settings {
+	for _, s := range d.Pairs {
 		if s.Source != nil && !s.Equal {
-			d.Missing = append(d.Missing, s.Source.Change(false))
+			d.MissingOnTarget = append(d.MissingOnTarget, s.Source.Change(false))
 		} else if s.Source == nil && listed {
-			d.Extra++
+			d.OnlyOnTargetCount++
 		}
 	}
 	return d, nil
@@ -256,7 +254,7 @@ func DescribeQuotas(ctx context.Context, c *cluster.Cluster) (all []Quota, err e
 				all = append(all, Quota{entity, v.Key, v.Value})
 			}
 		}
-		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+		return cluster.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 	return all, err
 }

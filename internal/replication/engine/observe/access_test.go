@@ -36,10 +36,10 @@ func TestEachFieldTellsTwoACLsApart(t *testing.T) {
 	requireDistinct(t, append([]ACL{base}, others...))
 
 	o := observerOf(t, &fakeBroker{acls: others}, &fakeBroker{acls: []ACL{base}}, pair.Options{})
-	found, err := o.ACLs(t.Context(), o.pair.GivenScope())
+	found, err := o.CompareACLs(t.Context(), o.pair.ScopeOfOptions())
 	require.NoError(t, err)
-	require.Equal(t, others, found.Value.Missing)
-	require.Equal(t, []ACL{base}, found.Value.Extra)
+	require.Equal(t, others, found.Value.MissingOnTarget)
+	require.Equal(t, []ACL{base}, found.Value.OnlyOnTarget)
 }
 
 func TestEachFieldTellsTwoQuotasApart(t *testing.T) {
@@ -60,8 +60,8 @@ func TestEachFieldTellsTwoQuotasApart(t *testing.T) {
 	require.Equal(t, base.Key(), raised.Key())
 	require.NotEqual(t, base.Content(), raised.Content())
 	for _, other := range append(others, raised) {
-		found, err := observerOf(t, &fakeBroker{quotas: []Quota{other}}, &fakeBroker{quotas: []Quota{base}}, pair.Options{}).Quotas(t.Context())
+		found, err := observerOf(t, &fakeBroker{quotas: []Quota{other}}, &fakeBroker{quotas: []Quota{base}}, pair.Options{}).CompareQuotas(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, []kadm.AlterClientQuotaEntry{other.Change(false)}, found.Value.Missing)
+		require.Equal(t, []kadm.AlterClientQuotaEntry{other.Change(false)}, found.Value.MissingOnTarget)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // This file recognizes Kafka Streams, Kafka Connect and schema registries by their names and their data. These
 // applications keep state in topics of their own, so package assess gives them stricter rules for moving to the target.
-// groups.go calls the functions for Streams, and Observer.Survey calls Applications.
+// groups.go calls the functions for Streams, and Observer.FullSnapshot calls AddConnectTopics.
 
 // IsStreamsTopic reports whether a name is that of an internal topic of Kafka Streams.
 func IsStreamsTopic(name string) bool {
@@ -26,7 +26,7 @@ func IsStreamsTopic(name string) bool {
 // isStreams reports whether the group g is a Kafka Streams application, judging by its internal topics, its group type,
 // or the metadata of its commits. listed is the group's entry in the source's response to ListGroups.
 func isStreams(s *Snapshot, listed kadm.ListedGroup, g *Group) bool {
-	for name := range s.Source.Topics {
+	for name := range s.SourceMetadata.Topics {
 		if strings.HasPrefix(name, g.Name+"-") && IsStreamsTopic(name) {
 			return true
 		}
@@ -49,7 +49,7 @@ func hasStreamsMetadata(o Offset) bool {
 // changelogsOf returns a group's changelog topics, whose names begin with the group's. listed are all groups of the
 // source. If the groups "app" and "app-eu" both match a topic, it belongs to the longer name.
 func changelogsOf(s *Snapshot, listed kadm.ListedGroups, group string) (topics []string) {
-	for name := range s.Source.Topics {
+	for name := range s.SourceMetadata.Topics {
 		if !strings.HasSuffix(name, "-changelog") || !strings.HasPrefix(name, group+"-") {
 			continue
 		}
@@ -69,19 +69,19 @@ var (
 	connectKey   = regexp.MustCompile(`^(session-key$|connector-|status-(connector|task|topic)-|\["[^"]+", ?\{)`)
 )
 
-// positionKey matches the keys in Connect's offset topic: a JSON array of a connector's name and its place in the
+// checkpointKey matches the keys in Connect's offset topic: a JSON array of a connector's name and its place in the
 // external system, such as `["x",{"file":"a"}]`, with or without the JSON converter's envelope.
-var positionKey = regexp.MustCompile(`^(\{"schema":null,"payload":)?\["[^"]+", ?(\{|null\])`)
+var checkpointKey = regexp.MustCompile(`^(\{"schema":null,"payload":)?\["[^"]+", ?(\{|null\])`)
 
-// IsConnectPosition reports whether a record of a compacted topic says how far a source connector of Kafka Connect has
+// IsConnectCheckpoint reports whether a record of a compacted topic says how far a source connector of Kafka Connect has
 // read its external system.
-func IsConnectPosition(r *cluster.Record) bool { return positionKey.Match(r.Key) }
+func IsConnectCheckpoint(r *cluster.Record) bool { return checkpointKey.Match(r.Key) }
 
-// Applications sets s.ConnectTopics to the internal topics of Kafka Connect and of schema registries. It considers the
+// AddConnectTopics sets s.ConnectTopics to the internal topics of Kafka Connect and of schema registries. It considers the
 // topics that are selected, or that a run has copied. Such a topic is compacted, and has a typical name or typical
 // keys. If a topic's configs cannot be read, its name alone decides.
-func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Source.Topics)), func(name string) bool {
+func (o *Observer) AddConnectTopics(ctx context.Context, s *Snapshot) error {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.SourceMetadata.Topics)), func(name string) bool {
 		selectedOrCopied := s.Topic(name) != nil || s.State.Topics[name] != nil
 		return !selectedOrCopied || IsStreamsTopic(name)
 	})
@@ -91,13 +91,13 @@ func (o *Observer) Applications(ctx context.Context, s *Snapshot) error {
 	}
 	for _, name := range names {
 		known := described[name].Err == nil
-		if known && !described[name].Configs.Compacts() {
+		if known && !described[name].Effective.Compacts() {
 			continue
 		}
 		recognized := connectTopic.MatchString(name)
 		if known && !recognized {
-			recognized, err = o.hasConnectKeys(ctx, s.Source.Topics[name])
-			if cluster.Fatal(ctx, err) {
+			recognized, err = o.hasConnectKeys(ctx, s.SourceMetadata.Topics[name])
+			if cluster.IsFatal(ctx, err) {
 				return err
 			}
 		}
@@ -117,8 +117,7 @@ func (o *Observer) hasConnectKeys(ctx context.Context, t cluster.Topic) (found b
 			break
 		}
 		from := cluster.Read{Ref: cluster.Ref{Partition: name}, Offset: bounds[name].Start}
-		// Sample is a Scan of committed records that fetches little at a time.
-		err = o.source.Sample(ctx, from, bounds[name].Stable, func(r *cluster.Record) bool {
+		err = o.source.ScanFew(ctx, from, bounds[name].LastStable, func(r *cluster.Record) bool {
 			found = connectKey.Match(r.Key)
 			left--
 			return !found && left > 0

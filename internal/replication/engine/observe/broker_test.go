@@ -80,9 +80,9 @@ func observerOf(t *testing.T, source, target *fakeBroker, options pair.Options) 
 	t.Cleanup(p.Close)
 	_, err = p.Source.Metadata(t.Context())
 	require.NoError(t, err)
-	p.Log, err = state.Open(t.Context(), p.Target, cluster.Topic{Name: "state"})
+	p.StateLog, err = state.Open(t.Context(), p.Target, cluster.Topic{Name: "state"})
 	require.NoError(t, err)
-	p.Log.State.Claim = state.Claim{Source: sourceID, Same: options.Offsets != pair.Translated}
+	p.StateLog.State.Claim = state.Claim{SourceClusterID: sourceID, SameOffsets: options.Offsets != pair.Translated}
 	return New(p, CommandRetries)
 }
 
@@ -234,7 +234,7 @@ func (b *fakeBroker) describeConfigs(req *kmsg.DescribeConfigsRequest) (kmsg.Res
 	}[req.Resources[0].ResourceType]
 	for _, r := range req.Resources {
 		described := kmsg.DescribeConfigsResponseResource{ResourceName: r.ResourceName, ErrorCode: b.code(asked)}
-		for name, value := range b.configs[r.ResourceName].Configs {
+		for name, value := range b.configs[r.ResourceName].Effective {
 			config := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value}
 			if _, overridden := b.configs[r.ResourceName].Overrides[name]; overridden {
 				config.Source = kmsg.ConfigSourceDynamicTopicConfig

@@ -12,8 +12,8 @@ import (
 // Brokers has the configs of each broker of both sides. If a broker's configs cannot be read, its entry has the error.
 type Brokers struct{ Source, Target []cluster.BrokerConfigs }
 
-// Brokers reads the named configs from every broker that the metadata of the source and of the target lists.
-func (o *Observer) Brokers(ctx context.Context, source, target cluster.Metadata, names []string) (b Brokers, err error) {
+// ReadBrokers reads the named configs from every broker that the metadata of the source and of the target lists.
+func (o *Observer) ReadBrokers(ctx context.Context, source, target cluster.Metadata, names []string) (b Brokers, err error) {
 	b.Source, err = o.source.DescribeBrokers(ctx, source.Brokers, names)
 	if err != nil {
 		return b, err

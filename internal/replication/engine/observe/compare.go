@@ -19,50 +19,49 @@ type Item interface {
 }
 
 // These prefixes begin the keys of each kind of item, because the state keeps the keys of all copied items in one set.
-// A replica changes or removes only the items in that set. DefaultKeys is for the cluster's topic defaults, GroupKeys
-// for group configs, and ConfigKeys for the topic configs of mirrors.
+// A replica changes or removes only the items in that set.
 const (
-	ACLKeys     = "acl "
-	QuotaKeys   = "quota "
-	UserKeys    = "user "
-	DefaultKeys = "default "
-	GroupKeys   = "group "
-	ConfigKeys  = "config "
+	ACLKeyPrefix          = "acl "
+	QuotaKeyPrefix        = "quota "
+	UserKeyPrefix         = "user "
+	TopicDefaultKeyPrefix = "default "
+	GroupConfigKeyPrefix  = "group "
+	TopicConfigKeyPrefix  = "config "
 )
 
-// Setting is the source's and the target's item with the same key. One of them is nil if that side lacks the item.
-type Setting[T Item] struct {
+// ItemPair is the source's and the target's item with the same key. One of them is nil if that side lacks the item.
+type ItemPair[T Item] struct {
 	Source, Target *T
 	Equal          bool
 }
 
-// Item returns the source's item, or else the target's.
-func (s Setting[T]) Item() T { return *cmp.Or(s.Source, s.Target) }
+// Either returns the source's item, or else the target's.
+func (s ItemPair[T]) Either() T { return *cmp.Or(s.Source, s.Target) }
 
-// Comparison is all settings of one kind.
+// Comparison is all pairs of one kind.
 type Comparison[T Item] struct {
-	Settings []Setting[T]
-	// Listed is true if the source has listed its items, so that an item which it has omitted does not exist there. It
-	// is false if the source cannot list them, because it has no authorizer or lacks the API.
-	Listed bool
+	Pairs []ItemPair[T]
+	// SourceListed is true if the source has listed its items, so that an item which it has omitted does not exist
+	// there. It is false if the source cannot list them, because it has no authorizer or lacks the API.
+	SourceListed bool
 }
 
-// Compare pairs the items of the two sides by their keys. listed becomes Comparison.Listed, and equal compares two
-// items with the same key.
+// Compare pairs the items of the two sides by their keys. listed becomes Comparison.SourceListed, and equal compares
+// two items with the same key.
 func Compare[T Item](source, target []T, listed bool, equal func(a, b T) bool) Comparison[T] {
-	c := Comparison[T]{Listed: listed}
-	index := map[string]int{} // of each key in c.Settings
+	c := Comparison[T]{SourceListed: listed}
+	index := map[string]int{} // of each key in c.Pairs
 	for _, item := range source {
-		index[item.Key()] = len(c.Settings)
-		c.Settings = append(c.Settings, Setting[T]{Source: &item})
+		index[item.Key()] = len(c.Pairs)
+		c.Pairs = append(c.Pairs, ItemPair[T]{Source: &item})
 	}
 	for _, item := range target {
 		i, onSource := index[item.Key()]
 		if !onSource {
-			c.Settings = append(c.Settings, Setting[T]{Target: &item})
+			c.Pairs = append(c.Pairs, ItemPair[T]{Target: &item})
 			continue
 		}
-		s := &c.Settings[i]
+		s := &c.Pairs[i]
 		s.Target = &item
 		s.Equal = equal(*s.Source, item)
 	}

@@ -16,29 +16,20 @@
 //	announce   to store a batch or a commit in the state, before a run sends it to the target
 //	mirror     a copy that keeps the source's offsets; in any other copy they are translated
 //	finished   said of a copy that is open to producers
-//	applied    said of a finished copy that also has the source's configs, such as its retention
 //	promoted   said of a mirror that is finished
 //	commit     a group's committed offset
 //	lost tail  copied records that the source no longer has, after an unclean leader election or a restore
-//	fault      the reason why nothing more can be copied to a partition; unlike an error, it is a result
-//	fatal      said of an error that ends the whole operation, not just one reading; see cluster.Fatal
+//	stop cause why nothing more can be copied to a partition; it has the type error, but is a check's result
+//	fatal      said of an error that ends the whole operation, not just one reading; see cluster.IsFatal
 //
 // [Observer.Snapshot] in observer.go is the place to start.
 //
 // # Common names
 //
-//	o.pair     the clients of both sides (Source, Target), the state topic (Log) and the operator's Options
-//	Replica    the field of those Options that is set only if the process is a replica
-//	CopyOf     returns what the state has about a topic of the target, or nil if that topic is not a copy
 //	o.source   the source's client, limited to a short time of retries; o.target is the same for the target
-//	s          a snapshot of both sides, begun at s.Began; s.Same says that the copies are mirrors
-//	t, p       a topic and a partition of the snapshot; t.Source and t.Target are facts with the topic's metadata,
-//	           p.Source and p.Target are facts with the bounds, and t.Configs has the source's topic configs
-//	t.State    what the state has about a topic's copy, or nil if there is none; p.Copy() is the same for a partition
-//	Next, End  in the state of a partition's copy: its position, and the target offset after its last record
+//	Stored     what the state has about the copy of a topic or partition, or nil if there is no copy
 //	Ref, Read  a partition with its topic's ID, and such a Ref with the offset to read from
 //	Scan       calls a function for each record up to an offset, until the function returns false
-//	Comparer   a client for each side (Source, Target), whose methods compare a copy's records with the source's
 //
 // # Invariants
 //
@@ -73,8 +64,8 @@ type Certainty struct {
 	Presence Presence
 	// Since is when it was read, or when it became unknown.
 	Since time.Time
-	// Reason says why it is unknown. It is nil if nobody has asked yet.
-	Reason error
+	// Err says why it is unknown. It is nil if nobody has asked yet.
+	Err error
 }
 
 // Known reports whether it is present or absent.
@@ -83,46 +74,49 @@ func (c Certainty) Known() bool { return c.Presence != Unknown }
 // Present reports whether it is known to exist.
 func (c Certainty) Present() bool { return c.Presence == Present }
 
+// Absent reports whether it is known not to exist.
+func (c Certainty) Absent() bool { return c.Presence == Absent }
+
 // Fact is a value with its certainty. Unless it is present, the value is zero or partial.
 type Fact[T any] struct {
 	Certainty
 	Value T
 }
 
-// Found returns a fact that is present.
-func Found[T any](value T, at time.Time) Fact[T] {
+// PresentFact returns a fact that is present.
+func PresentFact[T any](value T, at time.Time) Fact[T] {
 	return Fact[T]{Certainty{Presence: Present, Since: at}, value}
 }
 
 func absent(at time.Time) Certainty { return Certainty{Presence: Absent, Since: at} }
 
-// FaultOf turns the result of a successful check into a fact. The fault is present, or absent if it is nil.
-func FaultOf(fault error, at time.Time) Fact[error] {
-	if fault == nil {
+// StopCauseFact turns the result of a successful check into a fact. The cause is present, or absent if it is nil.
+func StopCauseFact(stopCause error, at time.Time) Fact[error] {
+	if stopCause == nil {
 		return Fact[error]{Certainty: absent(at)}
 	}
-	return Found(fault, at)
+	return PresentFact(stopCause, at)
 }
 
-// ages remembers since when each fact has been unknown. A round is one snapshot, or one reading of the groups. A fact
-// that fails in consecutive rounds keeps the time of its first failure, and any other is forgotten.
-type ages struct {
+// unknownTimes remembers since when each fact has been unknown. A round is one snapshot, or one reading of the groups.
+// A fact that fails in consecutive rounds keeps the time of its first failure, and any other is forgotten.
+type unknownTimes struct {
 	now               time.Time
 	previous, current map[string]time.Time
 }
 
-func (a *ages) beginRound(now time.Time) {
+func (a *unknownTimes) beginRound(now time.Time) {
 	a.now = now
 	a.previous = a.current
 	a.current = map[string]time.Time{}
 }
 
 // unknown returns the certainty of a fact that this round has failed to read. key identifies the fact across rounds.
-func (a *ages) unknown(key string, reason error) Certainty {
+func (a *unknownTimes) unknown(key string, reason error) Certainty {
 	since, continues := a.previous[key]
 	if !continues {
 		since = a.now
 	}
 	a.current[key] = since
-	return Certainty{Since: since, Reason: reason}
+	return Certainty{Since: since, Err: reason}
 }

@@ -8,24 +8,23 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file estimates how long a topic's producers usually pause between two records. Such a pause is called a gap
-// here. The finish command needs it to tell producers that have stopped from those that write only now and then; see
-// assess.Wait.
+// This file estimates how long a topic's producers usually pause between two records. The finish command needs that to
+// tell producers that have stopped from those that write only now and then; see assess.QuietRule.
 
 const (
-	// gapProbes is the number of timestamps for which Gaps looks up the next record.
+	// gapProbes is the number of timestamps for which LongestPauses looks up the next record.
 	gapProbes = 120
 	// gapBudget ends the lookups early, so that they do not delay the finish command over a slow link.
 	gapBudget = 3 * time.Second
 )
 
-// Gaps returns the longest gap in each source topic that is not promoted yet, judged by the records' timestamps.
+// LongestPauses returns the longest pause in each source topic that is not promoted yet, judged by the records' timestamps.
 //
-// It examines a window of time. The window ends now, or at the topic's last record if the topic has no recent one. Gaps
+// It examines a window of time. The window ends now, or at the topic's last record if the topic has no recent one. It
 // walks backwards through the window in equal steps, and asks ListOffsets for the first record from each time on. So
 // its cost does not depend on the number of records. A topic is omitted if the window has only one burst of records,
-// because its gap is then unknown.
-func (o *Observer) Gaps(ctx context.Context, s *Snapshot, window time.Duration) map[string]time.Duration {
+// because its pauses are then unknown.
+func (o *Observer) LongestPauses(ctx context.Context, s *Snapshot, window time.Duration) map[string]time.Duration {
 	step := max(1, window.Milliseconds()/gapProbes)
 	probeAt := o.windowEnds(ctx, s, window) // begins at the end of each topic's window, and moves back
 	walks := map[*Topic]*gapWalk{}
@@ -82,11 +81,11 @@ func (o *Observer) windowEnds(ctx context.Context, s *Snapshot, window time.Dura
 type gapWalk struct {
 	latest, earliest int64 // the highest and the lowest timestamp of the records found so far
 	empty            int64 // the length of the stretch just before earliest that is known to have no record
-	longest          int64 // the longest gap so far
+	longest          int64 // the longest pause so far
 }
 
 // add takes the result of one lookup: found is the timestamp of the first record at or after the time at. If that is
-// the same record as before, the empty stretch before it has grown. The stretch counts as a gap only once an earlier
+// the same record as before, the empty stretch before it has grown. The stretch counts as a pause only once an earlier
 // record is found, because the topic may simply begin there.
 func (w *gapWalk) add(at, found int64) {
 	if found < w.earliest {
@@ -105,7 +104,7 @@ func (o *Observer) timestamps(ctx context.Context, at map[*Topic]int64) map[*Top
 	)
 	for t, timestamp := range at {
 		for _, p := range t.Partitions {
-			if p.Source.Value.Start < p.Source.Value.End {
+			if p.SourceBounds.Value.Start < p.SourceBounds.Value.End {
 				lookups = append(lookups, cluster.Lookup{Partition: p.Name, Timestamp: timestamp})
 				topics = append(topics, t)
 			}

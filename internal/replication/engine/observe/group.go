@@ -17,33 +17,33 @@ import (
 type Group struct {
 	Name string
 	Certainty
-	// Streams is true if the group is a Kafka Streams application.
-	Streams bool
+	// IsStreamsApp is true if the group is a Kafka Streams application.
+	IsStreamsApp bool
 	// Changelogs are the source's topics in which Kafka Streams keeps the group's state, whether they are selected or
 	// not.
 	Changelogs []string
 	// Share is nil unless it is a share group. The Offsets of such a group are its share-partition start offsets.
 	Share *ShareGroup
-	// OnSource and OnTarget are true if the group has members on that side.
-	OnSource, OnTarget bool
-	// Moved is true if the group has an offset on the target that no run has written, so its consumers or an operator
-	// have set it.
-	Moved   bool
-	Offsets []Offset
-	// Others are the topics that the group has offsets for, but that are not selected for copying.
-	Others []string
+	// HasSourceMembers and HasTargetMembers are true if the group has members on that side.
+	HasSourceMembers, HasTargetMembers bool
+	// HasOwnTargetOffset is true if the group has an offset on the target that no run has written, so its consumers or
+	// an operator have set it.
+	HasOwnTargetOffset bool
+	Offsets            []Offset
+	// UnselectedTopics are the topics that the group has offsets for, but that are not selected for copying.
+	UnselectedTopics []string
 }
 
 // ShareGroup is what a share group has beside its start offsets. Unlike a consumer group, it takes its settings from
 // group configs on the broker.
 type ShareGroup struct {
-	// Missing are the source's group configs that the target lacks.
-	Missing cluster.Configs
+	// MissingConfigs are the source's group configs that the target lacks.
+	MissingConfigs cluster.Configs
 	// FromEarliest is true if the group starts at the earliest record of a partition for which it has no offset.
 	FromEarliest bool
-	// Unplaced names a partition that has records, but for which the source reports no start offset of the group. A run
-	// cannot tell where the group should continue there. It is empty if there is no such partition.
-	Unplaced string
+	// PartitionWithoutStart names a partition that has records, but for which the source reports no start offset of the
+	// group. A run cannot tell where the group should continue there. It is empty if there is no such partition.
+	PartitionWithoutStart string
 }
 
 // Offset is a group's position in a partition.
@@ -51,70 +51,72 @@ type Offset struct {
 	Partition      cluster.Partition
 	Source, Target kadm.Offset // At is -1 if there is none
 	// Translated is the target offset that corresponds to Source, or -1 if the copy has not come that far.
-	Translated int64
-	BeyondEnd  bool // the source's offset is beyond the end of the source's log
-	Begun      bool // the partition is being copied
-	Given      bool // a run has committed an offset for the group in this partition of the target
-	Regressed  bool // the target's offset is below the last one that a run has committed
-	Promoted   bool // the topic is promoted, so no run commits this offset
-	Late       bool // the source has a commit that no run had seen by the promotion, so the target lacks it
-	// AsOf tells how recent the target's offset is: at that time, the source had the same commit. It is zero unless a
+	Translated        int64
+	BeyondSourceEnd   bool // the source's offset is beyond the end of the source's log
+	PartitionHasCopy  bool // the partition is being copied
+	EverCopied        bool // a run has committed an offset for the group in this partition of the target
+	BelowLastCopied   bool // the target's offset is below the last one that a run has committed
+	TopicPromoted     bool // the topic is promoted, so no run commits this offset
+	MissedByPromotion bool // the source has a commit that no run had seen by the promotion, so the target lacks it
+	// TargetAsOf tells how recent the target's offset is: at that time, the source had the same commit. It is zero unless a
 	// run knows such a time.
-	AsOf time.Time
+	TargetAsOf time.Time
 }
 
-// Listing is what a snapshot knows of all groups, beyond the selected ones.
-type Listing struct {
+// GroupListing is what a snapshot knows of all groups, beyond the selected ones.
+type GroupListing struct {
 	// Names are the source's groups, selected or not.
 	Names []string
-	// ConnectWorkers names a selected group of Kafka Connect workers that has members on the source, or is empty.
-	ConnectWorkers string
-	// Unscanned is the error that keeps __consumer_offsets from being read, or nil. Groups without members may then be
-	// missing from Names, because a gateway's ListGroups may omit them.
-	Unscanned error
+	// ActiveConnectGroup names a selected group of Kafka Connect workers that has members on the source, or is empty.
+	ActiveConnectGroup string
+	// OffsetsTopicErr is the error that keeps __consumer_offsets from being read, or nil. Groups without members may
+	// then be missing from Names, because a gateway's ListGroups may omit them.
+	OffsetsTopicErr error
 }
 
 // InSync reports whether the group would read the same next record on both sides.
 func (o Offset) InSync() bool { return o.Translated >= 0 && o.Target.At == o.Translated }
 
-// Copied reports whether a run has nothing left to commit for this offset: either the topic is promoted, or a run has
-// committed here, and the target has the source's present offset and metadata.
-func (o Offset) Copied() bool {
-	if o.Promoted {
+// NeedsNoCommit reports whether a run has nothing left to commit for this offset: either the topic is promoted, or a
+// run has committed here, and the target has the source's present offset and metadata.
+func (o Offset) NeedsNoCommit() bool {
+	if o.TopicPromoted {
 		return true
 	}
-	return o.InSync() && o.Given && o.Source.Metadata == o.Target.Metadata
+	return o.InSync() && o.EverCopied && o.Source.Metadata == o.Target.Metadata
 }
 
-// Copied reports whether the target is known to have all the group's offsets.
-func (g *Group) Copied() bool {
-	return g.Known() && g.Unreached() == "" && !slices.ContainsFunc(g.Offsets, func(o Offset) bool { return !o.Copied() })
+// FullyCopied reports whether the target is known to have all the group's offsets.
+func (g *Group) FullyCopied() bool {
+	return g.Known() && g.WhyNotCommittable() == "" && !slices.ContainsFunc(g.Offsets, func(o Offset) bool { return !o.NeedsNoCommit() })
 }
 
-// GroupPrefix begins the subject of a warning or an error about a group, which tells it from a topic of the same name.
-const GroupPrefix = "group "
+// GroupSubjectPrefix begins the subject of a warning or an error about a group, which tells it from a topic of the same
+// name.
+const GroupSubjectPrefix = "group "
 
 // Subject names the group in warnings and errors.
-func (g *Group) Subject() string { return GroupPrefix + g.Name }
+func (g *Group) Subject() string { return GroupSubjectPrefix + g.Name }
 
-// Active reports whether the group is in use on the target. Its offsets there then do not count as copied by a run.
-func (g *Group) Active() bool { return g.OnTarget || g.Moved }
+// ActiveOnTarget reports whether the group is in use on the target. Its offsets there then do not count as copied by a run.
+func (g *Group) ActiveOnTarget() bool { return g.HasTargetMembers || g.HasOwnTargetOffset }
 
 // Reads reports whether the group has an offset for a topic.
 func (g *Group) Reads(topic string) bool {
 	return slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Partition.Topic == topic })
 }
 
-// Unreached explains why one of the group's offsets cannot be committed on the target yet. It returns "" if all can.
-func (g *Group) Unreached() string {
-	if g.Share != nil && g.Share.Unplaced != "" {
-		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there", g.Share.Unplaced)
+// WhyNotCommittable explains why one of the group's offsets cannot be committed on the target yet. It returns "" if all
+// can.
+func (g *Group) WhyNotCommittable() string {
+	if g.Share != nil && g.Share.PartitionWithoutStart != "" {
+		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there", g.Share.PartitionWithoutStart)
 	}
 	for _, o := range g.Offsets {
 		switch {
-		case o.Promoted:
+		case o.TopicPromoted:
 			continue
-		case o.BeyondEnd:
+		case o.BeyondSourceEnd:
 			return fmt.Sprintf("its offset %d is beyond the end of %s on the source; reset it there", o.Source.At, o.Partition)
 		case o.Translated < 0:
 			return fmt.Sprintf("the copy of %s has not reached its offset %d", o.Partition, o.Source.At)

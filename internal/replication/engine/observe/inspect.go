@@ -8,29 +8,28 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file checks each copy for faults, on behalf of a command that does not copy, such as status. The comparisons
-// themselves are in truncation.go and keys.go for the source, and in tail.go for the target.
+// This file checks whether each copy has to stop, on behalf of a command that does not copy, such as status. The
+// comparisons themselves are in truncation.go and keys.go for the source, and in tail.go for the target.
 
-// Inspect checks each partition whose bounds are known. It sets its Fault, and its Expired if the target has deleted
-// records that the source still has. A run does not need it, because it finds faults as it copies. Inspect must
-// directly follow Snapshot, before the state is read again, because it relies on the order in which the bounds and the
-// state were read (invariant 4).
-func (o *Observer) Inspect(ctx context.Context, s *Snapshot) error {
+// CheckCopies checks each partition whose bounds are known. It sets its StopCause, and its TargetDeletedBelow if the
+// target has deleted records that the source still has. A run does not need it, because it finds stop causes as it
+// copies. CheckCopies must directly follow Snapshot, before the state is read again, because it relies on the order in
+// which the bounds and the state were read (invariant 4).
+func (o *Observer) CheckCopies(ctx context.Context, s *Snapshot) error {
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
-			// Identified: it is known whether each side has the topic, and whether the target's is a mirror.
-			if !t.Identified() || !p.Source.Known() || !p.Target.Known() {
+			if !t.KnownOnBothSides() || !p.SourceBounds.Known() || !p.TargetBounds.Known() {
 				continue
 			}
-			fault, err := o.faultOf(ctx, p)
-			if cluster.Fatal(ctx, err) {
+			stopCause, err := o.stopCauseOf(ctx, p)
+			if cluster.IsFatal(ctx, err) {
 				return err
 			}
-			p.Fault = FaultOf(fault, s.Began)
+			p.StopCause = StopCauseFact(stopCause, s.BeganAt)
 			if err != nil {
-				p.Fault = Fact[error]{Certainty: Certainty{Since: s.Began, Reason: err}}
+				p.StopCause = Fact[error]{Certainty: Certainty{Since: s.BeganAt, Err: err}}
 			}
-			if err := o.findExpired(ctx, p); err != nil {
+			if err := o.findTargetDeletions(ctx, p); err != nil {
 				return err
 			}
 		}
@@ -38,99 +37,94 @@ func (o *Observer) Inspect(ctx context.Context, s *Snapshot) error {
 	return nil
 }
 
-// faultOf returns a partition's fault, or an error if it cannot find out.
-func (o *Observer) faultOf(ctx context.Context, p *Partition) (fault, err error) {
-	copied := p.Copy()
+// stopCauseOf returns a partition's stop cause, or an error if it cannot find out.
+func (o *Observer) stopCauseOf(ctx context.Context, p *Partition) (stopCause, err error) {
+	copied := p.Stored()
 	switch {
 	case copied == nil:
 		return nil, nil
-	case copied.Stopped != "": // a fault that a run has stored
-		return errors.New(copied.Stopped), nil
+	case copied.StopReason != "":
+		return errors.New(copied.StopReason), nil
 	case p.Topic.Promoted():
 		// Producers may have written to the target since the promotion, so only check that the source's log does not
 		// end below the position.
-		return Truncated(p.Source.Value.End, copied), nil
+		return CheckSourceEnd(p.SourceBounds.Value.End, copied), nil
 	}
-	isMirror := p.Topic.Mirror != "" // Mirror is empty if offsets are translated
-	c := Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: isMirror, CompactedBelow: p.CompactedBelow()}
-	fault, err = o.sourceFault(ctx, c, p)
-	if fault != nil || err != nil || c.Mirror { // nothing but a run can write to a mirror
-		return fault, err
+	c := CopiedPartition{Source: p.SourceRef(), Target: p.TargetRef(), Stored: copied, IsMirror: p.Topic.SameOffsets(), CompactedBelow: p.CompactedBelow()}
+	stopCause, err = o.sourceStopCause(ctx, c, p)
+	if stopCause != nil || err != nil || c.IsMirror { // nothing but a run can write to a mirror
+		return stopCause, err
 	}
-	return o.targetFault(ctx, p)
+	return o.targetStopCause(ctx, p)
 }
 
-// targetFault checks a copy with translated offsets. It returns a fault if the target has lost copied records, or has
-// records that no run has written.
-func (o *Observer) targetFault(ctx context.Context, p *Partition) (fault, err error) {
-	copied := p.Copy()
-	if fault := LostHead(copied, p.Target.Value); fault != nil { // the target has deleted the first copied records
-		return fault, nil
+// targetStopCause checks a copy with translated offsets. It returns a stop cause if the target has lost copied records,
+// or has records that no run has written.
+func (o *Observer) targetStopCause(ctx context.Context, p *Partition) (stopCause, err error) {
+	copied := p.Stored()
+	if stopCause := CheckFirstRecordKept(copied, p.TargetBounds.Value); stopCause != nil {
+		return stopCause, nil
 	}
-	end := p.Target.Value.End
+	end := p.TargetBounds.Value.End
 	// The state is newer than the snapshot's bounds, so a run may have copied more in between, and the bounds must be
-	// read again. Records beyond copied.End are then ignored, because they may be newer than the state.
-	if end < copied.End {
+	// read again. Records beyond copied.TargetEnd are then ignored, because they may be newer than the state.
+	if end < copied.TargetEnd {
 		bounds, err := o.target.Bounds(ctx, []cluster.Partition{p.Name})
 		if err != nil {
 			return nil, err
 		}
-		end = min(bounds[p.Name].End, copied.End)
+		end = min(bounds[p.Name].End, copied.TargetEnd)
 	}
-	tail, err := ReadTail(ctx, o.target, p.TargetRef(), copied, end) // checks the last copied record, and those after it
-	return tail.Problem, err
+	tail, err := ReadTargetTail(ctx, o.target, p.TargetRef(), copied, end) // checks the last copied record, and those after it
+	return tail.StopCause, err
 }
 
-// sourceFault returns a fault if the source has lost records that were copied. It compares the last copied records with
-// the source's. If compaction has removed those, it compares the latest value of each key instead.
-func (o *Observer) sourceFault(ctx context.Context, c Copy, p *Partition) (fault, err error) {
+// sourceStopCause returns a stop cause if the source has lost records that were copied. It compares the last copied
+// records with the source's. If compaction has removed those, it compares the latest value of each key instead.
+func (o *Observer) sourceStopCause(ctx context.Context, c CopiedPartition, p *Partition) (stopCause, err error) {
 	comparer := Comparer{o.source, o.target}
-	found, err := comparer.Ends(ctx, c, p.Source.Value)
-	if found.Fault != nil || err != nil || !found.Unsure { // Unsure: compaction has removed the records to compare
-		return found.Fault, err
+	found, err := comparer.CompareLastRecords(ctx, c, p.SourceBounds.Value)
+	if found.StopCause != nil || err != nil || !found.Inconclusive {
+		return found.StopCause, err
 	}
-	// Skip the keys if they can differ without a loss on the source. That is so if the copy was ever open to producers
-	// (Released), or if it is known to have missed a tombstone (Stale).
-	if c.State.Released || c.State.Stale {
+	// Skip the keys if they can differ without a loss on the source. That is so if the copy was ever open to producers,
+	// or if it is known to have missed a tombstone.
+	if c.Stored.EverFinished || c.Stored.HasStaleKeys {
 		return nil, nil
 	}
-	keys, err := comparer.Keys(ctx, KeyRange{c.Source, c.Target, c.State.Next, c.State.End})
+	keys, err := comparer.CompareKeys(ctx, CopiedRange{c.Source, c.Target, c.Stored.SourcePosition, c.Stored.TargetEnd})
 	if err != nil {
 		return nil, err
 	}
-	// Two kinds of keys show a loss:
-	//   - keys.Changed counts those that the target lacks, or has with another value.
-	//   - kept counts those that only the target has. It is 0 if the target is going to delete them all as old records.
-	//
 	// hasRetention says whether the target deletes the old records that the source has deleted. A mirror always does.
 	// Another copy does so only if cleanup.policy includes delete.
-	hasRetention := c.Mirror || p.Topic.Configs.Value.Configs.Deletes()
-	kept, err := keys.Kept(ctx, o.pair.Log, p.Name, hasRetention)
-	if kept+keys.Changed > 0 {
-		return fmt.Errorf("the source has lost records or tombstones: %d keys differ; %s", kept+keys.Changed, SaveAndStartOver), nil
+	hasRetention := c.IsMirror || p.Topic.SourceConfigs.Value.Effective.Deletes()
+	kept, err := keys.LeftoverCount(ctx, o.pair.StateLog, p.Name, hasRetention)
+	if kept+keys.MissingOrChangedCount > 0 {
+		return fmt.Errorf("the source has lost records or tombstones: %d keys differ; %s", kept+keys.MissingOrChangedCount, SaveAndRecopyAdvice), nil
 	}
 	return nil, err
 }
 
-// findExpired sets p.Expired if the target has deleted copied records that the source still has. It is the target
-// offset at which the deleted records end.
-func (o *Observer) findExpired(ctx context.Context, p *Partition) error {
-	copied := p.Copy()
-	start := p.Target.Value.Start
+// findTargetDeletions sets p.TargetDeletedBelow if the target has deleted copied records that the source still has. It
+// is the target offset at which the deleted records end.
+func (o *Observer) findTargetDeletions(ctx context.Context, p *Partition) error {
+	copied := p.Stored()
+	start := p.TargetBounds.Value.Start
 	if copied == nil {
 		return nil
 	}
-	translated := p.Topic.Mirror == ""
-	// A translated copy has lost nothing if it is empty, or if its log still has the first copied record (First).
-	if translated && (copied.Records == 0 || start <= copied.First()) {
+	translated := !p.Topic.SameOffsets()
+	// A translated copy has lost nothing if it is empty, or if its log still has the first copied record.
+	if translated && (copied.RecordCount == 0 || start <= copied.FirstTargetOffset()) {
 		return nil
 	}
 	// first is the target offset of the source's first record. reached is false if the copy has not come that far.
-	first, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)
-	// The target has deleted everything below start, but only the offsets below copied.End were copied. So the source
-	// still has some of the deleted records if its first record lies below both.
-	if reached && first < min(start, copied.End) {
-		p.Expired = min(start, copied.End)
+	first, reached, err := o.pair.StateLog.Translate(ctx, p.Name, p.SourceBounds.Value.Start)
+	// The target has deleted everything below start, but only the offsets below copied.TargetEnd were copied. So the
+	// source still has some of the deleted records if its first record lies below both.
+	if reached && first < min(start, copied.TargetEnd) {
+		p.TargetDeletedBelow = min(start, copied.TargetEnd)
 	}
 	return err
 }

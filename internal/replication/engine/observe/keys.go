@@ -14,36 +14,37 @@ import (
 // cannot be compared offset by offset. What must agree is the latest value of each key. The typical difference is a
 // tombstone that the source has removed before it was copied, so that the target keeps a deleted key.
 //
-// Comparer.Keys is the entry point, for runs and for commands such as verify. It keeps only hashes in memory. If a
-// partition has too many keys even for that, it divides them into shards by their hash, and reads the partition once
+// Comparer.CompareKeys is the entry point, for runs and for commands such as verify. It keeps only hashes in memory. If
+// a partition has too many keys even for that, it divides them into shards by their hash, and reads the partition once
 // for each shard.
 
-// KeyRange is the part of a compacted partition that was copied: the source's offsets below Next,
-// and the target's below End.
-type KeyRange struct {
-	Source, Target cluster.Ref
-	Next, End      int64
+// CopiedRange is the part of a compacted partition that was copied: the source's offsets below SourcePosition, and the
+// target's below TargetEnd.
+type CopiedRange struct {
+	Source, Target            cluster.Ref
+	SourcePosition, TargetEnd int64
 }
 
 // KeyDifference says how the latest values of a compacted partition's keys differ.
 type KeyDifference struct {
-	// Deleted counts the keys that only the target has. LastDeleted is the highest target offset among them.
-	Deleted, LastDeleted int64
-	// Changed counts the keys that the target lacks, or has with another value.
-	Changed int64
-	// Behind counts the keys, among both Deleted and Changed, for which the source has a later record than the target.
-	// It comes from comparing the offsets of both sides, so it has a meaning only for a mirror.
-	Behind int64
+	// OnlyOnTargetCount counts the keys that only the target has. LastOnlyOnTargetOffset is the highest target offset
+	// among them.
+	OnlyOnTargetCount, LastOnlyOnTargetOffset int64
+	// MissingOrChangedCount counts the keys that the target lacks, or has with another value.
+	MissingOrChangedCount int64
+	// LaterOnSourceCount counts the keys, among those of both counts above, for which the source has a later record
+	// than the target. It comes from comparing the offsets of both sides, so it has a meaning only for a mirror.
+	LaterOnSourceCount int64
 	// SourceStart is the source's log start offset, which is read after the records. It stays 0 if no key differs.
 	SourceStart int64
 }
 
-// Kept returns the number of keys that the target keeps although the source has deleted them. retention is true if the
-// target deletes old records as the source does. Kept then returns 0 if all those keys lie below the source's log start
-// offset, because the target is going to delete them too.
-func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Partition, retention bool) (int64, error) {
+// LeftoverCount returns the number of keys that the target keeps although the source has deleted them. retention is
+// true if the target deletes old records as the source does. It then returns 0 if all those keys lie below the source's
+// log start offset, because the target is going to delete them too.
+func (d KeyDifference) LeftoverCount(ctx context.Context, log *state.Log, name cluster.Partition, retention bool) (int64, error) {
 	if !retention {
-		return d.Deleted, nil
+		return d.OnlyOnTargetCount, nil
 	}
 	// start is the target offset that corresponds to the source's log start offset, if the copy has reached that.
 	start, reached, err := log.Translate(ctx, name, d.SourceStart)
@@ -51,26 +52,26 @@ func (d KeyDifference) Kept(ctx context.Context, log *state.Log, name cluster.Pa
 	if !reached {
 		return 0, err
 	}
-	return d.keptFrom(start), nil
+	return d.leftoverCountFrom(start), nil
 }
 
-// keptFrom returns Deleted, or 0 if all the deleted keys lie below the target offset start.
-func (d KeyDifference) keptFrom(start int64) int64 {
-	if d.LastDeleted < start {
+// leftoverCountFrom returns OnlyOnTargetCount, or 0 if all the deleted keys lie below the target offset start.
+func (d KeyDifference) leftoverCountFrom(start int64) int64 {
+	if d.LastOnlyOnTargetOffset < start {
 		return 0
 	}
-	return d.Deleted
+	return d.OnlyOnTargetCount
 }
 
-// Keys reads a partition on both sides, and compares the latest value of each key, which is what an application would
-// load from it. It ignores a key that has a newer record beyond the range on either side, because compaction may then
-// have removed the key's records within the range.
-func (c Comparer) Keys(ctx context.Context, r KeyRange) (d KeyDifference, err error) {
+// CompareKeys reads a partition on both sides, and compares the latest value of each key, which is what an application
+// would load from it. It ignores a key that has a newer record beyond the range on either side, because compaction may
+// then have removed the key's records within the range.
+func (c Comparer) CompareKeys(ctx context.Context, r CopiedRange) (d KeyDifference, err error) {
 	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
 	for range 2 {
 		d = KeyDifference{}
-		err := c.someKeys(ctx, r, keyShard{limit: maxKeys}, &d)
-		if err != nil || d.Deleted+d.Changed == 0 {
+		err := c.compareShard(ctx, r, keyShard{limit: maxKeys}, &d)
+		if err != nil || d.OnlyOnTargetCount+d.MissingOrChangedCount == 0 {
 			return d, err
 		}
 	}
@@ -126,8 +127,8 @@ func (t keyTable) put(r *cluster.Record, change func(entry *latest, value uint64
 
 func (t keyTable) overflows() bool { return len(t.keys) > t.limit }
 
-// someKeys adds the differences of one shard to d. If the shard has too many keys, it compares each half by itself.
-func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *KeyDifference) error {
+// compareShard adds the differences of one shard to d. If the shard has too many keys, it compares each half by itself.
+func (c Comparer) compareShard(ctx context.Context, r CopiedRange, shard keyShard, d *KeyDifference) error {
 	t := keyTable{shard, map[uint64]latest{}}
 	if err := c.fill(ctx, t, r); err != nil {
 		return err
@@ -137,19 +138,19 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 		nextBit := shard.mask + 1 // the mask is a run of low bits, such as 0b011
 		low := keyShard{mask: shard.mask | nextBit, bits: shard.bits, limit: shard.limit}
 		high := keyShard{mask: shard.mask | nextBit, bits: shard.bits | nextBit, limit: shard.limit}
-		if err := c.someKeys(ctx, r, low, d); err != nil {
+		if err := c.compareShard(ctx, r, low, d); err != nil {
 			return err
 		}
-		return c.someKeys(ctx, r, high, d)
+		return c.compareShard(ctx, r, high, d)
 	}
 	maps.DeleteFunc(t.keys, func(_ uint64, entry latest) bool { return entry.source == entry.target })
 	// Only the keys that differ are left. Excuse those that have a newer record beyond the range, on either side.
-	start, err := t.dropRewritten(ctx, c.Source, cluster.Read{Ref: r.Source, Offset: r.Next})
+	start, err := t.dropRewritten(ctx, c.Source, cluster.Read{Ref: r.Source, Offset: r.SourcePosition})
 	d.SourceStart = max(d.SourceStart, start)
 	if err != nil {
 		return err
 	}
-	if _, err := t.dropRewritten(ctx, c.Target, cluster.Read{Ref: r.Target, Offset: r.End}); err != nil {
+	if _, err := t.dropRewritten(ctx, c.Target, cluster.Read{Ref: r.Target, Offset: r.TargetEnd}); err != nil {
 		return err
 	}
 	for _, entry := range t.keys {
@@ -160,9 +161,9 @@ func (c Comparer) someKeys(ctx context.Context, r KeyRange, shard keyShard, d *K
 
 // fill reads the latest values of both sides into a table. It reads the target first, so that each source record can be
 // compared with the offset of the key's last target record. It stops early if the table overflows.
-func (c Comparer) fill(ctx context.Context, t keyTable, copied KeyRange) error {
+func (c Comparer) fill(ctx context.Context, t keyTable, copied CopiedRange) error {
 	// scanTarget is a Scan of the target. A Read without an offset begins at the start of the log.
-	err := c.scanTarget(ctx, cluster.Read{Ref: copied.Target}, copied.End, func(r *cluster.Record) bool {
+	err := c.scanTarget(ctx, cluster.Read{Ref: copied.Target}, copied.TargetEnd, func(r *cluster.Record) bool {
 		return t.put(r, func(entry *latest, value uint64) {
 			entry.target = value
 			entry.targetOffset = r.Offset
@@ -171,7 +172,7 @@ func (c Comparer) fill(ctx context.Context, t keyTable, copied KeyRange) error {
 	if err != nil || t.overflows() {
 		return err
 	}
-	return c.Source.Scan(ctx, cluster.Read{Ref: copied.Source}, copied.Next, cluster.Committed, func(r *cluster.Record) bool {
+	return c.Source.Scan(ctx, cluster.Read{Ref: copied.Source}, copied.SourcePosition, cluster.Committed, func(r *cluster.Record) bool {
 		return t.put(r, func(entry *latest, value uint64) {
 			entry.source = value
 			entry.sourceIsLater = entry.target == 0 || r.Offset > entry.targetOffset
@@ -182,14 +183,14 @@ func (c Comparer) fill(ctx context.Context, t keyTable, copied KeyRange) error {
 // add counts a key whose values differ.
 func (d *KeyDifference) add(entry latest) {
 	if entry.sourceIsLater {
-		d.Behind++
+		d.LaterOnSourceCount++
 	}
 	if entry.source != 0 {
-		d.Changed++
+		d.MissingOrChangedCount++
 		return
 	}
-	d.Deleted++
-	d.LastDeleted = max(d.LastDeleted, entry.targetOffset)
+	d.OnlyOnTargetCount++
+	d.LastOnlyOnTargetOffset = max(d.LastOnlyOnTargetOffset, entry.targetOffset)
 }
 
 // dropRewritten removes from the table the keys that the side c has written again at or after from. It returns that
@@ -197,23 +198,23 @@ func (d *KeyDifference) add(entry latest) {
 //
 // One scan may miss such a key: during the scan, the key is written yet again, and compaction removes the record that
 // the scan was about to reach. So if the log has grown, the scan continues to the new end, up to a few times.
-func (t keyTable) dropRewritten(ctx context.Context, c Side, from cluster.Read) (start int64, _ error) {
+func (t keyTable) dropRewritten(ctx context.Context, c LogReader, from cluster.Read) (start int64, _ error) {
 	const rounds = 5
 	for round := 0; round < rounds && len(t.keys) > 0; round++ {
 		bounds, err := c.Bounds(ctx, []cluster.Partition{from.Partition})
 		b := bounds[from.Partition]
 		start = b.Start
-		if err != nil || b.Stable <= from.Offset {
+		if err != nil || b.LastStable <= from.Offset {
 			return start, err
 		}
-		err = c.Scan(ctx, from, b.Stable, cluster.Committed, func(r *cluster.Record) bool {
+		err = c.Scan(ctx, from, b.LastStable, cluster.Committed, func(r *cluster.Record) bool {
 			delete(t.keys, xxh3.Hash(r.Key))
 			return len(t.keys) > 0
 		})
 		if err != nil {
 			return 0, err
 		}
-		from.Offset = b.Stable
+		from.Offset = b.LastStable
 	}
 	return start, nil
 }

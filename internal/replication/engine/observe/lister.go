@@ -17,7 +17,7 @@ import (
 )
 
 // This file finds all groups of one side, including those that ListGroups omits. groupReader (groups.go) has a lister
-// for each side. It calls all or list to get the names, and then offsets.
+// for each side. It calls allGroups or list to get the names, and then offsets.
 
 // OffsetsTopic holds the committed offsets of a cluster.
 const OffsetsTopic = "__consumer_offsets"
@@ -29,51 +29,51 @@ const OffsetsTopic = "__consumer_offsets"
 type lister struct {
 	*cluster.Cluster
 
-	// listed is the response to the last ListGroups.
-	listed kadm.ListedGroups
-	// incomplete is why the side may have more groups than were found, or nil.
-	incomplete error
+	// listedGroups is the response to the last ListGroups.
+	listedGroups kadm.ListedGroups
+	// whyIncomplete is why the side may have more groups than were found, or nil.
+	whyIncomplete error
 
 	scanned  map[string]bool // the groups that were found in OffsetsTopic
-	position cluster.Read    // where the next scan of OffsetsTopic continues
-	epoch    int32           // the leader epoch in which position is valid
+	nextScan cluster.Read    // where the next scan of OffsetsTopic continues
+	epoch    int32           // the leader epoch in which nextScan is valid
 }
 
 func newLister(c *cluster.Cluster) *lister { return &lister{Cluster: c, scanned: map[string]bool{}} }
 
-// list calls ListGroups on the brokers in the side's metadata m, and stores the response in l.listed. It returns only a
-// fatal error. Any other, such as that of one unreachable broker, goes to l.incomplete.
+// list calls ListGroups on the brokers in the side's metadata m, and stores the response in l.listedGroups. It returns
+// only a fatal error. Any other, such as that of one unreachable broker, goes to l.whyIncomplete.
 func (l *lister) list(ctx context.Context, m cluster.Metadata) error {
-	l.listed, l.incomplete = l.ListGroups(ctx, m)
-	if cluster.Fatal(ctx, l.incomplete) {
-		return l.incomplete
+	l.listedGroups, l.whyIncomplete = l.ListGroups(ctx, m)
+	if cluster.IsFatal(ctx, l.whyIncomplete) {
+		return l.whyIncomplete
 	}
 	return nil
 }
 
 // markIncomplete records why the side may have more groups, unless there is a reason already.
-func (l *lister) markIncomplete(reason error) { l.incomplete = cmp.Or(l.incomplete, reason) }
+func (l *lister) markIncomplete(reason error) { l.whyIncomplete = cmp.Or(l.whyIncomplete, reason) }
 
-// all returns the names of the groups that ListGroups returns, that OffsetsTopic has, or that the caller expects. If
-// OffsetsTopic cannot be read for a lasting reason, such as a denial, found.Unscanned says why, and the list still
-// counts as complete.
-func (l *lister) all(ctx context.Context, m cluster.Metadata, expected ...string) (found Listing, err error) {
+// allGroups returns the names of the groups that ListGroups returns, that OffsetsTopic has, or that the caller expects.
+// If OffsetsTopic cannot be read for a lasting reason, such as a denial, found.OffsetsTopicErr says why, and the list
+// still counts as complete.
+func (l *lister) allGroups(ctx context.Context, m cluster.Metadata, expected ...string) (found GroupListing, err error) {
 	if err := l.list(ctx, m); err != nil {
 		return found, err
 	}
 	topic := m.Topics[OffsetsTopic]
 	err = l.scan(ctx, topic)
 	switch {
-	case cluster.Fatal(ctx, err):
+	case cluster.IsFatal(ctx, err):
 		return found, err
-	case cluster.Temporary(err):
+	case cluster.IsTemporary(err):
 		l.markIncomplete(err)
 	case err != nil:
-		found.Unscanned = err
+		found.OffsetsTopicErr = err
 	case slices.Contains(topic.Leaders, -1): // a partition has no leader, so no broker lists its groups
 		l.markIncomplete(fmt.Errorf("%s: %s: %w", l.Name, OffsetsTopic, kerr.LeaderNotAvailable)) // l.Name is "source" or "target"
 	}
-	found.Names = union(l.listed.Groups(), expected, slices.Collect(maps.Keys(l.scanned)))
+	found.Names = union(l.listedGroups.Groups(), expected, slices.Collect(maps.Keys(l.scanned)))
 	return found, nil
 }
 
@@ -88,21 +88,21 @@ func union(lists ...[]string) []string {
 // so only if the topic has one partition, as a gateway's has. Kafka's topic has many and can be large, but Kafka lists
 // all its groups anyway.
 func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
-	if len(topic.Leaders) != 1 { // it has one entry for each partition
+	if topic.PartitionCount() != 1 {
 		return nil
 	}
-	l.position.Partition = topic.Partitions()[0]
+	l.nextScan.Partition = topic.Partitions()[0]
 	bounds, err := l.Bounds(ctx, topic.Partitions())
 	if err != nil {
 		return err
 	}
-	b := bounds[l.position.Partition]
+	b := bounds[l.nextScan.Partition]
 	// Start over if the position is no longer in the log. Do so after a new leader epoch too, because the log may have
 	// been truncated, and may now have other records at the offsets that were already read.
-	if l.position.Offset < b.Start || l.position.Offset > b.End || l.epoch != b.Epoch {
-		l.position.Offset, l.epoch = b.Start, b.Epoch
+	if l.nextScan.Offset < b.Start || l.nextScan.Offset > b.End || l.epoch != b.LeaderEpoch {
+		l.nextScan.Offset, l.epoch = b.Start, b.LeaderEpoch
 	}
-	err = l.Scan(ctx, l.position, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
+	err = l.Scan(ctx, l.nextScan, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
 		if group, ok := groupOfCommit(r.Key); ok {
 			l.scanned[group] = true
 		}
@@ -111,7 +111,7 @@ func (l *lister) scan(ctx context.Context, topic cluster.Topic) error {
 	if err != nil {
 		return err
 	}
-	l.position.Offset = b.End
+	l.nextScan.Offset = b.End
 	return nil
 }
 
@@ -141,11 +141,11 @@ func (l *lister) offsets(ctx context.Context, names []string, kinds kadm.ListedG
 	result := map[string]cluster.GroupOffsets{}
 	var asked []string
 	for _, name := range names {
-		g, listed := l.listed[name]
-		mayBeOmitted := !listed && l.incomplete != nil
+		g, listed := l.listedGroups[name]
+		mayBeOmitted := !listed && l.whyIncomplete != nil
 		stateHidden := listed && g.State == ""
 		if mayBeOmitted || stateHidden {
-			result[name] = cluster.GroupOffsets{Err: cmp.Or(l.incomplete, errNoState)}
+			result[name] = cluster.GroupOffsets{Err: cmp.Or(l.whyIncomplete, errNoState)}
 		} else {
 			asked = append(asked, name)
 		}
@@ -157,6 +157,6 @@ func (l *lister) offsets(ctx context.Context, names []string, kinds kadm.ListedG
 
 // hasMembers reports whether the last ListGroups has shown the group with members.
 func (l *lister) hasMembers(name string) bool {
-	state := l.listed[name].State
+	state := l.listedGroups[name].State
 	return state != "" && state != "Empty" && state != "Dead"
 }

@@ -11,23 +11,23 @@ import (
 // This file takes marks, with which a run keeps the commits on the target from getting ahead of the records. If an
 // application's commit were copied before the records that it has written, a failover would lose those for good. So the
 // run reads the source's commits, then takes a Mark, and copies those commits only when every mirror has reached the
-// mark. assess.Holders names the partitions that have not.
+// mark. assess.BehindMark names the partitions that have not.
 
-// Mark is the log end offsets that the source's partitions had at the time At. A copy has reached the mark when it has
-// all records below those offsets.
+// Mark is the log end offsets that the source's partitions had at the time TakenAt. A copy has reached the mark when it
+// has all records below those offsets.
 type Mark struct {
-	At   time.Time
-	Ends map[cluster.Partition]int64
-	// IDs are the topics' IDs at that time, by name. They show whether a topic has been recreated since.
-	IDs map[string]cluster.TopicID
-	// Unknown names the topics and partitions whose ends could not be read. If it has any, the mark is never reached.
-	Unknown []string
+	TakenAt time.Time
+	Ends    map[cluster.Partition]int64
+	// TopicIDs are the topics' IDs at that time, by name. They show whether a topic has been recreated since.
+	TopicIDs map[string]cluster.TopicID
+	// Unreadable names the topics and partitions whose ends could not be read. If it has any, the mark is never reached.
+	Unreadable []string
 }
 
-// Mark reads the log end offsets of the topics that are being copied, or will be. It reads the source's metadata again,
+// TakeMark reads the log end offsets of the topics that are being copied, or will be. It reads the source's metadata again,
 // so it also covers the topics that were created after the snapshot.
-func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
-	k := &Mark{At: time.Now(), Ends: map[cluster.Partition]int64{}, IDs: map[string]cluster.TopicID{}}
+func (o *Observer) TakeMark(ctx context.Context, s *Snapshot) (*Mark, error) {
+	k := &Mark{TakenAt: time.Now(), Ends: map[cluster.Partition]int64{}, TopicIDs: map[string]cluster.TopicID{}}
 	source, err := o.pair.Source.Metadata(ctx)
 	if err != nil {
 		return nil, err
@@ -36,14 +36,14 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 	for _, t := range s.Topics {
 		expected = append(expected, t.Name)
 	}
-	// Metadata omits the topics that the client may not describe. Resolve asks for the omitted ones by name, and adds
-	// them to source.Topics, or to source.Unknown if it cannot tell whether they exist.
-	if err := o.pair.Source.Resolve(ctx, source, expected); err != nil {
+	// Metadata omits the topics that the client may not describe. LookUpOmitted asks for the omitted ones by name, and
+	// adds them to source.Topics, or to source.Unknown if it cannot tell whether they exist.
+	if err := o.pair.Source.LookUpOmitted(ctx, source, expected); err != nil {
 		return nil, err
 	}
 	for name := range source.Unknown {
 		if s.willCopy(cluster.Topic{Name: name}) {
-			k.Unknown = append(k.Unknown, name)
+			k.Unreadable = append(k.Unreadable, name)
 		}
 	}
 	var partitions []cluster.Partition
@@ -52,28 +52,28 @@ func (o *Observer) Mark(ctx context.Context, s *Snapshot) (*Mark, error) {
 			continue
 		}
 		partitions = append(partitions, t.Partitions()...)
-		k.IDs[name] = t.ID
+		k.TopicIDs[name] = t.ID
 		if s.Topic(name) == nil { // it is newer than the snapshot
 			o.uncopied[name] = true // makes the next snapshot ask for it by name, even if the metadata omits it
 		}
 	}
-	bounds, failed, err := o.source.EachBounds(ctx, partitions) // failed has the error of each partition without bounds
+	bounds, failed, err := o.source.BoundsOrErrors(ctx, partitions)
 	for name, b := range bounds {
 		k.Ends[name] = b.End
 	}
 	for name := range failed {
-		k.Unknown = append(k.Unknown, name.String())
+		k.Unreadable = append(k.Unreadable, name.String())
 	}
-	slices.Sort(k.Unknown)
+	slices.Sort(k.Unreadable)
 	return k, err
 }
 
 // willCopy reports whether a topic of the source is selected, and neither promoted nor recreated. It is recreated if
 // the source has deleted the copied topic, and created another of its name.
 func (s *Snapshot) willCopy(topic cluster.Topic) bool {
-	if !s.Scope.Topic(topic) {
+	if !s.Scope.CoversTopic(topic) {
 		return false
 	}
 	t := s.Topic(topic.Name)
-	return t == nil || (!t.Promoted() && !t.Recreated())
+	return t == nil || (!t.Promoted() && !t.RecreatedOnSource())
 }

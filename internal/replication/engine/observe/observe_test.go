@@ -18,8 +18,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // A comparison that reuses configs must neither pass for a fresh one nor put the next one off.
 func TestSnapshotIsAsOldAsItsOldestConfigs(t *testing.T) {
 	now := time.Now()
-	readAgo := func(age time.Duration) *Topic { return &Topic{Configs: Found(cluster.Description{}, now.Add(-age))} }
-	s := &Snapshot{Began: now, Topics: []*Topic{readAgo(0), {Name: "with unknown configs"}}}
+	readAgo := func(age time.Duration) *Topic {
+		return &Topic{SourceConfigs: PresentFact(cluster.Description{}, now.Add(-age))}
+	}
+	s := &Snapshot{BeganAt: now, Topics: []*Topic{readAgo(0), {Name: "with unknown configs"}}}
 	require.Equal(t, now, s.ConfigsAsOf())
 	s.Topics = append(s.Topics, readAgo(7*time.Second), readAgo(time.Second))
 	require.Equal(t, now.Add(-7*time.Second), s.ConfigsAsOf())
@@ -31,12 +33,12 @@ func TestTimestampsTellPendingBatchesApart(t *testing.T) {
 		return b
 	}
 	pending, counts := []state.Batch{batch(3, 100), batch(8, 200)}, []int64{1, 1}
-	require.Equal(t, pending[:1], matching(pending, counts, 1, pending[0].Hash, pending[0].Times))
-	require.Equal(t, pending, matching(pending, counts, 1, pending[0].Hash, batch(0, 300).Times))
+	require.Equal(t, pending[:1], matching(pending, counts, 1, pending[0].ContentHash, pending[0].TimestampsHash))
+	require.Equal(t, pending, matching(pending, counts, 1, pending[0].ContentHash, batch(0, 300).TimestampsHash))
 }
 
 func TestAgeOfAnUnknownFact(t *testing.T) {
-	var a ages
+	var a unknownTimes
 	round := func(second int64, fails bool) (since int64) {
 		if a.beginRound(time.Unix(second, 0)); fails {
 			since = a.unknown("orders", kerr.LeaderNotAvailable).Since.Unix()

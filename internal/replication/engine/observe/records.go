@@ -14,8 +14,8 @@ import (
 )
 
 // This file compares a whole mirror with its source, record by record. A run does so in the background, by calling
-// Comparer.Advance until the comparison, which is called a pass, is done. Comparer.Lacking lets package salvage find
-// the source's records that a mirror lacks. A Comparer is a client for each side.
+// Comparer.AdvancePass until the comparison, which is called a pass, is done. Comparer.VisitMissingRecords lets package
+// salvage find the source's records that a mirror lacks. A Comparer is a client for each side.
 //
 // Both work on one window of offsets at a time, to bound their memory. They read the mirror's records into a map of
 // hashes, then read the same offsets from the source, and remove each offset that the source has too. What remains in
@@ -85,14 +85,14 @@ func (w window) match(r *cluster.Record) bool {
 	return copied.hash == state.Fingerprint(r)
 }
 
-// Lacking calls visit for each committed record of the source that the mirror cannot serve at the same offset, because
-// the mirror's record is missing, different or unreadable. r.Source and r.Target name the partition on each
-// side, and source is the bounds of the source's log. Lacking begins at the offset from. It stops at r.End, which is
-// the end of the copied range on the target, or when visit returns false.
-func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cluster.Bounds, visit func(*cluster.Record) bool) error {
+// VisitMissingRecords calls visit for each committed record of the source that the mirror cannot serve at the same
+// offset, because the mirror's record is missing, different or unreadable. r.Source and r.Target name the partition on
+// each side, and source is the bounds of the source's log. It begins at the offset from. It stops at r.TargetEnd, or
+// when visit returns false.
+func (c Comparer) VisitMissingRecords(ctx context.Context, r CopiedRange, from int64, source cluster.Bounds, visit func(*cluster.Record) bool) error {
 	more := true
-	for more && from < r.End {
-		w, err := c.readWindow(ctx, r.Target, from, r.End)
+	for more && from < r.TargetEnd {
+		w, err := c.readWindow(ctx, r.Target, from, r.TargetEnd)
 		if err != nil {
 			return err
 		}
@@ -110,18 +110,17 @@ func (c Comparer) Lacking(ctx context.Context, r KeyRange, from int64, source cl
 	return nil
 }
 
-// Mirror is a partition whose copy has the source's offsets.
-type Mirror struct {
-	// KeyRange names the partition on both sides (Source, Target), and says how far it is copied.
-	KeyRange
+// MirrorRange is a partition whose copy has the source's offsets.
+type MirrorRange struct {
+	CopiedRange
 	// Start is the first offset that both sides should have.
 	Start int64
 	// CompactedBelow is the offset below which either side may have compacted; see [Partition.CompactedBelow].
 	CompactedBelow int64
 }
 
-// Step is the outcome of [Comparer.Advance].
-type Step struct {
+// PassStep is the outcome of [Comparer.AdvancePass].
+type PassStep struct {
 	// Pass is the progress to give to the next call. Its Next is the offset at which that call continues, and never
 	// moves beyond a mismatch or an error. Its End is the source's last stable offset from when the pass began.
 	Pass state.Pass
@@ -131,24 +130,24 @@ type Step struct {
 	Mismatch string
 }
 
-// Advance takes the next step of a pass, which is one comparison of a whole mirror with its source.
+// AdvancePass takes the next step of a pass, which is one comparison of a whole mirror with its source.
 //
 // A pass has two phases. First it compares the offsets that were never compacted, one window in each step, from
 // pass.Next up to pass.End. Then one last step reads the whole partition, and compares only the last record of each
 // key, because each side compacts at its own time. That step is needed only if some offsets may be compacted, or if a
-// window had records that the source lacks (pass.Gaps).
-func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step Step, err error) {
+// window had records that the source lacks (pass.SourceHasGaps).
+func (c Comparer) AdvancePass(ctx context.Context, m MirrorRange, pass state.Pass) (step PassStep, err error) {
 	from := max(pass.Next, m.Start, m.CompactedBelow)
 	switch {
 	case from < pass.End:
 		step, err = c.compareWindow(ctx, m, pass, from)
-	case pass.Gaps || m.Start < m.CompactedBelow:
+	case pass.SourceHasGaps || m.Start < m.CompactedBelow:
 		step, err = c.compareLatest(ctx, m, pass)
 	default:
-		step = Step{Pass: pass, Done: true}
+		step = PassStep{Pass: pass, Done: true}
 	}
 	if errors.Is(err, errDamaged) {
-		return Step{Pass: pass, Mismatch: err.Error()}, nil
+		return PassStep{Pass: pass, Mismatch: err.Error()}, nil
 	}
 	return step, err
 }
@@ -156,8 +155,8 @@ func (c Comparer) Advance(ctx context.Context, m Mirror, pass state.Pass) (step 
 // compareWindow compares the records of the window that begins at the offset from. Three differences are a mismatch: a
 // record that the mirror lacks (lacking), one that differs (changed), and one that only the mirror has, and that
 // compaction cannot explain (surplus). Each variable holds the last such offset, or -1.
-func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, from int64) (Step, error) {
-	step := Step{Pass: pass}
+func (c Comparer) compareWindow(ctx context.Context, m MirrorRange, pass state.Pass, from int64) (PassStep, error) {
+	step := PassStep{Pass: pass}
 	w, err := c.readWindow(ctx, m.Target, from, pass.End)
 	if err != nil || w.damage != nil {
 		return step, errors.Join(err, w.damage)
@@ -180,13 +179,13 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 	// the records without a key that were written before.
 	if surplus >= 0 {
 		now, err := c.Source.DescribeTopic(ctx, m.Source.Topic)
-		if err != nil || now.Configs.Compacts() {
+		if err != nil || now.Effective.Compacts() {
 			return step, cmp.Or(err, errPolicyChanged)
 		}
 	}
 	// What is left in unmatched are records that the source lacks. Compaction may explain them, which compareLatest
 	// checks at the end of the pass.
-	sourceHasGaps := pass.Gaps || len(w.unmatched) > 0
+	sourceHasGaps := pass.SourceHasGaps || len(w.unmatched) > 0
 	// start is never negative, so these cases also exclude -1.
 	switch {
 	case surplus >= start:
@@ -199,7 +198,7 @@ func (c Comparer) compareWindow(ctx context.Context, m Mirror, pass state.Pass, 
 		step.Mismatch = fmt.Sprintf(targetLacks+"records, as at offset %d", lacking)
 	default:
 		step.Pass.Next = w.to
-		step.Pass.Gaps = sourceHasGaps
+		step.Pass.SourceHasGaps = sourceHasGaps
 	}
 	return step, nil
 }
@@ -223,7 +222,7 @@ func (c Comparer) matchSource(ctx context.Context, source cluster.Ref, from int6
 
 // commonStart returns the higher of the two log start offsets.
 func (c Comparer) commonStart(ctx context.Context, name cluster.Partition) (start int64, _ error) {
-	for _, side := range []Side{c.Source, c.Target} {
+	for _, side := range []LogReader{c.Source, c.Target} {
 		bounds, err := side.Bounds(ctx, []cluster.Partition{name})
 		if err != nil {
 			return 0, err
@@ -259,35 +258,33 @@ func (c Comparer) lastSurplus(ctx context.Context, source cluster.Ref, records m
 
 // compareLatest is the last step of a pass over a compacted partition. It compares the last record of each key. The
 // text of a mismatch says which side lacks the later records.
-func (c Comparer) compareLatest(ctx context.Context, m Mirror, pass state.Pass) (Step, error) {
-	d, err := c.Keys(ctx, m.KeyRange)
+func (c Comparer) compareLatest(ctx context.Context, m MirrorRange, pass state.Pass) (PassStep, error) {
+	d, err := c.CompareKeys(ctx, m.CopiedRange)
 	if err != nil {
-		return Step{Pass: pass}, err
+		return PassStep{Pass: pass}, err
 	}
-	// A key differs in one of two ways:
-	//   - The source has a value for it, and the target has another or none. d.Changed counts these keys.
-	//   - Only the target has a value for it. keptFrom counts these keys, but returns 0 if all their records lie below
-	//     the source's log start offset, because the source's retention then explains them.
-	keys := d.Changed + d.keptFrom(d.SourceStart)
-	// For d.Behind of the keys, the source has the later record. The rest have a last record that the source lacks.
-	onlyOnTarget := keys - d.Behind
+	//   - Keys that only the target has do not count if all their records lie below the source's log start offset,
+	//     because the source's retention then explains them.
+	keys := d.MissingOrChangedCount + d.leftoverCountFrom(d.SourceStart)
+	// Where the source does not have the later record, it lacks the target's last one.
+	onlyOnTarget := keys - d.LaterOnSourceCount
 	switch {
 	case keys == 0:
-		return Step{Pass: pass, Done: true}, nil
+		return PassStep{Pass: pass, Done: true}, nil
 	case onlyOnTarget <= 0:
-		return Step{Pass: pass, Mismatch: fmt.Sprintf(targetLacks+"last record of %d keys", keys)}, nil
-	case d.Behind == 0:
-		return Step{Pass: pass, Mismatch: fmt.Sprintf("the source lacks the target's last record of %d keys", keys)}, nil
+		return PassStep{Pass: pass, Mismatch: fmt.Sprintf(targetLacks+"last record of %d keys", keys)}, nil
+	case d.LaterOnSourceCount == 0:
+		return PassStep{Pass: pass, Mismatch: fmt.Sprintf("the source lacks the target's last record of %d keys", keys)}, nil
 	}
-	return Step{Pass: pass, Mismatch: fmt.Sprintf("the source lacks the target's last record of %d keys, and the target the source's of %d", onlyOnTarget, d.Behind)}, nil
+	return PassStep{Pass: pass, Mismatch: fmt.Sprintf("the source lacks the target's last record of %d keys, and the target the source's of %d", onlyOnTarget, d.LaterOnSourceCount)}, nil
 }
 
 // targetLacks begins a mismatch in which the source lacks nothing.
 const targetLacks = "the target lacks the source's "
 
-// OnlyTargetLacks reports whether a Step.Mismatch says that the source lacks nothing, so that the copy can be deleted
-// without saving it. It has to parse the text, because the state stores nothing else. For the texts of earlier releases
-// it returns false.
+// OnlyTargetLacks reports whether a PassStep.Mismatch says that the source lacks nothing, so that the copy can be
+// deleted without saving it. It has to parse the text, because the state stores nothing else. For the texts of earlier
+// releases it returns false.
 func OnlyTargetLacks(mismatch string) bool {
 	return strings.HasPrefix(mismatch, targetLacks) || strings.HasPrefix(mismatch, errDamaged.Error())
 }

@@ -55,11 +55,11 @@ func TestPass(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			comparer, source, target := sidesOf(c.source, c.target)
-			var step Step
+			var step PassStep
 			pass := func() (err error) {
-				for step = (Step{Pass: state.Pass{End: 3}}); ; {
+				for step = (PassStep{Pass: state.Pass{End: 3}}); ; {
 					before := step.Pass
-					step, err = comparer.Advance(t.Context(), Mirror{KeyRange: KeyRange{Next: 3, End: 3}, CompactedBelow: c.compactedBelow}, before)
+					step, err = comparer.AdvancePass(t.Context(), MirrorRange{CopiedRange: CopiedRange{SourcePosition: 3, TargetEnd: 3}, CompactedBelow: c.compactedBelow}, before)
 					if err != nil || step.Mismatch != "" || step.Done {
 						require.Equal(t, before, step.Pass)
 						require.Equal(t, err == nil && step.Mismatch == "", step.Done)
@@ -82,17 +82,17 @@ func TestPass(t *testing.T) {
 func TestStoredTextsOfEarlierReleasesMayBeAboutTheOnlyCopy(t *testing.T) {
 	require.False(t, OnlyTargetLacks("the target lacks records of the source, or has others, as at offset 7"))
 	require.False(t, OnlyTargetLacks("the target lacks the last record of 114 keys, or has another"))
-	stopped := Cautious("the source has lost records: offset 2 has changed since it was copied; " + StartOver)
-	require.Equal(t, replaced(2).Error(), stopped)
-	require.Equal(t, stopped, Cautious(stopped))
+	stopped := WithSaveAdvice("the source has lost records: offset 2 has changed since it was copied; " + RecopyAdvice)
+	require.Equal(t, errRecordReplaced(2).Error(), stopped)
+	require.Equal(t, stopped, WithSaveAdvice(stopped))
 }
 
 func TestPassIsInDoubtOfTheSource(t *testing.T) {
 	c, source, _ := sidesOf("! a=1", "=1 a=1")
-	_, err := c.Advance(t.Context(), Mirror{}, state.Pass{End: 2})
+	_, err := c.AdvancePass(t.Context(), MirrorRange{}, state.Pass{End: 2})
 	require.ErrorIs(t, err, errRead, "the copy may be the only whole one")
 	source.log[0], source.policy = "_", "compact"
-	_, err = c.Advance(t.Context(), Mirror{}, state.Pass{End: 2})
+	_, err = c.AdvancePass(t.Context(), MirrorRange{}, state.Pass{End: 2})
 	require.ErrorIs(t, err, errPolicyChanged)
 }
 
@@ -100,15 +100,15 @@ func TestPassContinuesWindowByWindow(t *testing.T) {
 	for first, word := range map[int64]string{windowRecords: "=1 ", 2: "=" + strings.Repeat("x", windowBytes/2) + " "} {
 		log := strings.Repeat(word, int(first)) + "=1 =1"
 		c, source, target := sidesOf(log, log)
-		step, err := c.Advance(t.Context(), Mirror{}, state.Pass{End: first + 2})
+		step, err := c.AdvancePass(t.Context(), MirrorRange{}, state.Pass{End: first + 2})
 		require.NoError(t, err)
-		require.Equal(t, Step{Pass: state.Pass{End: first + 2, Next: first}}, step)
+		require.Equal(t, PassStep{Pass: state.Pass{End: first + 2, Next: first}}, step)
 
 		source.log[0], target.log[0] = "!", "!" // neither is read again
-		step.Pass.Gaps = true
-		step, err = c.Advance(t.Context(), Mirror{}, step.Pass)
+		step.Pass.SourceHasGaps = true
+		step, err = c.AdvancePass(t.Context(), MirrorRange{}, step.Pass)
 		require.NoError(t, err)
-		require.Equal(t, Step{Pass: state.Pass{End: first + 2, Next: first + 2, Gaps: true}}, step)
+		require.Equal(t, PassStep{Pass: state.Pass{End: first + 2, Next: first + 2, SourceHasGaps: true}}, step)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestLacking(t *testing.T) {
 		var offsets []int64
 		requireNoDroppedError(t, source, target, func() error {
 			offsets = nil
-			return c.Lacking(t.Context(), KeyRange{End: 6}, 0, source.bounds(), func(r *cluster.Record) bool {
+			return c.VisitMissingRecords(t.Context(), CopiedRange{TargetEnd: 6}, 0, source.bounds(), func(r *cluster.Record) bool {
 				offsets = append(offsets, r.Offset)
 				return len(offsets) < limit
 			})
@@ -134,7 +134,7 @@ func TestKeysMustDifferTwice(t *testing.T) {
 		return nil
 	}
 	for _, scans := range []int{2, 3} {
-		d, err := c.Keys(t.Context(), KeyRange{Next: 2, End: 2})
+		d, err := c.CompareKeys(t.Context(), CopiedRange{SourcePosition: 2, TargetEnd: 2})
 		require.NoError(t, err)
 		require.Zero(t, d)
 		require.Equal(t, scans, target.scans)
@@ -151,8 +151,8 @@ func TestKeysOfAGrowingLog(t *testing.T) {
 		return nil
 	}
 	var d KeyDifference
-	require.NoError(t, c.someKeys(t.Context(), KeyRange{Next: 2, End: 2}, keyShard{limit: 2}, &d))
-	require.Equal(t, KeyDifference{Deleted: 1, LastDeleted: 1}, d)
+	require.NoError(t, c.compareShard(t.Context(), CopiedRange{SourcePosition: 2, TargetEnd: 2}, keyShard{limit: 2}, &d))
+	require.Equal(t, KeyDifference{OnlyOnTargetCount: 1, LastOnlyOnTargetOffset: 1}, d)
 }
 
 func TestKeysInShards(t *testing.T) {
@@ -161,9 +161,9 @@ func TestKeysInShards(t *testing.T) {
 		var d KeyDifference
 		requireNoDroppedError(t, source, target, func() error {
 			d, target.scans = KeyDifference{}, 0
-			return c.someKeys(t.Context(), KeyRange{Next: 10, End: 10}, keyShard{limit: limit}, &d)
+			return c.compareShard(t.Context(), CopiedRange{SourcePosition: 10, TargetEnd: 10}, keyShard{limit: limit}, &d)
 		})
-		require.Equal(t, KeyDifference{Deleted: 3, LastDeleted: 2, Changed: 4, Behind: 4}, d)
+		require.Equal(t, KeyDifference{OnlyOnTargetCount: 3, LastOnlyOnTargetOffset: 2, MissingOrChangedCount: 4, LaterOnSourceCount: 4}, d)
 		require.Equal(t, limit == 10, target.scans == 1)
 	}
 }
@@ -177,9 +177,9 @@ func TestKeyTableIsBounded(t *testing.T) {
 }
 
 func TestKeptKeys(t *testing.T) {
-	log := &state.Log{State: state.State{Claim: state.Claim{Same: true}, Topics: map[string]*state.Topic{"": {Partitions: map[int32]*state.Partition{0: {Next: 9}}}}}}
+	log := &state.Log{State: state.State{Claim: state.Claim{SameOffsets: true}, Topics: map[string]*state.Topic{"": {Partitions: map[int32]*state.Partition{0: {SourcePosition: 9}}}}}}
 	kept := func(start int64, retention bool) int64 {
-		n, err := KeyDifference{Deleted: 2, LastDeleted: 5, SourceStart: start}.Kept(t.Context(), log, cluster.Partition{}, retention)
+		n, err := KeyDifference{OnlyOnTargetCount: 2, LastOnlyOnTargetOffset: 5, SourceStart: start}.LeftoverCount(t.Context(), log, cluster.Partition{}, retention)
 		require.NoError(t, err)
 		return n
 	}
@@ -188,14 +188,14 @@ func TestKeptKeys(t *testing.T) {
 
 func TestCompactionIsRemembered(t *testing.T) {
 	c, source, target := sidesOf("a=1 a=2", "a=1")
-	topic := &Topic{State: &state.Topic{}, Source: Found(cluster.Topic{Leaders: []int32{1}}, time.Now())}
+	topic := &Topic{Stored: &state.Topic{}, Source: PresentFact(cluster.Topic{Leaders: []int32{1}}, time.Now())}
 	p := topic.AddPartition()
 	review := func(policy string) int64 {
-		topic.Configs = Fact[cluster.Description]{}
+		topic.SourceConfigs = Fact[cluster.Description]{}
 		if policy != "unknown" {
-			topic.Configs = Found(cluster.Description{Configs: cluster.Configs{"cleanup.policy": policy}}, time.Now())
+			topic.SourceConfigs = PresentFact(cluster.Description{Effective: cluster.Configs{"cleanup.policy": policy}}, time.Now())
 		}
-		topic.State.Notes = map[string]string{state.Compacted: c.Compaction(t.Context(), topic)}
+		topic.Stored.Notes = map[string]string{state.CompactedNote: c.CompactedNoteValue(t.Context(), topic)}
 		return p.CompactedBelow()
 	}
 	require.EqualValues(t, allCompacted, review("unknown"))
@@ -217,9 +217,9 @@ func TestCompactionIsRemembered(t *testing.T) {
 
 func TestRetentionCausesNoComparisonOfKeys(t *testing.T) {
 	c, _, _ := sidesOf("# b=1", "a=1 b=1")
-	step, err := c.Advance(t.Context(), Mirror{}, state.Pass{End: 2})
+	step, err := c.AdvancePass(t.Context(), MirrorRange{}, state.Pass{End: 2})
 	require.NoError(t, err)
-	require.Equal(t, Step{Pass: state.Pass{End: 2, Next: 2}}, step)
+	require.Equal(t, PassStep{Pass: state.Pass{End: 2, Next: 2}}, step)
 }
 
 func TestWindowEndsWithinADamagedBatch(t *testing.T) {
@@ -233,7 +233,7 @@ func TestWindowEndsWithinADamagedBatch(t *testing.T) {
 func TestEqualShardKeepsTheSourceStart(t *testing.T) {
 	c, source, _ := sidesOf("# a=1 b=1", "# a=1")
 	d := KeyDifference{SourceStart: 1}
-	require.NoError(t, c.someKeys(t.Context(), KeyRange{Next: 2, End: 2}, keyShard{limit: 2}, &d))
+	require.NoError(t, c.compareShard(t.Context(), CopiedRange{SourcePosition: 2, TargetEnd: 2}, keyShard{limit: 2}, &d))
 	require.Equal(t, KeyDifference{SourceStart: 1}, d)
 	require.Equal(t, 1, source.scans, "later records matter only for keys that differ")
 }

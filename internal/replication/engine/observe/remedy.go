@@ -6,20 +6,20 @@ import "strings"
 // remedy is to delete the copy. If the source has lost records, that could destroy the last copy of them, so the advice
 // must then begin with saving it.
 
-// StartOver is the remedy for a faulty copy whose records the source still has.
-const StartOver = "delete the topic on the target to copy it again"
+// RecopyAdvice is the remedy for a faulty copy whose records the source still has.
+const RecopyAdvice = "delete the topic on the target to copy it again"
 
-// SaveCopy comes before any advice to delete a copy that may have records which the source lacks. consume is the
+// SaveAdvice comes before any advice to delete a copy that may have records which the source lacks. consume is the
 // gateway's command that prints a topic's records.
-const SaveCopy = "the target may have the only copy, so save it by running consume TOPIC -o :end --json against the target"
+const SaveAdvice = "the target may have the only copy, so save it by running consume TOPIC -o :end --json against the target"
 
-// SaveAndStartOver is the remedy for a faulty copy that may have records which the source lacks.
-const SaveAndStartOver = SaveCopy + "; only then " + StartOver
+// SaveAndRecopyAdvice is the remedy for a faulty copy that may have records which the source lacks.
+const SaveAndRecopyAdvice = SaveAdvice + "; only then " + RecopyAdvice
 
-// Cautious returns a message with SaveAndStartOver in the place of a plain StartOver.
-func Cautious(message string) string {
-	if strings.Contains(message, SaveCopy) {
+// WithSaveAdvice returns a message with SaveAndRecopyAdvice in the place of a plain RecopyAdvice.
+func WithSaveAdvice(message string) string {
+	if strings.Contains(message, SaveAdvice) {
 		return message
 	}
-	return strings.Replace(message, StartOver, SaveAndStartOver, 1)
+	return strings.Replace(message, RecopyAdvice, SaveAndRecopyAdvice, 1)
 }

@@ -19,43 +19,42 @@ import (
 )
 
 // This file reads and pairs the SCRAM users, the cluster's topic defaults and the group configs of both sides.
-// Observer.Settings collects those, together with the ACLs and quotas (access.go). A run passes the result to
+// Observer.CompareSettings collects those, together with the ACLs and quotas (access.go). A run passes the result to
 // assess.Reconcile, which decides what to change or report. Compare (compare.go) does the pairing. It takes Items,
 // which have a Key to pair them by and a Content that can differ. Its argument listed says whether the source could
 // list them at all, because only then does an omitted item prove that the source lacks it.
 
-// Settings is the comparison of everything but records and commits. [Observer.Settings] fills in the users, ACLs,
-// quotas, defaults and group configs, and [Observer.CompareTopics] fills in Topics and TopicConfigs. A fact that
+// Settings is the comparison of everything but records and commits. [Observer.CompareSettings] fills in the users,
+// ACLs, quotas, defaults and group configs, and [Observer.CompareTopics] fills in Topics and TopicConfigs. A fact that
 // neither has filled in is unknown.
 type Settings struct {
-	ACLs                                 Fact[ACLDifference]
-	Quotas                               Fact[QuotaDifference]
-	Users                                Fact[UserComparison]
-	Topics                               Fact[Comparison[TopicShape]]
-	Defaults, GroupConfigs, TopicConfigs Fact[Comparison[Config]]
-	// Brokers is empty unless the caller sets it to the result of [Observer.Brokers].
+	ACLs                                      Fact[ACLDifference]
+	Quotas                                    Fact[QuotaDifference]
+	Users                                     Fact[UserComparison]
+	Topics                                    Fact[Comparison[TopicShape]]
+	TopicDefaults, GroupConfigs, TopicConfigs Fact[Comparison[Config]]
+	// Brokers is empty unless the caller sets it to the result of [Observer.ReadBrokers].
 	Brokers Brokers
 }
 
-// Settings compares the ACLs and quotas. If all is true, it also compares the users, the topic defaults and the group
-// configs.
-func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s Settings, err error) {
-	s.ACLs, err = o.ACLs(ctx, scope)
+// CompareSettings compares the ACLs and quotas. If all is true, it also compares the users, the topic defaults and the
+// group configs.
+func (o *Observer) CompareSettings(ctx context.Context, scope pair.Scope, all bool) (s Settings, err error) {
+	s.ACLs, err = o.CompareACLs(ctx, scope)
 	if err != nil {
 		return s, err
 	}
-	s.Quotas, err = o.Quotas(ctx)
+	s.Quotas, err = o.CompareQuotas(ctx)
 	if err != nil || !all {
 		return s, err
 	}
 	users, err := o.compareUsers(ctx)
-	// factOf makes the fact unknown after an error, and returns only a fatal one. Needing names the permission in a
-	// denial.
-	s.Users, err = factOf(ctx, users, cluster.Needing(err, "DESCRIBE on the cluster"))
+	// factOf makes the fact unknown after an error, and returns only a fatal one.
+	s.Users, err = factOf(ctx, users, cluster.WithPermissionHint(err, "DESCRIBE on the cluster"))
 	if err != nil {
 		return s, err
 	}
-	s.Defaults, err = o.compareConfigs(ctx, scope, topicDefaults)
+	s.TopicDefaults, err = o.compareConfigs(ctx, scope, topicDefaults)
 	if err != nil {
 		return s, err
 	}
@@ -67,10 +66,10 @@ func (o *Observer) Settings(ctx context.Context, scope pair.Scope, all bool) (s 
 // whatever the source's list omits, so a list from another cluster at the source's address would do harm. A replica's
 // client therefore checks that each response is from the cluster that the state names as the source.
 func (o *Observer) checkingClusterID(source *cluster.Cluster) *cluster.Cluster {
-	if o.pair.Options.Replica == nil {
+	if !o.pair.Options.InGateway() {
 		return source
 	}
-	return source.Identified(o.pair.State().Claim.Source) // Claim.Source is the source's cluster ID
+	return source.CheckingClusterID(o.pair.State().Claim.SourceClusterID)
 }
 
 // User is a SCRAM user. Its credentials are empty unless its side has revealed them.
@@ -79,9 +78,8 @@ type User struct {
 	Credentials map[int8]security.ScramCredential // by mechanism
 }
 
-// Key implements Item. The state keeps the keys of all kinds of items in one set, so each kind has a prefix, such as
-// UserKeys.
-func (u User) Key() string    { return UserKeys + u.Name }
+// Key implements Item.
+func (u User) Key() string    { return UserKeyPrefix + u.Name }
 func (u User) String() string { return "the user " + u.Name }
 
 // Content implements Item.
@@ -92,8 +90,8 @@ func (u User) Content() (content string) {
 	return content
 }
 
-// InFile reports whether the user comes from a gateway's sasl.users_file, and so can only be changed in that file.
-func (u User) InFile() bool {
+// InUsersFile reports whether the user comes from a gateway's sasl.users_file, and so can only be changed in that file.
+func (u User) InUsersFile() bool {
 	// Fixed marks a credential from that file.
 	return slices.ContainsFunc(security.ScramMechanisms, func(m int8) bool { return u.Credentials[m].Fixed })
 }
@@ -102,16 +100,16 @@ func (u User) InFile() bool {
 // credentials are. Otherwise it is enough that they have the same SCRAM mechanisms.
 type UserComparison struct {
 	Comparison[User]
-	// Withheld is why the source does not reveal credentials, or empty.
-	Withheld string
-	// SuperUsers are the source's super users. The source names them only if it reveals credentials.
-	SuperUsers []string
+	// WhyNoCredentials is why the source does not reveal credentials, or empty.
+	WhyNoCredentials string
+	// SourceSuperUsers are the source's super users. The source names them only if it reveals credentials.
+	SourceSuperUsers []string
 }
 
 // compareUsers lists and pairs the users of both sides. It asks for credentials only if it could copy them. That takes
 // a replica with direct access to its gateway's store of users (replica.Users).
 func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
-	replica := o.pair.Options.Replica
+	replica := o.pair.Options.Gateway
 	copies := replica != nil && replica.Users != nil
 	// source and target are each a mirror.Export, the form in which a gateway reveals its users to a replica. Here it
 	// also holds users without credentials, and its Refusal then says why those are missing.
@@ -134,7 +132,7 @@ func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	}
 	sameUser := func(a, b User) bool { return maps.EqualFunc(a.Credentials, b.Credentials, sameCredential) }
 	comparison := Compare(sortedUsers(source.Users), sortedUsers(target.Users), listed, sameUser)
-	return UserComparison{Comparison: comparison, Withheld: source.Refusal, SuperUsers: source.SuperUsers}, err
+	return UserComparison{Comparison: comparison, WhyNoCredentials: source.Refusal, SourceSuperUsers: source.SuperUsers}, err
 }
 
 func sortedUsers(users mirror.Users) (all []User) {
@@ -158,7 +156,7 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 		if err != nil {
 			return err
 		}
-		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+		return cluster.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
@@ -183,7 +181,7 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, credentials bool) (e
 func mechanismsOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (users mirror.Users, err error) {
 	users = mirror.Users{}
 	for _, u := range resp.Results {
-		err = cmp.Or(err, cluster.Refusal(u.ErrorCode, u.ErrorMessage))
+		err = cmp.Or(err, cluster.ResponseError(u.ErrorCode, u.ErrorMessage))
 		users[u.User] = map[int8]security.ScramCredential{}
 		for _, info := range u.CredentialInfos {
 			users[u.User][info.Mechanism] = security.ScramCredential{}
@@ -196,21 +194,21 @@ func mechanismsOf(resp *kmsg.DescribeUserSCRAMCredentialsResponse) (users mirror
 // is one of the cluster's defaults for topics.
 type Config struct {
 	Topic, Group, Name, Value string
-	// Mirror is the value of the topic's config mirror.source, which names the source topic that it mirrors.
-	Mirror string
-	// Longer is true if the config is a retention limit whose value on the target keeps more than the source's.
-	Longer bool
+	// MirrorSource is the value of the topic's config mirror.source, which names the source topic that it mirrors.
+	MirrorSource string
+	// TargetKeepsLonger is true if the config is a retention limit whose value on the target keeps more than the source's.
+	TargetKeepsLonger bool
 }
 
 // Key implements Item.
 func (c Config) Key() string {
 	switch {
 	case c.Topic != "":
-		return ConfigKeys + c.Name + " " + c.Topic
+		return TopicConfigKeyPrefix + c.Name + " " + c.Topic
 	case c.Group != "":
-		return GroupKeys + c.Name + " " + c.Group
+		return GroupConfigKeyPrefix + c.Name + " " + c.Group
 	}
-	return DefaultKeys + c.Name
+	return TopicDefaultKeyPrefix + c.Name
 }
 
 // Content implements Item. An empty Content means that an item has nothing that can change, so the "=" keeps it from
@@ -247,7 +245,7 @@ func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list co
 		err = nil
 	}
 	comparison := Compare(source, target, listed, sameValue)
-	return factOf(ctx, comparison, cluster.Needing(err, "DESCRIBE_CONFIGS on the cluster and the groups"))
+	return factOf(ctx, comparison, cluster.WithPermissionHint(err, "DESCRIBE_CONFIGS on the cluster and the groups"))
 }
 
 // catalog knows which broker configs are topic defaults.
@@ -256,7 +254,7 @@ var catalog, _ = topicconfig.NewCatalog(nil)
 // topicDefaults is the configLister for the dynamic defaults that apply to all topics of a cluster.
 func topicDefaults(ctx context.Context, c *cluster.Cluster, _ pair.Scope) (all []Config, _ error) {
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeBroker, []string{""}) // the empty name stands for all brokers
-	for name, value := range described[""].Configs {
+	for name, value := range described[""].Effective {
 		_, isTopicDefault := catalog.LookupBroker(name)
 		// min.insync.replicas is not copied. It depends on how many replicas a cluster's partitions have, and Kafka
 		// stores a default for it even if no operator has set one.
@@ -284,12 +282,12 @@ func groupConfigs(ctx context.Context, c *cluster.Cluster, scope pair.Scope) (al
 		for _, r := range resp.ConfigResources {
 			groups = append(groups, r.Name)
 		}
-		return cluster.Refusal(resp.ErrorCode, nil)
+		return cluster.ResponseError(resp.ErrorCode, nil)
 	})
 	if err != nil {
 		return nil, err
 	}
-	groups = slices.DeleteFunc(groups, func(name string) bool { return !scope.Group(name) })
+	groups = slices.DeleteFunc(groups, func(name string) bool { return !scope.CoversGroup(name) })
 	described, err := c.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
 	for group, d := range described {
 		for name, value := range d.Overrides { // those that are set on the group itself

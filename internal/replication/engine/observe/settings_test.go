@@ -21,7 +21,7 @@ import (
 
 // shown has a line for each setting, in order: + if only the source has it, - if only the target, = if it is equal, and ~ if not.
 func shown[T Item](c Comparison[T]) (lines []string) {
-	for _, s := range c.Settings {
+	for _, s := range c.Pairs {
 		mark := "~ "
 		switch {
 		case s.Target == nil:
@@ -31,7 +31,7 @@ func shown[T Item](c Comparison[T]) (lines []string) {
 		case s.Equal:
 			mark = "= "
 		}
-		lines = append(lines, mark+s.Item().Key())
+		lines = append(lines, mark+s.Either().Key())
 	}
 	slices.Sort(lines)
 	return lines
@@ -39,11 +39,11 @@ func shown[T Item](c Comparison[T]) (lines []string) {
 
 // configured takes configs as "name=value". Those that begin with * are overrides.
 func configured(configs ...string) cluster.Description {
-	d := cluster.Description{Configs: cluster.Configs{}, Overrides: cluster.Configs{}}
+	d := cluster.Description{Effective: cluster.Configs{}, Overrides: cluster.Configs{}}
 	for _, config := range configs {
 		config, overrides := strings.CutPrefix(config, "*")
 		name, value, _ := strings.Cut(config, "=")
-		d.Configs[name] = value
+		d.Effective[name] = value
 		if overrides {
 			d.Overrides[name] = value
 		}
@@ -93,11 +93,11 @@ func furnished() *fakeBroker {
 	}
 }
 
-var asReplica = pair.Options{Replica: &pair.Replica{}}
+var asReplica = pair.Options{Gateway: &pair.Gateway{}}
 
 func settingsOf(t *testing.T, o *Observer) Settings {
 	t.Helper()
-	s, err := o.Settings(t.Context(), o.pair.GivenScope(), true)
+	s, err := o.CompareSettings(t.Context(), o.pair.ScopeOfOptions(), true)
 	require.NoError(t, err)
 	return s
 }
@@ -105,7 +105,7 @@ func settingsOf(t *testing.T, o *Observer) Settings {
 // certainties are by the listing that each needs.
 func certainties(s Settings) map[listing]Certainty {
 	return map[listing]Certainty{
-		listACLs: s.ACLs.Certainty, listQuotas: s.Quotas.Certainty, listUsers: s.Users.Certainty, listDefaults: s.Defaults.Certainty,
+		listACLs: s.ACLs.Certainty, listQuotas: s.Quotas.Certainty, listUsers: s.Users.Certainty, listDefaults: s.TopicDefaults.Certainty,
 		listGroups: s.GroupConfigs.Certainty, listGroupConfigs: s.GroupConfigs.Certainty,
 	}
 }
@@ -123,13 +123,13 @@ func TestItems(t *testing.T) {
 		{Config{Topic: "t", Name: "n", Value: "v"}, "config n t", "=v", "n=v of the topic t"},
 		{Config{Group: "g", Name: "n", Value: "v"}, "group n g", "=v", "n=v of the group g"},
 		{Config{Name: "n"}, "default n", "=", "the topic default n="},
-		{TopicShape{Name: "t", Partitions: 3}, "t", "3", "the topic t"},
-		{Commit{GroupPartition: GroupPartition{"g", cluster.Partition{Topic: "t", Index: 1}}, At: 7}, "t/1 g", "7", "the commit of the group g for t"},
+		{TopicShape{Name: "t", PartitionCount: 3}, "t", "3", "the topic t"},
+		{Commit{GroupPartition: GroupPartition{"g", cluster.Partition{Topic: "t", Index: 1}}, Offset: 7}, "t/1 g", "7", "the commit of the group g for t"},
 	} {
 		require.Equal(t, []string{c.key, c.content, c.text}, []string{c.item.Key(), c.item.Content(), c.item.String()})
 	}
-	require.True(t, User{"a", both}.InFile())
-	require.False(t, User{"a", password("x")}.InFile())
+	require.True(t, User{"a", both}.InUsersFile())
+	require.False(t, User{"a", password("x")}.InUsersFile())
 	require.False(t, topicACL("a").Denies())
 	require.True(t, ACL{Permission: kmsg.ACLPermissionTypeDeny}.Denies())
 }
@@ -160,7 +160,7 @@ func TestFailedListingIsUnknown(t *testing.T) {
 					default:
 						sides[side].garbles = interruptAt(failing, interrupt)
 					}
-					s, err := observerOf(t, sides[0], sides[1], asReplica).Settings(ctx, pair.Scope{}, true)
+					s, err := observerOf(t, sides[0], sides[1], asReplica).CompareSettings(ctx, pair.Scope{}, true)
 					if fault == "interrupted" {
 						require.Error(t, err)
 						return
@@ -168,9 +168,9 @@ func TestFailedListingIsUnknown(t *testing.T) {
 					require.NoError(t, err)
 					failed := certainties(s)[failing]
 					require.False(t, failed.Known())
-					require.ErrorContains(t, failed.Reason, want)
+					require.ErrorContains(t, failed.Err, want)
 					for name, c := range certainties(s) {
-						require.True(t, c.Present() || c.Reason == failed.Reason, name)
+						require.True(t, c.Present() || c.Err == failed.Err, name)
 					}
 				})
 			}
@@ -182,7 +182,7 @@ func TestTimeoutEndsTheComparison(t *testing.T) {
 	for failing := range certainties(Settings{}) {
 		source := furnished()
 		source.drops = failing
-		_, err := observerOf(t, source, furnished(), pair.Options{Timeout: time.Nanosecond}).Settings(t.Context(), pair.Scope{}, true)
+		_, err := observerOf(t, source, furnished(), pair.Options{Timeout: time.Nanosecond}).CompareSettings(t.Context(), pair.Scope{}, true)
 		require.ErrorAs(t, err, new(*cluster.TimeoutError), failing)
 	}
 }
@@ -191,9 +191,9 @@ func TestTimeoutEndsTheComparison(t *testing.T) {
 func TestOnlyTheSourceProvesARemoval(t *testing.T) {
 	for _, options := range []pair.Options{asReplica, {}} {
 		o := observerOf(t, furnished(), furnished(), options)
-		o.pair.Log.State.Claim.Source = "another"
+		o.pair.StateLog.State.Claim.SourceClusterID = "another"
 		for name, c := range certainties(settingsOf(t, o)) {
-			require.Equal(t, options.Replica == nil, c.Known(), name)
+			require.Equal(t, options.Gateway == nil, c.Known(), name)
 		}
 	}
 }
@@ -207,15 +207,15 @@ func TestSourceWithoutAnAPIProvesNoRemoval(t *testing.T) {
 			require.True(t, c.Present(), name)
 		}
 		require.Equal(t, []bool{false, false, false, false, true},
-			[]bool{s.ACLs.Value.Listed, s.Quotas.Value.Listed, s.Users.Value.Listed, s.GroupConfigs.Value.Listed, s.Defaults.Value.Listed})
+			[]bool{s.ACLs.Value.SourceListed, s.Quotas.Value.SourceListed, s.Users.Value.SourceListed, s.GroupConfigs.Value.SourceListed, s.TopicDefaults.Value.SourceListed})
 		require.Equal(t, []string{"- " + topicACL("a").Key(), "- " + quotaOf("a", 1).Key(), "- user a", "- group share.isolation.level g"},
 			slices.Concat(shown(s.ACLs.Value.Comparison), shown(s.Quotas.Value.Comparison), shown(s.Users.Value.Comparison), shown(s.GroupConfigs.Value)))
-		require.Empty(t, s.ACLs.Value.Extra)
-		require.Zero(t, s.Quotas.Value.Extra)
-		require.Equal(t, "it does not list its users", s.Users.Value.Withheld)
+		require.Empty(t, s.ACLs.Value.OnlyOnTarget)
+		require.Zero(t, s.Quotas.Value.OnlyOnTargetCount)
+		require.Equal(t, "it does not list its users", s.Users.Value.WhyNoCredentials)
 
 		s = settingsOf(t, observerOf(t, furnished(), old, asReplica))
-		require.Equal(t, ACLDifference{Unenforced: 1}, s.ACLs.Value)
+		require.Equal(t, ACLDifference{UnenforcedCount: 1}, s.ACLs.Value)
 		require.False(t, s.Quotas.Known())
 		require.True(t, s.GroupConfigs.Present())
 		require.Equal(t, []string{"+ group share.isolation.level g"}, shown(s.GroupConfigs.Value))
@@ -224,9 +224,9 @@ func TestSourceWithoutAnAPIProvesNoRemoval(t *testing.T) {
 
 func TestOptionsLeaveSettingsOut(t *testing.T) {
 	o := observerOf(t, furnished(), furnished(), pair.Options{SkipACLs: true, SkipQuotas: true})
-	s, err := o.Settings(t.Context(), pair.Scope{}, false)
+	s, err := o.CompareSettings(t.Context(), pair.Scope{}, false)
 	require.NoError(t, err)
-	require.Equal(t, []Presence{Absent, Absent, Unknown, Unknown}, []Presence{s.ACLs.Presence, s.Quotas.Presence, s.Users.Presence, s.Defaults.Presence})
+	require.Equal(t, []Presence{Absent, Absent, Unknown, Unknown}, []Presence{s.ACLs.Presence, s.Quotas.Presence, s.Users.Presence, s.TopicDefaults.Presence})
 }
 
 func TestACLs(t *testing.T) {
@@ -236,11 +236,11 @@ func TestACLs(t *testing.T) {
 	unselected := []ACL{topicACL("no"), mayRead(kmsg.ACLResourceTypeGroup, "ng")}
 	source := &fakeBroker{acls: slices.Concat(missing, unselected, []ACL{topicACL("both")})}
 	target := &fakeBroker{acls: []ACL{topicACL("z"), topicACL("both"), topicACL("y"), topicACL("not")}}
-	selection := pair.Selection{Topics: []string{"n*", "both", "y", "z"}, ExcludeTopics: []string{"no*"}, ExcludeGroups: []string{"ng"}}
+	selection := pair.Selection{TopicPatterns: []string{"n*", "both", "y", "z"}, ExcludeTopics: []string{"no*"}, ExcludeGroups: []string{"ng"}}
 	d := settingsOf(t, observerOf(t, source, target, pair.Options{Selection: selection})).ACLs.Value
-	require.True(t, d.Listed)
-	require.Equal(t, missing, d.Missing)
-	require.Equal(t, []string{topicACL("y").String(), topicACL("z").String()}, d.ExtraNames())
+	require.True(t, d.SourceListed)
+	require.Equal(t, missing, d.MissingOnTarget)
+	require.Equal(t, []string{topicACL("y").String(), topicACL("z").String()}, d.DescribeOnlyOnTarget())
 	require.Contains(t, shown(d.Comparison), "= "+topicACL("both").Key())
 }
 
@@ -262,13 +262,13 @@ func TestTargetMayRefuseWhatNeedsNoCopy(t *testing.T) {
 		s := settingsOf(t, observerOf(t, c.source, refusing, c.options))
 		require.Equal(t, c.known, s.ACLs.Known(), name)
 		require.Equal(t, c.source.quotas == nil, s.Quotas.Known(), name)
-		require.False(t, s.Quotas.Value.Listed, name)
+		require.False(t, s.Quotas.Value.SourceListed, name)
 	}
 
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	interrupting := &fakeBroker{garbles: interruptAt(listQuotas, interrupt)}
-	_, err := observerOf(t, &fakeBroker{}, interrupting, translated).Quotas(ctx)
+	_, err := observerOf(t, &fakeBroker{}, interrupting, translated).CompareQuotas(ctx)
 	require.Error(t, err)
 }
 
@@ -278,19 +278,19 @@ func TestQuotas(t *testing.T) {
 	source := &fakeBroker{quotas: []Quota{quotaOf("equal", 1), quotaOf("changed", 2), quotaOf("new", 3)}}
 	target := &fakeBroker{quotas: []Quota{reordered, quotaOf("changed", 1), quotaOf("extra", 1)}}
 	d := settingsOf(t, observerOf(t, source, target, asReplica)).Quotas.Value
-	require.True(t, d.Listed)
+	require.True(t, d.SourceListed)
 	require.Equal(t, []kadm.AlterClientQuotaEntry{
 		{Entity: quotaOf("changed", 0).Entity, Ops: []kadm.AlterClientQuotaOp{{Key: "rate", Value: 2}}},
 		{Entity: quotaOf("new", 0).Entity, Ops: []kadm.AlterClientQuotaOp{{Key: "rate", Value: 3}}},
-	}, d.Missing)
-	require.Equal(t, 1, d.Extra)
+	}, d.MissingOnTarget)
+	require.Equal(t, 1, d.OnlyOnTargetCount)
 }
 
 func TestUsers(t *testing.T) {
 	from := mirror.Users{"equal": password("1"), "changed": password("2"), "new": password("3"), "other": {security.ScramSHA512: {}}}
 	to := mirror.Users{"equal": {security.ScramSHA256: {StoredKey: []byte("1"), Fixed: true}}, "changed": password("1"), "other": password(""), "extra": password("1")}
 	revealing := &mirror.Export{Users: from, SuperUsers: []string{"User:root"}}
-	withStore := pair.Options{Replica: &pair.Replica{Users: userStore{users: to}}}
+	withStore := pair.Options{Gateway: &pair.Gateway{Users: userStore{users: to}}}
 	for _, c := range []struct {
 		export   *mirror.Export
 		options  pair.Options
@@ -303,16 +303,16 @@ func TestUsers(t *testing.T) {
 	} {
 		source, target := &fakeBroker{users: from, export: c.export}, &fakeBroker{users: to}
 		users := settingsOf(t, observerOf(t, source, target, c.options)).Users.Value
-		require.Equal(t, c.options.Replica.Users != nil, source.askedForExport.Load())
+		require.Equal(t, c.options.Gateway.Users != nil, source.askedForExport.Load())
 		require.False(t, target.askedForExport.Load())
-		require.True(t, users.Listed)
-		require.Equal(t, c.withheld, users.Withheld)
+		require.True(t, users.SourceListed)
+		require.Equal(t, c.withheld, users.WhyNoCredentials)
 		if c.withheld != "" {
 			require.Equal(t, []string{"+ user new", "- user extra", "= user changed", "= user equal", "~ user other"}, shown(users.Comparison))
 			continue
 		}
 		require.Equal(t, []string{"+ user new", "- user extra", "= user equal", "~ user changed", "~ user other"}, shown(users.Comparison))
-		require.Equal(t, revealing.SuperUsers, users.SuperUsers)
+		require.Equal(t, revealing.SuperUsers, users.SourceSuperUsers)
 	}
 
 	denied := &fakeBroker{export: revealing, refusals: map[listing]*kerr.Error{listUsers: kerr.ClusterAuthorizationFailed}}
@@ -320,8 +320,8 @@ func TestUsers(t *testing.T) {
 	for refused := range from {
 		require.False(t, settingsOf(t, observerOf(t, &fakeBroker{users: from, refusedUser: refused}, &fakeBroker{}, asReplica)).Users.Known())
 	}
-	failing := pair.Options{Replica: &pair.Replica{Users: userStore{err: errRead}}}
-	require.ErrorIs(t, settingsOf(t, observerOf(t, &fakeBroker{}, &fakeBroker{}, failing)).Users.Reason, errRead)
+	failing := pair.Options{Gateway: &pair.Gateway{Users: userStore{err: errRead}}}
+	require.ErrorIs(t, settingsOf(t, observerOf(t, &fakeBroker{}, &fakeBroker{}, failing)).Users.Err, errRead)
 }
 
 func TestDefaultsAndGroupConfigs(t *testing.T) {
@@ -335,7 +335,7 @@ func TestDefaultsAndGroupConfigs(t *testing.T) {
 		"h": configured("*a=1"),
 	}}
 	s := settingsOf(t, observerOf(t, source, target, pair.Options{Selection: pair.Selection{ExcludeGroups: []string{"unselected"}}}))
-	require.Equal(t, []string{"= default log.retention.ms", "~ default log.retention.bytes"}, shown(s.Defaults.Value))
+	require.Equal(t, []string{"= default log.retention.ms", "~ default log.retention.bytes"}, shown(s.TopicDefaults.Value))
 	require.Equal(t, []string{"+ group a g", "- group a h"}, shown(s.GroupConfigs.Value))
-	require.True(t, s.GroupConfigs.Value.Listed)
+	require.True(t, s.GroupConfigs.Value.SourceListed)
 }

@@ -15,7 +15,7 @@ var errRead = errors.New("the read has failed")
 
 // fakeSide has one partition.
 type fakeSide struct {
-	Side
+	LogReader
 	// log has a word for each offset: "k=v", the tombstone "k", the keyless "=v", the aborted "~k=v",
 	// "_" for a gap, "#" below the log start offset, and "!" for a damaged batch.
 	log      []string
@@ -40,7 +40,7 @@ func (f *fakeSide) call() error {
 }
 
 func (f *fakeSide) bounds() cluster.Bounds {
-	b := cluster.Bounds{Stable: int64(len(f.log)), End: int64(len(f.log))}
+	b := cluster.Bounds{LastStable: int64(len(f.log)), End: int64(len(f.log))}
 	for b.Start < b.End && f.log[b.Start] == "#" {
 		b.Start++
 	}
@@ -55,7 +55,7 @@ func (f *fakeSide) Bounds(context.Context, []cluster.Partition) (map[cluster.Par
 }
 
 func (f *fakeSide) DescribeTopic(context.Context, string) (cluster.Description, error) {
-	return cluster.Description{Configs: cluster.Configs{"cleanup.policy": f.policy}}, f.call()
+	return cluster.Description{Effective: cluster.Configs{"cleanup.policy": f.policy}}, f.call()
 }
 
 func (f *fakeSide) EpochEnd(context.Context, cluster.Ref, int32) (int64, error) {

@@ -18,29 +18,29 @@ import (
 type Snapshot struct {
 	Scope pair.Scope
 	State *state.State
-	// Same is true if the migration keeps the same offsets, so that its copies are mirrors.
-	Same bool
+	// SameOffsets is true if the migration keeps the same offsets, so that its copies are mirrors.
+	SameOffsets bool
 	// TargetOnly says that the source was not asked, so that nothing is known of it.
 	TargetOnly bool
-	// The topics were read between Began and Ended.
-	Began, Ended   time.Time
-	Source, Target cluster.Metadata
+	// The topics were read between BeganAt and EndedAt.
+	BeganAt, EndedAt               time.Time
+	SourceMetadata, TargetMetadata cluster.Metadata
 	// Topics are the selected topics that the source has or may have, sorted by name.
 	Topics []*Topic
-	// Vanished are the copies whose topic the source is proven to have deleted.
-	Vanished []string
-	// Hidden is the error with which the source denies the client the permission to describe topics. It is set only if
-	// the source also shows no topic at all, and means that the source may have topics that the client cannot see.
-	Hidden error
+	// DeletedOnSource are the copies whose topic the source is proven to have deleted.
+	DeletedOnSource []string
+	// TopicsDeniedErr is the error with which the source denies the client the permission to describe topics. It is set
+	// only if the source also shows no topic at all, and means that the source may have topics that the client cannot see.
+	TopicsDeniedErr error
 
 	// Groups are the source's groups that have offsets for the selected topics, or whose offsets cannot be read. They
 	// are sorted by name.
 	Groups []*Group
-	// Listing has the names of all the source's groups, selected or not. It is unknown if it may be incomplete.
-	Listing Fact[Listing]
-	// Commits pairs the offsets that the groups of both sides have for mirrors. It includes the groups that only the
-	// target has, and omits those that are unknown.
-	Commits Fact[Comparison[Commit]]
+	// GroupListing has the names of all the source's groups, selected or not. It is unknown if it may be incomplete.
+	GroupListing Fact[GroupListing]
+	// CommitComparison pairs the offsets that the groups of both sides have for mirrors. It includes the groups that
+	// only the target has, and omits those that are unknown.
+	CommitComparison Fact[Comparison[Commit]]
 
 	// ACLs and Quotas say how those differ between the sides.
 	ACLs   Fact[ACLDifference]
@@ -52,10 +52,10 @@ type Snapshot struct {
 
 // ConfigsAsOf returns when the oldest of the source's topic configs were read. An earlier snapshot may have done that.
 func (s *Snapshot) ConfigsAsOf() time.Time {
-	oldest := s.Began
+	oldest := s.BeganAt
 	for _, t := range s.Topics {
-		if t.Configs.Present() && t.Configs.Since.Before(oldest) {
-			oldest = t.Configs.Since
+		if t.SourceConfigs.Present() && t.SourceConfigs.Since.Before(oldest) {
+			oldest = t.SourceConfigs.Since
 		}
 	}
 	return oldest
@@ -83,73 +83,80 @@ func (s *Snapshot) Partition(name cluster.Partition) *Partition {
 func (s *Snapshot) AllGroupsKnown() bool {
 	unknownGroup := func(g *Group) bool { return !g.Known() }
 	hiddenTopic := func(t *Topic) bool { return !t.Source.Known() }
-	return s.Listing.Known() && !slices.ContainsFunc(s.Groups, unknownGroup) && !slices.ContainsFunc(s.Topics, hiddenTopic)
+	return s.GroupListing.Known() && !slices.ContainsFunc(s.Groups, unknownGroup) && !slices.ContainsFunc(s.Topics, hiddenTopic)
 }
 
 // Topic is a topic of the source, together with the target's topic of the same name.
 type Topic struct {
 	Name           string
 	Source, Target Fact[cluster.Topic]
-	// State is nil if the target topic is not a copy.
-	State *state.Topic
+	// Stored is nil if the target topic is not a copy.
+	Stored *state.Topic
 	// Partitions are the source's, in order.
 	Partitions []*Partition
-	// Configs are the source's.
-	Configs Fact[cluster.Description]
-	// A mirror has the topic config mirror.source, which names the source's cluster and topic. Mirror is the value
-	// that a mirror of this topic must have. It is empty if offsets are translated.
-	Mirror string
-	// MirrorOf is the value that the target's topic actually has. It is absent unless that topic is a mirror.
-	MirrorOf Fact[string]
-	// Occupied is the number of offsets that the target's topic holds. It shows whether one that is not a copy has
+	// SourceConfigs are the source's.
+	SourceConfigs Fact[cluster.Description]
+	// A mirror has the topic config mirror.source, which names the source's cluster and topic. MirrorSource is the
+	// value that a mirror of this topic must have. It is empty if offsets are translated.
+	MirrorSource string
+	// ActualMirrorSource is the value that the target's topic actually has. It is absent unless that topic is a mirror.
+	ActualMirrorSource Fact[string]
+	// TargetOffsetCount is the number of offsets that the target's topic holds. It shows whether one that is not a copy has
 	// data.
-	Occupied int64
+	TargetOffsetCount int64
 	// Usage is the size and the age of the copy. It is absent if no retention limit could delete anything.
 	Usage Fact[Usage]
 }
 
-// Identified reports whether it is known if the topic exists on each side, and if the target's topic is a mirror.
-func (t *Topic) Identified() bool { return t.Source.Known() && t.Target.Known() && t.MirrorOf.Known() }
-
-// Finished reports whether the copy is open to producers.
-func (t *Topic) Finished() bool { return t.State != nil && t.State.Finished }
-
-// Promoted reports whether the copy was made as a mirror, and is finished.
-func (t *Topic) Promoted() bool { return t.Mirror != "" && t.Finished() }
-
-// Recreated reports whether the source's topic has another ID than the one that was copied, so that it must have been
-// deleted and created again.
-func (t *Topic) Recreated() bool {
-	return t.State != nil && t.Source.Present() && t.State.Source != t.Source.Value.ID // State.Source is the copied ID
+// KnownOnBothSides reports whether it is known if the topic exists on each side, and if the target's topic is a mirror.
+func (t *Topic) KnownOnBothSides() bool {
+	return t.Source.Known() && t.Target.Known() && t.ActualMirrorSource.Known()
 }
 
-// HasCommitsOf reports whether a run has copied any of a group's commits to the topic's copy.
-func (t *Topic) HasCommitsOf(group string) bool {
-	if t.State == nil {
+// SameOffsets reports whether the topic is copied as a mirror, and not with translated offsets.
+func (t *Topic) SameOffsets() bool { return t.MirrorSource != "" }
+
+// Finished reports whether the copy is open to producers.
+func (t *Topic) Finished() bool { return t.Stored != nil && t.Stored.Finished }
+
+// Promoted reports whether the copy was made as a mirror, and is finished.
+func (t *Topic) Promoted() bool { return t.SameOffsets() && t.Finished() }
+
+// RecreatedOnSource reports whether the source's topic has another ID than the one that was copied, so that it must
+// have been deleted and created again.
+func (t *Topic) RecreatedOnSource() bool {
+	return t.Stored != nil && t.Source.Present() && t.Stored.SourceID != t.Source.Value.ID
+}
+
+// HasCopiedCommitsOf reports whether a run has copied any of a group's commits to the topic's copy.
+func (t *Topic) HasCopiedCommitsOf(group string) bool {
+	if t.Stored == nil {
 		return false
 	}
-	for _, p := range t.State.Partitions {
-		if last, _ := p.Given(group); last >= 0 { // the last offset that a run has committed for the group, or -1
+	for _, p := range t.Stored.Partitions {
+		if p.HasCopiedCommit(group) {
 			return true
 		}
 	}
 	return false
 }
 
-// MayCompact reports whether the source topic is compacted, or its configs are unknown.
-func (t *Topic) MayCompact() bool { return !t.Configs.Known() || t.Configs.Value.Configs.Compacts() }
+// MayBeCompacted reports whether the source topic is compacted, or its configs are unknown.
+func (t *Topic) MayBeCompacted() bool {
+	return !t.SourceConfigs.Known() || t.SourceConfigs.Value.Effective.Compacts()
+}
 
 // Lag returns the number of source offsets that are known to be left to copy.
 func (t *Topic) Lag() (lag int64) {
 	for _, p := range t.Partitions {
-		lag += max(0, p.Source.Value.End-p.Next())
+		lag += max(0, p.SourceBounds.Value.End-p.SourcePosition())
 	}
 	return lag
 }
 
-// Complete reports whether the copy of every partition is known to have reached the source's log end offset.
-func (t *Topic) Complete() bool {
-	return t.Source.Present() && !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return !p.Complete() })
+// ReachedSourceEnd reports whether the copy of every partition is known to have reached the source's log end offset.
+func (t *Topic) ReachedSourceEnd() bool {
+	return t.Source.Present() && !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return !p.ReachedSourceEnd() })
 }
 
 // AddPartition adds the next partition, of which nothing is known yet.
@@ -161,33 +168,33 @@ func (t *Topic) AddPartition() *Partition {
 
 // Partition is a partition of the source, together with the same partition on the target.
 type Partition struct {
-	Name           cluster.Partition
-	Topic          *Topic
-	Source, Target Fact[cluster.Bounds]
-	// Fault is why nothing more can be copied. It is absent only if the copy was compared with the
-	// source in the source's present leader epoch. [Observer.Inspect] or the run sets it.
-	Fault Fact[error]
-	// LostStart is present if the source reports that it has lost the records before its log start offset, rather than
-	// deleted them. A mirror may delete its copies of those records only if LostStart is absent; see starts.go.
-	LostStart Certainty
-	// HeldUp is true if the run cannot copy further, because it has reached a transaction that stays open.
-	HeldUp bool
-	// Positions is true if the partition's records say how far an application has come, as in the offsets topic of
+	Name                       cluster.Partition
+	Topic                      *Topic
+	SourceBounds, TargetBounds Fact[cluster.Bounds]
+	// StopCause is why nothing more can be copied. It is absent only if the copy was compared with the source in the
+	// source's present leader epoch. [Observer.CheckCopies] or the run sets it.
+	StopCause Fact[error]
+	// FirstRecordsLost is present if the source reports that it has lost the records before its log start offset, rather
+	// than deleted them. A mirror may delete its copies of those records only if FirstRecordsLost is absent; see starts.go.
+	FirstRecordsLost Certainty
+	// WaitsForTransaction is true if the run cannot copy further, because it has reached a transaction that stays open.
+	WaitsForTransaction bool
+	// HasCheckpoints is true if the partition's records say how far an application has come, as in the offsets topic of
 	// Kafka Connect. The run copies them only after the records that the application had written by then, as it does
 	// commits. Otherwise the application could skip data after a failover.
-	Positions bool
-	// Expired is 0 unless the target has deleted copied records that the source still has. It is then the target
+	HasCheckpoints bool
+	// TargetDeletedBelow is 0 unless the target has deleted copied records that the source still has. It is then the target
 	// offset at which those records end.
-	Expired int64
+	TargetDeletedBelow int64
 }
 
-// Copy returns the state of the partition's copy. It returns nil if there is none, if the copy is that of a deleted
+// Stored returns the state of the partition's copy. It returns nil if there is none, if the copy is that of a deleted
 // topic of the same name, or if p is nil.
-func (p *Partition) Copy() *state.Partition {
-	if p == nil || p.Topic.State == nil || p.Topic.Recreated() {
+func (p *Partition) Stored() *state.Partition {
+	if p == nil || p.Topic.Stored == nil || p.Topic.RecreatedOnSource() {
 		return nil
 	}
-	return p.Topic.State.Partitions[p.Name.Index]
+	return p.Topic.Stored.Partitions[p.Name.Index]
 }
 
 // SourceRef names the partition in the source topic that was observed.
@@ -200,18 +207,20 @@ func (p *Partition) TargetRef() cluster.Ref {
 	return cluster.Ref{Partition: p.Name, ID: p.Topic.Target.Value.ID}
 }
 
-// Next returns the first source offset that is still to be copied.
-func (p *Partition) Next() int64 {
-	if copied := p.Copy(); copied != nil {
-		return max(p.Source.Value.Start, copied.Next)
+// SourcePosition returns the first source offset that is still to be copied.
+func (p *Partition) SourcePosition() int64 {
+	if copied := p.Stored(); copied != nil {
+		return max(p.SourceBounds.Value.Start, copied.SourcePosition)
 	}
-	return p.Source.Value.Start
+	return p.SourceBounds.Value.Start
 }
 
-// Complete reports whether the copy is known to have reached the source's log end offset.
-func (p *Partition) Complete() bool {
-	return p.Source.Present() && p.Copy() != nil && p.Copy().Next >= p.Source.Value.End
+// ReachedSourceEnd reports whether the copy is known to have reached the source's log end offset.
+func (p *Partition) ReachedSourceEnd() bool {
+	return p.SourceBounds.Present() && p.Stored() != nil && p.Stored().SourcePosition >= p.SourceBounds.Value.End
 }
 
-// InTransaction reports whether a transaction is open on the source.
-func (p *Partition) InTransaction() bool { return p.Source.Value.Stable < p.Source.Value.End }
+// HasOpenTransaction reports whether a transaction is open on the source.
+func (p *Partition) HasOpenTransaction() bool {
+	return p.SourceBounds.Value.LastStable < p.SourceBounds.Value.End
+}

@@ -21,20 +21,20 @@ import (
 // startSide is the methods of [cluster.Cluster] that tell why a start has moved.
 type startSide interface {
 	ReportStarts(context.Context, []cluster.Ref) []cluster.StartReport
-	EachBounds(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, map[cluster.Partition]error, error)
+	BoundsOrErrors(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, map[cluster.Partition]error, error)
 }
 
 // errStartChanged wraps ErrAgain, which marks an error as temporary.
 var errStartChanged = fmt.Errorf("the partition has just changed its leader or its start: %w", cluster.ErrAgain)
 
-// readLostStarts sets the LostStart of every partition: present if the source has lost its first records, unknown if it
-// does not say, and otherwise absent. It sends no request unless a mirror has records to delete.
-func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
+// readFirstRecordsLost sets the FirstRecordsLost of every partition: present if the source has lost its first records,
+// unknown if it does not say, and otherwise absent. It sends no request unless a mirror has records to delete.
+func (o *Observer) readFirstRecordsLost(ctx context.Context, s *Snapshot) error {
 	var asked []*Partition
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
-			p.LostStart = absent(s.Began)
-			if p.keepsMore() {
+			p.FirstRecordsLost = absent(s.BeganAt)
+			if p.startsBeforeSource() {
 				asked = append(asked, p)
 			}
 		}
@@ -44,30 +44,27 @@ func (o *Observer) readLostStarts(ctx context.Context, s *Snapshot) error {
 		p := asked[i]
 		switch {
 		case report.Lost:
-			p.LostStart.Presence = Present
+			p.FirstRecordsLost.Presence = Present
 		case report.Err != nil:
-			// o.ages remembers under this key since when the fact has been unknown, from one snapshot to the next.
-			p.LostStart = o.ages.unknown("start "+p.Name.String(), report.Err)
+			p.FirstRecordsLost = o.unknownTimes.unknown("start "+p.Name.String(), report.Err)
 		}
 	}
 	return err
 }
 
-// keepsMore reports whether the partition is a mirror that begins before the source's log start offset. The source has
-// then removed records that the mirror either has, or has not copied yet.
-func (p *Partition) keepsMore() bool {
-	// MirrorOf is present if the target's topic is a mirror. Recreated says that the source has deleted the copied
-	// topic, and created another of its name.
-	if !p.Topic.MirrorOf.Present() || p.Topic.Recreated() || !p.Source.Present() || !p.Target.Present() {
+// startsBeforeSource reports whether the partition is a mirror that begins before the source's log start offset. The
+// source has then removed records that the mirror either has, or has not copied yet.
+func (p *Partition) startsBeforeSource() bool {
+	if !p.Topic.ActualMirrorSource.Present() || p.Topic.RecreatedOnSource() || !p.SourceBounds.Present() || !p.TargetBounds.Present() {
 		return false
 	}
-	first := p.Target.Value.Start
-	if copied := p.Copy(); copied != nil {
-		first = max(first, copied.FirstRecord()) // a mirror's first record can lie above its log start offset
-	} else if first == p.Target.Value.End { // the mirror is empty, and no run has begun to copy to it
+	first := p.TargetBounds.Value.Start
+	if copied := p.Stored(); copied != nil {
+		first = max(first, copied.FirstPossibleOffset()) // a mirror's first record can lie above its log start offset
+	} else if first == p.TargetBounds.Value.End { // the mirror is empty, and no run has begun to copy to it
 		return false
 	}
-	return first < p.Source.Value.Start
+	return first < p.SourceBounds.Value.Start
 }
 
 // judgeStarts asks the source whether it has lost the records before each partition's log start offset. Where the
@@ -80,9 +77,9 @@ func judgeStarts(ctx context.Context, source startSide, partitions []*Partition)
 		refs[i] = p.SourceRef()
 	}
 	reports := source.ReportStarts(ctx, refs)
-	// Listed says that the partition's leader keeps a list of problems. The partition is cleared if that list shows no
-	// loss, and only then are its bounds read again. Kafka has no such list, so its records always count as deleted.
-	cleared := func(r cluster.StartReport) bool { return r.Listed && !r.Lost && r.Err == nil }
+	// A partition is cleared if its leader's list of problems shows no loss, and only then are its bounds read again.
+	// Kafka has no such list, so its records always count as deleted.
+	cleared := func(r cluster.StartReport) bool { return r.TracksLosses && !r.Lost && r.Err == nil }
 	if !slices.ContainsFunc(reports, cleared) {
 		return reports, ctx.Err()
 	}
@@ -92,7 +89,7 @@ func judgeStarts(ctx context.Context, source startSide, partitions []*Partition)
 			names = append(names, p.Name)
 		}
 	}
-	bounds, failed, err := source.EachBounds(ctx, names)
+	bounds, failed, err := source.BoundsOrErrors(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -100,11 +97,11 @@ func judgeStarts(ctx context.Context, source startSide, partitions []*Partition)
 		if !cleared(reports[i]) {
 			continue
 		}
-		before, now := p.Source.Value, bounds[p.Name]
+		before, now := p.SourceBounds.Value, bounds[p.Name]
 		switch {
 		case failed[p.Name] != nil:
 			reports[i].Err = failed[p.Name]
-		case now.Epoch != before.Epoch, now.Start < before.Start:
+		case now.LeaderEpoch != before.LeaderEpoch, now.Start < before.Start:
 			reports[i].Err = errStartChanged
 		}
 	}

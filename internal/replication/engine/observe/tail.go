@@ -16,40 +16,40 @@ import (
 //
 // Say that the state has the copy's end at 100, and a pending batch of 5 records. If the target's log ends at 105, and
 // those records have the batch's hash, the batch was stored and must not be sent again. Any other records there are
-// from another producer. A run calls ReadTail to find that out, and so does Observer.Inspect.
+// from another producer. A run calls ReadTargetTail to find that out, and so does Observer.CheckCopies.
 
-// Tail is what a target partition holds after the last record that the state confirms as copied.
-type Tail struct {
-	// Copied is the pending batch that the tail begins with, together with its first offset on the target (Base). It is
+// TargetTail is what a target partition holds after the last record that the state confirms as copied.
+type TargetTail struct {
+	// FoundBatch is the pending batch that the tail begins with, together with its first offset on the target. It is
 	// nil if there is none.
-	Copied *state.Copied
-	// Problem says why nothing more can be copied to the partition, or is nil.
-	Problem error
+	FoundBatch *state.Copied
+	// StopCause says why nothing more can be copied to the partition, or is nil.
+	StopCause error
 }
 
-// ErrForeign is about records on the target that no run has announced.
-var ErrForeign = errors.New("something else has written to the target")
+// ErrForeignRecords is about records on the target that no run has announced.
+var ErrForeignRecords = errors.New("something else has written to the target")
 
-// ReadTail reads the target from the last confirmed record up to the offset end, and compares what it finds with the
-// pending batches. It does not read the source, which may have compacted or deleted those records since. p is the state
-// of the copy. StartOver, in the messages, is the advice to delete the copy.
-func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partition, end int64) (t Tail, err error) {
-	if end < p.End {
-		t.Problem = fmt.Errorf("the target has lost records: its log ends at offset %d, not %d; %s", end, p.End, StartOver)
+// ReadTargetTail reads the target from the last confirmed record up to the offset end, and compares what it finds with
+// the pending batches. It does not read the source, which may have compacted or deleted those records since. p is the
+// state of the copy.
+func ReadTargetTail(ctx context.Context, target LogReader, ref cluster.Ref, p *state.Partition, end int64) (t TargetTail, err error) {
+	if end < p.TargetEnd {
+		t.StopCause = fmt.Errorf("the target has lost records: its log ends at offset %d, not %d; %s", end, p.TargetEnd, RecopyAdvice)
 		return t, nil
 	}
 	// The log end offset alone does not prove that the target has lost nothing, because a target can lose records and
 	// then skip their offsets. So the scan begins one record earlier, to check that the last copied record is still
-	// there. That check is left out if no record was copied. It is also left out if the topic was ever finished
-	// (Released), because retention may then have deleted the record.
-	from := p.End
-	lastIsMissing := p.Records > 0 && !p.Released // until the scan finds it
+	// there. That check is left out if no record was copied. It is also left out if the topic was ever finished,
+	// because retention may then have deleted the record.
+	from := p.TargetEnd
+	lastIsMissing := p.RecordCount > 0 && !p.EverFinished // until the scan finds it
 	if lastIsMissing {
 		from--
 	}
-	m := newTailMatcher(p.Pending)
+	m := newTailMatcher(p.PendingBatches)
 	err = target.Scan(ctx, cluster.Read{Ref: ref, Offset: from}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
-		if r.Offset < p.End {
+		if r.Offset < p.TargetEnd {
 			lastIsMissing = false
 			return true
 		}
@@ -59,16 +59,16 @@ func ReadTail(ctx context.Context, target Side, ref cluster.Ref, p *state.Partit
 	case err != nil:
 		return t, err
 	case lastIsMissing:
-		t.Problem = fmt.Errorf("the target has lost records: it has none at offset %d; %s", p.End-1, StartOver)
+		t.StopCause = fmt.Errorf("the target has lost records: it has none at offset %d; %s", p.TargetEnd-1, RecopyAdvice)
 		return t, nil
 	case m.ambiguous():
-		t.Problem = fmt.Errorf("the records at target offset %d match several batches of the source; %s", m.base, StartOver)
+		t.StopCause = fmt.Errorf("the records at target offset %d match several batches of the source; %s", m.base, RecopyAdvice)
 		return t, nil
 	case len(m.matches) > 0: // all have the same records and timestamps, so take the one that was announced last
-		t.Copied = &state.Copied{Partition: ref.Partition, Batch: m.matches[len(m.matches)-1], Base: m.base}
+		t.FoundBatch = &state.Copied{Partition: ref.Partition, Batch: m.matches[len(m.matches)-1], BaseOffset: m.base}
 	}
 	if m.foreign >= 0 {
-		t.Problem = fmt.Errorf("%w, at offset %d", ErrForeign, m.foreign)
+		t.StopCause = fmt.Errorf("%w, at offset %d", ErrForeignRecords, m.foreign)
 	}
 	return t, nil
 }
@@ -122,20 +122,20 @@ func (m *tailMatcher) add(r *cluster.Record) (more bool) {
 // ambiguous reports whether the records match several batches that differ in their timestamps. It is then unknown which
 // of those was stored.
 func (m *tailMatcher) ambiguous() bool {
-	return slices.ContainsFunc(m.matches, func(b state.Batch) bool { return b.Times != m.matches[0].Times })
+	return slices.ContainsFunc(m.matches, func(b state.Batch) bool { return b.TimestampsHash != m.matches[0].TimestampsHash })
 }
 
-// matching returns the pending batches with count records whose content has the given hash (Hash). Of those, it prefers
-// the ones whose timestamps match too (Times). It cannot insist on that, because a target that stores its records in
-// Iggy replaces missing timestamps.
+// matching returns the pending batches with count records whose content has the given hash. Of those, it prefers the
+// ones whose timestamps match too. It cannot insist on that, because a target that stores its records in Iggy replaces
+// missing timestamps.
 func matching(pending []state.Batch, counts []int64, count int64, hash, times state.Hash) []state.Batch {
 	var exact, sameContent []state.Batch
 	for i, b := range pending {
-		if counts[i] != count || b.Hash != hash {
+		if counts[i] != count || b.ContentHash != hash {
 			continue
 		}
 		sameContent = append(sameContent, b)
-		if b.Times == times {
+		if b.TimestampsHash == times {
 			exact = append(exact, b)
 		}
 	}
@@ -145,11 +145,11 @@ func matching(pending []state.Batch, counts []int64, count int64, hash, times st
 	return sameContent
 }
 
-// LostHead returns a fault if the target has deleted the first copied records of a topic that was never finished. Until
-// then a translated copy has no retention, so nothing should delete them.
-func LostHead(p *state.Partition, target cluster.Bounds) error {
-	if p.Records == 0 || p.Released || target.Start <= p.First() { // First is the target offset of the first copied record
+// CheckFirstRecordKept returns a stop cause if the target has deleted the first copied records of a topic that was
+// never finished. Until then a translated copy has no retention, so nothing should delete them.
+func CheckFirstRecordKept(p *state.Partition, target cluster.Bounds) error {
+	if p.RecordCount == 0 || p.EverFinished || target.Start <= p.FirstTargetOffset() {
 		return nil
 	}
-	return fmt.Errorf("the target has lost records: its log starts at offset %d, not %d; %s", target.Start, p.First(), StartOver)
+	return fmt.Errorf("the target has lost records: its log starts at offset %d, not %d; %s", target.Start, p.FirstTargetOffset(), RecopyAdvice)
 }

@@ -5,19 +5,17 @@ import (
 	"slices"
 )
 
-// This file is the decision within Comparer.Ends (truncation.go), and does no I/O. Ends takes the last records that
-// were copied, reads the source from the first of them on, and calls tailRules.judge for each record that it gets. The
-// aim is to find out whether the source has lost its tail. A fingerprint is a record's offset, hash and key.
+// This file is the decision within Comparer.CompareLastRecords (truncation.go), and does no I/O. That method takes the last
+// records that were copied, reads the source from the first of them on, and calls tailRules.judge for each record that it
+// gets. The aim is to find out whether the source has lost its tail. A fingerprint is a record's offset, hash and key.
 //
-// Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, that is a fault.
-// If it has none at 8, but its record at 9 has the same key, compaction may explain that. Ends itself deals with the
-// copied records that are still missing when the read is over.
+// Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, it has lost
+// records. If it has none at 8, but its record at 9 has the same key, compaction may explain that. The caller deals
+// with the copied records that are still missing when the read is over.
 
 // tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
-	// Match has the outcome. Its Fault is set if the source has lost records. Its Unsure is true if compaction has
-	// removed the records that could show that.
-	Match
+	TailCheck
 	// missing are the copied records for which the source has shown neither the same record, nor a later one that may
 	// have replaced it in a compaction.
 	missing []fingerprint
@@ -26,14 +24,14 @@ type tailVerdict struct {
 }
 
 // decided reports whether no further record can change the verdict.
-func (v tailVerdict) decided() bool { return v.Fault != nil || v.Unsure }
+func (v tailVerdict) decided() bool { return v.StopCause != nil || v.Inconclusive }
 
 // tailRules say which differences compaction can explain.
 type tailRules struct {
-	// last is the offset of the last copied record, or -1.
-	last int64
-	// mirror says that the copied records were read from the target, which compacts too.
-	mirror bool
+	// lastCopiedOffset is the offset of the last copied record, or -1.
+	lastCopiedOffset int64
+	// isMirror says that the copied records were read from the target, which compacts too.
+	isMirror bool
 	// compactedBelow is the offset below which either side may have compacted; see [Partition.CompactedBelow].
 	compactedBelow int64
 }
@@ -46,12 +44,13 @@ func (rules tailRules) judge(v tailVerdict, source fingerprint) tailVerdict {
 	switch {
 	case copied && v.missing[i].hash == source.hash:
 		v.matched = source.offset
-	case !copied && rules.mirror && source.offset < rules.compactedBelow:
-		// The mirror lacks this record, but may have compacted it before the source did, so it is no fault. If it lies
-		// beyond the mirror's last record, no copied record is left to compare from here on, and the result is unsure.
-		v.Unsure = source.offset > rules.last
+	case !copied && rules.isMirror && source.offset < rules.compactedBelow:
+		// The mirror lacks this record, but may have compacted it before the source did, so it is no loss. If it lies
+		// beyond the mirror's last record, no copied record is left to compare from here on, and the result is
+		// inconclusive.
+		v.Inconclusive = source.offset > rules.lastCopiedOffset
 	default:
-		v.Fault = replaced(source.offset) // the source has another record here than the copy, or one that the copy lacks
+		v.StopCause = errRecordReplaced(source.offset) // the source has another record here than the copy, or one that the copy lacks
 	}
 	// A copied record is no longer missing if it has just matched, or if the source's record may have replaced it.
 	explained := func(f fingerprint) bool { return f.offset == v.matched || rules.supersedes(source, f) }

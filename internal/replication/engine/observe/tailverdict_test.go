@@ -28,8 +28,8 @@ func TestTailVerdict(t *testing.T) {
 		missing        []int64
 		matched        int64
 	}{
-		"equal":                              {"a=1 b=1", "a=1 b=1", tailRules{last: 1}, "whole", nil, 1},
-		"another value":                      {"a=1 b=2", "a=1 b=1", tailRules{last: 1}, "offset 1 has changed", []int64{1}, 0},
+		"equal":                              {"a=1 b=1", "a=1 b=1", tailRules{lastCopiedOffset: 1}, "whole", nil, 1},
+		"another value":                      {"a=1 b=2", "a=1 b=1", tailRules{lastCopiedOffset: 1}, "offset 1 has changed", []int64{1}, 0},
 		"another value, compacted":           {"a=2", "a=1", tailRules{0, true, 9}, "offset 0 has changed", []int64{0}, -1},
 		"a record in a gap":                  {"a=1 b=1", "a=1 _", tailRules{0, true, 1}, "offset 1 has changed", nil, 0},
 		"a record in a gap, translated":      {"a=1 b=1", "a=1 _", tailRules{0, false, 9}, "offset 1 has changed", nil, 0},
@@ -49,7 +49,7 @@ func TestTailVerdict(t *testing.T) {
 				require.False(t, v.decided())
 				v = c.rules.judge(v, source)
 			}
-			require.Contains(t, describeMatch(v.Match, nil), c.want)
+			require.Contains(t, describeMatch(v.TailCheck, nil), c.want)
 			require.Equal(t, c.want != "whole", v.decided())
 			require.True(t, slices.EqualFunc(v.missing, c.missing, func(f fingerprint, offset int64) bool { return f.offset == offset }), v.missing)
 			require.Equal(t, c.matched, v.matched)

@@ -16,30 +16,28 @@ import (
 
 // This file makes Items (compare.go) of topics, of the configs of mirrors, and of commits, so that package assess can
 // treat their differences like those of any other setting. Runs and the status command call CompareTopics, and
-// groups.go calls commitsOf. An Item has a Key, by which Compare pairs those of both sides, and a Content that can
-// differ.
+// groups.go calls mirrorCommitsOf.
 
 // TopicShape is a topic's name and number of partitions, as an Item.
 type TopicShape struct {
-	Name       string
-	Partitions int
-	// Configured is true if the source's configs of the topic are known, and so are part of the comparison.
-	Configured bool
+	Name           string
+	PartitionCount int
+	// ConfigsKnown is true if the source's configs of the topic are known, and so are part of the comparison.
+	ConfigsKnown bool
 }
 
 // Key implements Item.
 func (t TopicShape) Key() string { return t.Name }
 
 // Content implements Item.
-func (t TopicShape) Content() string { return strconv.Itoa(t.Partitions) }
+func (t TopicShape) Content() string { return strconv.Itoa(t.PartitionCount) }
 
 func (t TopicShape) String() string { return "the topic " + t.Name }
 
-// Mirrored reports whether the target's topic is known to be a mirror of the source's topic. That is no longer so once
-// it is promoted, or the source has deleted or recreated the topic. MirrorOf is present if the target's topic is a
-// mirror of any topic. t may be nil.
-func (t *Topic) Mirrored() bool {
-	return t != nil && t.Source.Present() && t.MirrorOf.Present() && t.State != nil && !t.Recreated() && !t.Promoted()
+// IsLiveMirror reports whether the target's topic is known to be a mirror of the source's topic. That is no longer so
+// once it is promoted, or the source has deleted or recreated the topic. t may be nil.
+func (t *Topic) IsLiveMirror() bool {
+	return t != nil && t.Source.Present() && t.ActualMirrorSource.Present() && t.Stored != nil && !t.RecreatedOnSource() && !t.Promoted()
 }
 
 // CompareTopics sets to.Topics and to.TopicConfigs. It takes the source's topics and configs from the snapshot, and
@@ -49,26 +47,26 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 		source, target []TopicShape
 		mirrors        []string
 	)
-	for _, name := range slices.Sorted(maps.Keys(s.Target.Topics)) {
-		own, t := s.Target.Topics[name], s.Topic(name)
+	for _, name := range slices.Sorted(maps.Keys(s.TargetMetadata.Topics)) {
+		own, t := s.TargetMetadata.Topics[name], s.Topic(name)
 		// own is the target's topic. t is nil unless the source has or may have a selected topic of that name.
 		//   - A mirror goes into both lists, so that the numbers of partitions are compared.
 		//   - A selected topic that only the target has, and that no run has copied, goes only into the target's list.
 		//   - Any other topic is left out, because package assess has other checks for it.
-		onlyOnTarget := t == nil && s.Scope.Topic(own) && o.pair.CopyOf(own) == nil
-		if t.Mirrored() || onlyOnTarget {
-			target = append(target, TopicShape{Name: name, Partitions: len(own.Leaders)}) // one leader for each partition
+		onlyOnTarget := t == nil && s.Scope.CoversTopic(own) && o.pair.StoredTopic(own) == nil
+		if t.IsLiveMirror() || onlyOnTarget {
+			target = append(target, TopicShape{Name: name, PartitionCount: own.PartitionCount()})
 		}
-		if !t.Mirrored() {
+		if !t.IsLiveMirror() {
 			continue
 		}
-		source = append(source, TopicShape{Name: name, Partitions: len(t.Partitions), Configured: t.Configs.Known()})
-		if t.Configs.Known() {
+		source = append(source, TopicShape{Name: name, PartitionCount: len(t.Partitions), ConfigsKnown: t.SourceConfigs.Known()})
+		if t.SourceConfigs.Known() {
 			mirrors = append(mirrors, name)
 		}
 	}
-	samePartitions := func(a, b TopicShape) bool { return a.Partitions == b.Partitions }
-	to.Topics = Found(Compare(source, target, true, samePartitions), s.Began) // true: the source has listed its topics
+	samePartitions := func(a, b TopicShape) bool { return a.PartitionCount == b.PartitionCount }
+	to.Topics = PresentFact(Compare(source, target, true, samePartitions), s.BeganAt) // true: the source has listed its topics
 	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, mirrors)
 	var wanted, present []Config
 	for _, name := range mirrors {
@@ -86,29 +84,28 @@ func (o *Observer) CompareTopics(ctx context.Context, s *Snapshot, to *Settings)
 // defaults differ: if the source keeps records for 30 days by default, and the target for 7, the mirror needs a
 // retention.ms of 30 days.
 func configsOf(t *Topic, target cluster.Description) (wanted, present []Config) {
-	// Configs are all values in effect, and Overrides those that are set on the topic. WithImplied adds the configs
-	// that an older Kafka lacks, with the values that it behaves by.
-	source := t.Configs.Value.Configs.WithImplied()
+	// An older Kafka lacks some configs, so add the values that it behaves by.
+	source := t.SourceConfigs.Value.Effective.WithImpliedDefaults()
 	item := func(name, value string) Config {
-		return Config{Topic: t.Name, Mirror: t.Mirror, Name: name, Value: value, Longer: KeepsLonger(name, target.Configs[name], source[name])}
+		return Config{Topic: t.Name, MirrorSource: t.MirrorSource, Name: name, Value: value, TargetKeepsLonger: KeepsLonger(name, target.Effective[name], source[name])}
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
-		_, setOnSource := t.Configs.Value.Overrides[name]
+		_, setOnSource := t.SourceConfigs.Value.Overrides[name]
 		_, setOnTarget := target.Overrides[name]
-		value, known := target.Configs[name]
+		value, known := target.Effective[name]
 		defaultDiffers := known && !setOnTarget && value != source[name]
 		// An override on the mirror hides the target's default, so it is unknown whether the defaults differ. If the
 		// override has the source's value, it may be needed, and so counts as wanted. One with another value is
 		// removed, unless the source sets that config too. The next comparison then sees the default.
 		alreadyPinned := known && setOnTarget && value == source[name]
-		// A local config, such as mirror.source or a list of throttled replicas, is about one cluster, and is never
-		// copied.
-		if !cluster.LocalConfig(name) && (setOnSource || defaultDiffers || alreadyPinned) {
+		// A cluster-specific config, such as mirror.source or a list of throttled replicas, is about one cluster, and
+		// is never copied.
+		if !cluster.IsClusterSpecific(name) && (setOnSource || defaultDiffers || alreadyPinned) {
 			wanted = append(wanted, item(name, source[name]))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(target.Overrides)) {
-		if !cluster.LocalConfig(name) {
+		if !cluster.IsClusterSpecific(name) {
 			present = append(present, item(name, target.Overrides[name]))
 		}
 	}
@@ -133,30 +130,28 @@ func KeepsLonger(name, value, other string) bool {
 // Commit is a group's offset in a mirror's partition, as an Item.
 type Commit struct {
 	GroupPartition
-	At int64 // the committed offset
-	// Copy is true if the group is not in use on the target, so that its offset there comes from a run. Share is true
-	// for a share group.
-	Copy, Share bool
+	Offset int64 // the committed offset
+	// CountsAsCopied is true if the group is not in use on the target, so that its offset there comes from a run.
+	CountsAsCopied, OfShareGroup bool
 }
 
 // Key implements Item.
 func (c Commit) Key() string { return c.Partition.String() + " " + c.Group }
 
 // Content implements Item.
-func (c Commit) Content() string { return strconv.FormatInt(c.At, 10) }
+func (c Commit) Content() string { return strconv.FormatInt(c.Offset, 10) }
 
 // String omits the partition, so that a group's differences in all partitions of a topic are reported only once.
 func (c Commit) String() string {
 	return fmt.Sprintf("the commit of the group %s for %s", c.Group, c.Partition.Topic)
 }
 
-// commitsOf returns a group's commits for the mirrors. They count as copies unless the group is Active, which means in
-// use on the target.
-func commitsOf(s *Snapshot, g *Group, offsets cluster.GroupOffsets) (all []Commit) {
+// mirrorCommitsOf returns a group's commits for the mirrors. They count as copies unless the group is active on the target.
+func mirrorCommitsOf(s *Snapshot, g *Group, offsets cluster.GroupOffsets) (all []Commit) {
 	for _, o := range offsets.Sorted() {
-		if o.At >= 0 && s.Topic(o.Topic).Mirrored() {
+		if o.At >= 0 && s.Topic(o.Topic).IsLiveMirror() {
 			key := GroupPartition{Group: g.Name, Partition: cluster.Partition{Topic: o.Topic, Index: o.Partition}}
-			all = append(all, Commit{GroupPartition: key, At: o.At, Copy: !g.Active(), Share: g.Share != nil})
+			all = append(all, Commit{GroupPartition: key, Offset: o.At, CountsAsCopied: !g.ActiveOnTarget(), OfShareGroup: g.Share != nil})
 		}
 	}
 	return all

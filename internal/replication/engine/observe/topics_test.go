@@ -20,43 +20,43 @@ import (
 // mirrored returns a topic with one partition that is being copied.
 func mirrored(name string, configs ...string) *Topic {
 	t := &Topic{
-		Name: name, State: &state.Topic{}, Mirror: "m", MirrorOf: Found("m", time.Time{}),
-		Source: Found(cluster.Topic{}, time.Time{}), Configs: Found(configured(configs...), time.Time{}),
+		Name: name, Stored: &state.Topic{}, MirrorSource: "m", ActualMirrorSource: PresentFact("m", time.Time{}),
+		Source: PresentFact(cluster.Topic{}, time.Time{}), SourceConfigs: PresentFact(configured(configs...), time.Time{}),
 	}
 	t.AddPartition()
 	return t
 }
 
 func TestWhichTopicsAreMirrored(t *testing.T) {
-	require.True(t, mirrored("t").Mirrored())
+	require.True(t, mirrored("t").IsLiveMirror())
 	for name, change := range map[string]func(*Topic){
 		"unknown on the source": func(t *Topic) { t.Source.Presence = Unknown },
-		"unknown on the target": func(t *Topic) { t.MirrorOf.Presence = Unknown },
-		"no copy":               func(t *Topic) { t.State = nil },
-		"recreated":             func(t *Topic) { t.State.Source = cluster.TopicID{1} },
-		"promoted":              func(t *Topic) { t.State.Finished = true },
+		"unknown on the target": func(t *Topic) { t.ActualMirrorSource.Presence = Unknown },
+		"no copy":               func(t *Topic) { t.Stored = nil },
+		"recreated":             func(t *Topic) { t.Stored.SourceID = cluster.TopicID{1} },
+		"promoted":              func(t *Topic) { t.Stored.Finished = true },
 	} {
 		topic := mirrored("t")
 		change(topic)
-		require.False(t, topic.Mirrored(), name)
+		require.False(t, topic.IsLiveMirror(), name)
 	}
 }
 
 func TestTopicsAndTheirConfigs(t *testing.T) {
 	promoted, unread := mirrored("promoted", "*a=1"), mirrored("unread", "*a=1")
-	promoted.State.Finished = true
-	unread.Configs.Presence = Unknown
+	promoted.Stored.Finished = true
+	unread.SourceConfigs.Presence = Unknown
 	s := &Snapshot{
-		Scope:  pair.Scope{Selection: pair.Selection{ExcludeTopics: []string{"unselected"}}},
-		Topics: []*Topic{mirrored("equal", "*a=1"), mirrored("grown", "*a=1"), promoted, unread},
-		Target: cluster.Metadata{Topics: map[string]cluster.Topic{}},
+		Scope:          pair.Scope{Selection: pair.Selection{ExcludeTopics: []string{"unselected"}}},
+		Topics:         []*Topic{mirrored("equal", "*a=1"), mirrored("grown", "*a=1"), promoted, unread},
+		TargetMetadata: cluster.Metadata{Topics: map[string]cluster.Topic{}},
 	}
 	for name, partitions := range map[string]int{"equal": 1, "grown": 2, "promoted": 2, "unread": 1, "local": 1, "unselected": 1, "vanished": 1} {
-		s.Target.Topics[name] = cluster.Topic{Name: name, Leaders: make([]int32, partitions)}
+		s.TargetMetadata.Topics[name] = cluster.Topic{Name: name, Leaders: make([]int32, partitions)}
 	}
 	compare := func(ctx context.Context, target *fakeBroker) (found Settings, err error) {
 		o := observerOf(t, &fakeBroker{}, target, asReplica)
-		o.pair.Log.State.Topics = map[string]*state.Topic{"vanished": {}}
+		o.pair.StateLog.State.Topics = map[string]*state.Topic{"vanished": {}}
 		err = o.CompareTopics(ctx, s, &found)
 		return found, err
 	}
@@ -64,11 +64,11 @@ func TestTopicsAndTheirConfigs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"- local", "= equal", "= unread", "~ grown"}, shown(found.Topics.Value))
 	require.Equal(t, []string{"- config b grown", "= config a equal", "~ config a grown"}, shown(found.TopicConfigs.Value))
-	require.True(t, found.Topics.Value.Listed && found.TopicConfigs.Value.Listed && found.TopicConfigs.Present())
+	require.True(t, found.Topics.Value.SourceListed && found.TopicConfigs.Value.SourceListed && found.TopicConfigs.Present())
 
 	found, err = compare(t.Context(), &fakeBroker{refusals: map[listing]*kerr.Error{listTopicConfigs: kerr.TopicAuthorizationFailed}})
 	require.NoError(t, err)
-	require.ErrorIs(t, found.TopicConfigs.Reason, kerr.TopicAuthorizationFailed)
+	require.ErrorIs(t, found.TopicConfigs.Err, kerr.TopicAuthorizationFailed)
 
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -93,7 +93,7 @@ func TestWhichOverridesAMirrorNeeds(t *testing.T) {
 		require.Equal(t, c.want, shown(Compare(wanted, present, true, sameValue)), name)
 	}
 	wanted, _ := configsOf(mirrored("t", "retention.ms=1"), configured("retention.ms=2"))
-	require.Equal(t, []Config{{Topic: "t", Mirror: "m", Name: "retention.ms", Value: "1", Longer: true}}, wanted)
+	require.Equal(t, []Config{{Topic: "t", MirrorSource: "m", Name: "retention.ms", Value: "1", TargetKeepsLonger: true}}, wanted)
 }
 
 func TestKeepsLonger(t *testing.T) {
@@ -122,21 +122,21 @@ func TestCommitsOfBothSides(t *testing.T) {
 	}
 	for _, same := range []bool{true, false} {
 		topic := mirrored("t")
-		s := &Snapshot{Same: same, Topics: []*Topic{topic}, Listing: Found(Listing{}, time.Time{})}
-		r := &groupReader{pair: &pair.Pair{}, source: &lister{}, target: &lister{}, last: slices.Sorted(maps.Keys(read.from))}
-		r.target.listed = kadm.ListedGroups{"share": {ProtocolType: "share"}}
-		r.ages.beginRound(time.Time{})
+		s := &Snapshot{SameOffsets: same, Topics: []*Topic{topic}, GroupListing: PresentFact(GroupListing{}, time.Time{})}
+		r := &groupReader{pair: &pair.Pair{}, source: &lister{}, target: &lister{}, sourceGroups: slices.Sorted(maps.Keys(read.from))}
+		r.target.listedGroups = kadm.ListedGroups{"share": {ProtocolType: "share"}}
+		r.unknownTimes.beginRound(time.Time{})
 		require.NoError(t, r.add(t.Context(), s, read))
 		require.Len(t, s.Groups, len(read.from))
-		require.True(t, s.Commits.Present() && s.Commits.Value.Listed)
+		require.True(t, s.CommitComparison.Present() && s.CommitComparison.Value.SourceListed)
 		if !same {
-			require.Empty(t, s.Commits.Value.Settings)
+			require.Empty(t, s.CommitComparison.Value.Pairs)
 			continue
 		}
-		require.Equal(t, []string{"+ t/0 new", "- t/0 deleted", "- t/0 share", "= t/0 equal", "~ t/0 moved"}, shown(s.Commits.Value))
-		for _, c := range s.Commits.Value.Settings {
-			require.Equal(t, c.Item().Group == "share", c.Item().Share)
-			require.Equal(t, c.Target == nil, c.Item().Copy, "no run has written the target's")
+		require.Equal(t, []string{"+ t/0 new", "- t/0 deleted", "- t/0 share", "= t/0 equal", "~ t/0 moved"}, shown(s.CommitComparison.Value))
+		for _, c := range s.CommitComparison.Value.Pairs {
+			require.Equal(t, c.Either().Group == "share", c.Either().OfShareGroup)
+			require.Equal(t, c.Target == nil, c.Either().CountsAsCopied, "no run has written the target's")
 		}
 	}
 }
@@ -145,13 +145,13 @@ func TestWhichCommitsAreCopies(t *testing.T) {
 	var stateFails atomic.Bool
 	o := observerOf(t, &fakeBroker{}, &fakeBroker{garbles: func(listing) bool { return stateFails.Load() }}, asReplica)
 	name, topic := cluster.Partition{Topic: "t"}, mirrored("t")
-	require.NoError(t, o.pair.Log.Note(t.Context(), &state.Adopt{Topic: "t"}, &state.Begin{Partition: name},
-		&state.Commit{Partition: name, Group: "g", Offset: 5, Done: true}))
-	topic.State = o.pair.State().Topics["t"]
-	topic.State.Partitions[0].Reach(0, 9)
-	topic.Partitions[0].Target = Found(cluster.Bounds{}, time.Time{})
-	s := &Snapshot{Same: true, Topics: []*Topic{topic}}
-	o.groups.last = []string{"g"}
+	require.NoError(t, o.pair.StateLog.Note(t.Context(), &state.Adopt{Topic: "t"}, &state.Begin{Partition: name},
+		&state.Commit{Partition: name, Group: "g", Offset: 5, Confirmed: true}))
+	topic.Stored = o.pair.State().Topics["t"]
+	topic.Stored.Partitions[0].SetMirrorBounds(0, 9)
+	topic.Partitions[0].TargetBounds = PresentFact(cluster.Bounds{}, time.Time{})
+	s := &Snapshot{SameOffsets: true, Topics: []*Topic{topic}}
+	o.groups.sourceGroups = []string{"g"}
 	add := func(ctx context.Context, target int64) error {
 		return o.groups.add(ctx, s, groupOffsets{
 			from: map[string]cluster.GroupOffsets{"g": committedAt("t", 5)},
@@ -159,16 +159,16 @@ func TestWhichCommitsAreCopies(t *testing.T) {
 		})
 	}
 	require.NoError(t, add(t.Context(), 5))
-	require.True(t, s.Commits.Value.Settings[0].Target.Copy)
+	require.True(t, s.CommitComparison.Value.Pairs[0].Target.CountsAsCopied)
 	require.EqualValues(t, 5, s.Groups[0].Offsets[0].Translated)
-	require.NotContains(t, o.groups.copiedIn, "empty")
+	require.NotContains(t, o.groups.epochOfCopiedCommit, "empty")
 	require.NoError(t, add(t.Context(), 3))
-	require.False(t, s.Commits.Value.Settings[0].Target.Copy, "the target has not restarted, so an operator has reset it")
+	require.False(t, s.CommitComparison.Value.Pairs[0].Target.CountsAsCopied, "the target has not restarted, so an operator has reset it")
 
 	stateFails.Store(true)
 	require.Error(t, add(t.Context(), 5), "only the latest state tells a copy")
 	require.NoError(t, o.groups.add(t.Context(), s, groupOffsets{}))
-	o.pair.Log = nil
+	o.pair.StateLog = nil
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	require.ErrorIs(t, add(interrupted, 5), context.Canceled)

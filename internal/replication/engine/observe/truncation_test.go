@@ -11,19 +11,19 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-func mirrorOf(target *fakeSide, compactedBelow int64) Copy {
-	p := Copy{State: &state.Partition{}, Mirror: true, CompactedBelow: compactedBelow}
-	p.State.Reach(target.bounds().Start, target.bounds().End)
+func mirrorOf(target *fakeSide, compactedBelow int64) CopiedPartition {
+	p := CopiedPartition{Stored: &state.Partition{}, IsMirror: true, CompactedBelow: compactedBelow}
+	p.Stored.SetMirrorBounds(target.bounds().Start, target.bounds().End)
 	return p
 }
 
-func describeMatch(m Match, err error) string {
+func describeMatch(m TailCheck, err error) string {
 	switch {
 	case err != nil:
 		return "error: " + err.Error()
-	case m.Fault != nil:
-		return m.Fault.Error()
-	case m.Unsure:
+	case m.StopCause != nil:
+		return m.StopCause.Error()
+	case m.Inconclusive:
 		return "unsure"
 	}
 	return "whole"
@@ -69,9 +69,9 @@ func TestEnds(t *testing.T) {
 			comparer, source, target := sidesOf(c.source, c.target)
 			var got string
 			requireNoDroppedError(t, source, target, func() error {
-				m, err := comparer.Ends(t.Context(), mirrorOf(target, c.compactedBelow), cluster.Bounds{Stable: source.bounds().End, End: source.bounds().End})
+				m, err := comparer.CompareLastRecords(t.Context(), mirrorOf(target, c.compactedBelow), cluster.Bounds{LastStable: source.bounds().End, End: source.bounds().End})
 				got = describeMatch(m, err)
-				require.True(t, name == "damaged" || !strings.Contains(fmt.Sprint(err), StartOver))
+				require.True(t, name == "damaged" || !strings.Contains(fmt.Sprint(err), RecopyAdvice))
 				return err
 			})
 			require.Regexp(t, c.want, got)
@@ -82,7 +82,7 @@ func TestEnds(t *testing.T) {
 func TestEndsOfAChangingSource(t *testing.T) {
 	c, source, target := sidesOf("a=1 _", "a=1 a=2")
 	ends := func(stable int64) string {
-		return describeMatch(c.Ends(t.Context(), mirrorOf(target, 0), cluster.Bounds{Stable: stable, End: 2}))
+		return describeMatch(c.CompareLastRecords(t.Context(), mirrorOf(target, 0), cluster.Bounds{LastStable: stable, End: 2}))
 	}
 	require.Contains(t, ends(1), "a transaction open at offset 1")
 	source.policy = "compact"
@@ -92,20 +92,20 @@ func TestEndsOfAChangingSource(t *testing.T) {
 }
 
 func TestEndsWithTranslatedOffsets(t *testing.T) {
-	p := Copy{State: &state.Partition{Next: 3, End: 1, Records: 1, LastOffset: 1, Last: state.Fingerprint(recordOf(1, "a=1"))}, CompactedBelow: allCompacted}
+	p := CopiedPartition{Stored: &state.Partition{SourcePosition: 3, TargetEnd: 1, RecordCount: 1, LastSourceOffset: 1, LastRecordHash: state.Fingerprint(recordOf(1, "a=1"))}, CompactedBelow: allCompacted}
 	for log, want := range map[string]string{"b=1 a=1 _": "whole", "_ a=2 _": "offset 1", "_ a=1 b=1": "offset 2", "_ _ _": "unsure"} {
 		c, source, _ := sidesOf(log, "")
-		require.Contains(t, describeMatch(c.Ends(t.Context(), p, source.bounds())), want, log)
+		require.Contains(t, describeMatch(c.CompareLastRecords(t.Context(), p, source.bounds())), want, log)
 	}
 	c, source, _ := sidesOf("_", "")
-	require.Equal(t, "whole", describeMatch(c.Ends(t.Context(), Copy{State: &state.Partition{Next: 1}}, source.bounds())), "no record was copied")
+	require.Equal(t, "whole", describeMatch(c.CompareLastRecords(t.Context(), CopiedPartition{Stored: &state.Partition{SourcePosition: 1}}, source.bounds())), "no record was copied")
 }
 
 func TestEpochs(t *testing.T) {
 	c, source, _ := sidesOf("", "")
 	lost := func(epoch int32, end int64) bool {
 		source.epochEnd = end
-		fault, err := c.Epochs(t.Context(), cluster.Ref{}, epoch, 9, cluster.Bounds{Start: 5, Epoch: 2})
+		fault, err := c.CheckEpochEnd(t.Context(), cluster.Ref{}, epoch, 9, cluster.Bounds{Start: 5, LeaderEpoch: 2})
 		require.Equal(t, source.call(), err)
 		return fault != nil
 	}

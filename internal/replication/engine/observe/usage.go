@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file measures how large and how old each unfinished copy is. Runs and commands call Observer.Usage so that
+// This file measures how large and how old each unfinished copy is. Runs and commands call Observer.AddUsage so that
 // package assess can tell whether finishing a topic would make the target delete records.
 
 // Usage is the size and the age of a copy. Retention applies to a copy once it is finished, and package assess
@@ -28,20 +28,20 @@ type Usage struct {
 
 var errNoSize = errors.New("the target does not report the topic's size")
 
-// Usage measures each copy from which the source's retention limits could delete records once they are applied to it.
+// AddUsage measures each copy from which the source's retention limits could delete records once they are applied to it.
 // The snapshot must have its groups already.
-func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
+func (o *Observer) AddUsage(ctx context.Context, s *Snapshot) error {
 	var partitions kadm.TopicsSet
 	for _, t := range s.Topics {
-		t.Usage.Certainty = absent(s.Began)
-		if t.State == nil || t.State.Applied { // it has no copy, or the source's limits apply to the copy already
+		t.Usage.Certainty = absent(s.BeganAt)
+		if t.Stored == nil || t.Stored.FullyFinished { // it has no copy, or the source's limits apply to the copy already
 			continue
 		}
 		// A topic is measured if it has a limit on its size, or a mirror that is older than its limit on age. Its Usage
-		// becomes present here, with zero figures, and addUsage raises them below.
+		// becomes present here, with zero figures, and measurePartition raises them below.
 		for _, p := range t.Partitions {
-			if p.Copy() != nil && (t.limitsSize() || mayHaveExpired(s, p)) {
-				t.Usage = Found(Usage{}, s.Began)
+			if p.Stored() != nil && (t.limitsSize() || mayHaveExpired(s, p)) {
+				t.Usage = PresentFact(Usage{}, s.BeganAt)
 				partitions.Add(t.Name, p.Name.Index)
 			}
 		}
@@ -53,15 +53,15 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 	slowest := lowestCommits(s.Groups)
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
-			if !t.Usage.Present() || p.Copy() == nil {
+			if !t.Usage.Present() || p.Stored() == nil {
 				continue
 			}
-			err := o.addUsage(ctx, s, p, storage, slowest)
-			if cluster.Fatal(ctx, err) {
+			err := o.measurePartition(ctx, s, p, storage, slowest)
+			if cluster.IsFatal(ctx, err) {
 				return err
 			}
 			if err != nil { // the topic's Usage becomes unknown, so the loop skips its other partitions
-				t.Usage = Fact[Usage]{Certainty: Certainty{Since: s.Began, Reason: err}}
+				t.Usage = Fact[Usage]{Certainty: Certainty{Since: s.BeganAt, Err: err}}
 			}
 		}
 	}
@@ -69,7 +69,9 @@ func (o *Observer) Usage(ctx context.Context, s *Snapshot) error {
 }
 
 // limitsSize reports whether the source's topic has a retention.bytes.
-func (t *Topic) limitsSize() bool { return t.Configs.Value.Configs.Retention("retention.bytes") >= 0 }
+func (t *Topic) limitsSize() bool {
+	return t.SourceConfigs.Value.Effective.Retention("retention.bytes") >= 0
+}
 
 // lowestCommits returns the lowest offset that any group has in each partition of the target.
 func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
@@ -88,29 +90,29 @@ func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
 // mayHaveExpired reports whether a mirror has existed for longer than retention.ms, so that Iggy could delete its first
 // records. Iggy counts a record's age from when it was copied, and not from its timestamp.
 func mayHaveExpired(s *Snapshot, p *Partition) bool {
-	limit := p.Topic.Configs.Value.Configs.Retention("retention.ms")
-	return s.Same && limit >= 0 && s.Began.UnixMilli()-p.copyBegan() > limit
+	limit := p.Topic.SourceConfigs.Value.Effective.Retention("retention.ms")
+	return s.SameOffsets && limit >= 0 && s.BeganAt.UnixMilli()-p.copyBegan() > limit
 }
 
-// copyBegan returns when the partition's copy began, in Unix milliseconds. The state's field CaughtUp starts out as
-// that time. For a compacted partition, a run later overwrites it with a time at which the copy had missed no
+// copyBegan returns when the partition's copy began, in Unix milliseconds. The state's field KeysKnownAtMs starts out
+// as that time. For a compacted partition, a run later overwrites it with a time at which the copy had missed no
 // tombstone, or with 0 while that is unknown. The result can then be too late or too early.
-func (p *Partition) copyBegan() int64 { return p.Copy().CaughtUp }
+func (p *Partition) copyBegan() int64 { return p.Stored().KeysKnownAtMs }
 
-// addUsage measures one partition, and raises the figures in its topic's Usage if the partition's are higher. storage
-// has the sizes that the target reports, and slowest the lowest commit in each partition.
-func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, storage map[cluster.Partition]cluster.Stored, slowest map[cluster.Partition]int64) error {
-	target := p.Target.Value
-	first := max(target.Start, p.Source.Value.Start) // the target offset of the first record that the source still has
-	if !s.Same {
-		translated, reached, err := o.pair.Log.Translate(ctx, p.Name, p.Source.Value.Start)
+// measurePartition measures one partition, and raises the figures in its topic's Usage if the partition's are higher.
+// storage has the sizes that the target reports, and slowest the lowest commit in each partition.
+func (o *Observer) measurePartition(ctx context.Context, s *Snapshot, p *Partition, storage map[cluster.Partition]cluster.Stored, slowest map[cluster.Partition]int64) error {
+	target := p.TargetBounds.Value
+	first := max(target.Start, p.SourceBounds.Value.Start) // the target offset of the first record that the source still has
+	if !s.SameOffsets {
+		translated, reached, err := o.pair.StateLog.Translate(ctx, p.Name, p.SourceBounds.Value.Start)
 		if !reached { // the copy has not come that far, so it has no record that the source still has
 			return err
 		}
 		first = translated
 	}
-	if !p.Target.Known() {
-		return p.Target.Reason
+	if !p.TargetBounds.Known() {
+		return p.TargetBounds.Err
 	}
 	kept := target.End - first // the number of target offsets whose records the source still has
 	if kept <= 0 {
@@ -131,11 +133,11 @@ func (o *Observer) addUsage(ctx context.Context, s *Snapshot, p *Partition, stor
 		return nil
 	}
 	firstUnread := cluster.Read{Ref: p.TargetRef(), Offset: max(commit, first)}
-	// Sample is a Scan that fetches little. The function stops it after the first record.
-	return o.target.Sample(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
+	// Only the first record is read.
+	return o.target.ScanFew(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
 		// The record was not copied before it was produced, nor before the copy began.
 		earliestStored := time.UnixMilli(max(r.Timestamp, p.copyBegan()))
-		u.UnreadAge = max(u.UnreadAge, s.Began.Sub(earliestStored))
+		u.UnreadAge = max(u.UnreadAge, s.BeganAt.Sub(earliestStored))
 		return false
 	})
 }

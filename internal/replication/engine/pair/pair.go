@@ -36,13 +36,13 @@ type Options struct {
 	// Selection chooses the topics and groups. If it is empty, Plan and Run take all, and the
 	// other operations take those of earlier runs.
 	Selection Selection
-	// PositionTopics are patterns of the topics that hold an application's positions, beside those of
-	// Kafka Connect. A run that follows with the same offsets holds them back as it does commits.
-	PositionTopics []string
+	// CheckpointTopics are patterns of the topics that hold an application's checkpoints, beside those of Kafka
+	// Connect. A run that follows with the same offsets holds them back as it does commits.
+	CheckpointTopics []string
 	// SkipACLs and SkipQuotas leave those out.
 	SkipACLs, SkipQuotas bool
-	// Accept names the problems that do not keep a topic from being finished.
-	Accept []string
+	// AcceptedKinds names the problems that do not keep a topic from being finished.
+	AcceptedKinds []string
 	// TargetUser is the migration's user on the target: empty without authentication, and * if only the target knows it.
 	TargetUser string
 	// ReplicationFactor is that of new topics. Zero is the target's default.
@@ -50,14 +50,17 @@ type Options struct {
 	// Timeout is how long temporary errors are retried. Zero is no limit.
 	Timeout time.Duration
 	// Waiting, unless nil, gets temporary errors that last. It may be called concurrently.
-	Waiting func(error)
+	OnLastingError func(error)
 	// Replica, unless nil, says that the run is inside its target. It then follows removals too, and
 	// copies users, topic defaults and group configs. Any other run only adds.
-	Replica *Replica
+	Gateway *Gateway
 }
 
-// Replica is what a run knows of the gateway that it runs in.
-type Replica struct {
+// InGateway reports whether the run is a replica inside its target.
+func (o Options) InGateway() bool { return o.Gateway != nil }
+
+// Gateway is what a run knows of the gateway that it runs in.
+type Gateway struct {
 	// Users is the gateway's store, or nil. No Kafka API takes a credential without its salted password.
 	Users security.ScramCredentials
 	// SuperUsers and AllowIfNoACL are those of the section "authorization".
@@ -72,8 +75,8 @@ type Pair struct {
 	Options Options
 	// Source is nil for an operation that needs only the target.
 	Source, Target *cluster.Cluster
-	// Log is nil until the state topic exists.
-	Log *state.Log
+	// StateLog is nil until the state topic exists.
+	StateLog *state.Log
 
 	clones []*cluster.Cluster
 }
@@ -82,11 +85,11 @@ type Pair struct {
 func New(source, target *kgo.Client, o Options) (p *Pair, err error) {
 	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
 	p = &Pair{Options: o}
-	if p.Target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.Waiting}, cluster.ImportOptions()...); err != nil {
+	if p.Target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.OnLastingError}, cluster.ImportOptions()...); err != nil {
 		return nil, err
 	}
 	if source != nil {
-		if p.Source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.Waiting}); err != nil {
+		if p.Source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.OnLastingError}); err != nil {
 			p.Target.Close()
 			return nil, err
 		}
@@ -124,8 +127,8 @@ func (p *Pair) CloneBoth() (source, target *cluster.Cluster, err error) {
 
 // ReadState brings the state up to date, if the target has the state topic.
 func (p *Pair) ReadState(ctx context.Context, target cluster.Metadata) error {
-	if p.Log != nil {
-		return p.Log.Refresh(ctx)
+	if p.StateLog != nil {
+		return p.StateLog.Refresh(ctx)
 	}
 	topic, exists := target.Topics[p.Options.StateTopic]
 	if !exists {
@@ -133,20 +136,20 @@ func (p *Pair) ReadState(ctx context.Context, target cluster.Metadata) error {
 	}
 	client, err := p.Clone(p.Target)
 	if err == nil {
-		p.Log, err = state.Open(ctx, client, topic)
+		p.StateLog, err = state.Open(ctx, client, topic)
 	}
 	return err
 }
 
 // State returns the state, which is empty before the first run.
 func (p *Pair) State() *state.State {
-	if p.Log == nil {
+	if p.StateLog == nil {
 		return &state.State{}
 	}
-	return &p.Log.State
+	return &p.StateLog.State
 }
 
-// Open reads the metadata of both sides, and calls Join.
+// Open reads the metadata of both sides, and calls ReadStateAndCheckSides.
 func (p *Pair) Open(ctx context.Context) (source, target cluster.Metadata, err error) {
 	if target, err = p.Target.Metadata(ctx); err != nil {
 		return source, target, err
@@ -154,13 +157,13 @@ func (p *Pair) Open(ctx context.Context) (source, target cluster.Metadata, err e
 	if source, err = p.ReadSource(ctx); err != nil {
 		return source, target, err
 	}
-	return source, target, p.Join(ctx, source, target)
+	return source, target, p.ReadStateAndCheckSides(ctx, source, target)
 }
 
 // ReadSource reads the source's metadata. It retries.
 func (p *Pair) ReadSource(ctx context.Context) (source cluster.Metadata, err error) {
 	err = p.Source.Retry(ctx, func() (err error) {
-		if source, err = p.Source.Metadata(ctx); err == nil && source.ID == "" && p.State().Claim.Source != "" {
+		if source, err = p.Source.Metadata(ctx); err == nil && source.ID == "" && p.State().Claim.SourceClusterID != "" {
 			return fmt.Errorf("the metadata lacks the cluster ID: %w", cluster.ErrAgain)
 		}
 		return err
@@ -168,17 +171,18 @@ func (p *Pair) ReadSource(ctx context.Context) (source cluster.Metadata, err err
 	return source, err
 }
 
-// Join reads the state, and checks that the two sides belong together. It needs only the target to respond.
-func (p *Pair) Join(ctx context.Context, source, target cluster.Metadata) error {
+// ReadStateAndCheckSides reads the state, and checks that the two sides belong together. It needs only the target to
+// respond.
+func (p *Pair) ReadStateAndCheckSides(ctx context.Context, source, target cluster.Metadata) error {
 	if sameCluster(source, target) {
 		return fmt.Errorf("the source and the target are the same cluster, %s", source.ID)
 	}
 	if err := p.ReadState(ctx, target); err != nil {
 		return err
 	}
-	if s := p.State(); s.Started() && s.Claim.Source != source.ID {
+	if s := p.State(); s.Started() && s.Claim.SourceClusterID != source.ID {
 		return fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
-			"choose another --state-topic for another source", p.Options.StateTopic, s.Claim.Source, source.ID)
+			"choose another --state-topic for another source", p.Options.StateTopic, s.Claim.SourceClusterID, source.ID)
 	}
 	if given := p.Options.Offsets; given != "" && given != p.Offsets() {
 		return fmt.Errorf("the migration in the state topic %s was started with --offsets %s, which cannot be changed; "+
@@ -203,9 +207,9 @@ func (p *Pair) OpenTarget(ctx context.Context) (target cluster.Metadata, err err
 	return target, p.RequireStarted()
 }
 
-// CopyOf returns the state of a target topic, or nil if it is not a copy.
-func (p *Pair) CopyOf(target cluster.Topic) *state.Topic {
-	if known := p.State().Topics[target.Name]; known != nil && known.Target == target.ID {
+// StoredTopic returns the state of a target topic, or nil if it is not a copy.
+func (p *Pair) StoredTopic(target cluster.Topic) *state.Topic {
+	if known := p.State().Topics[target.Name]; known != nil && known.TargetID == target.ID {
 		return known
 	}
 	return nil
@@ -247,38 +251,38 @@ const (
 
 // Offsets returns the migration's mode. The first run chooses it.
 func (p *Pair) Offsets() Offsets {
-	if s := p.State(); s.Claim.Same || !s.Started() && p.Options.Offsets == Same {
+	if s := p.State(); s.Claim.SameOffsets || !s.Started() && p.Options.Offsets == Same {
 		return Same
 	}
 	return Translated
 }
 
-// Same reports whether the records keep their offsets.
-func (p *Pair) Same() bool { return p.Offsets() == Same }
+// SameOffsets reports whether the records keep their offsets.
+func (p *Pair) SameOffsets() bool { return p.Offsets() == Same }
 
 // MirrorSource is the mirror.source of a topic's copy. With the topic ID, no import can mix two topics of one name.
 func MirrorSource(clusterID string, t cluster.Topic) string {
 	return fmt.Sprintf("%s/%s/%x", clusterID, t.Name, t.ID)
 }
 
-// NotePromotion adds to the state where the copy of a promoted topic ends. Producers may have written beyond that.
-func (p *Pair) NotePromotion(ctx context.Context, topic string, ends map[cluster.Partition]int64) error {
+// RecordPromotion adds to the state where the copy of a promoted topic ends. Producers may have written beyond that.
+func (p *Pair) RecordPromotion(ctx context.Context, topic string, ends map[cluster.Partition]int64) error {
 	var entries []state.Entry
 	for name, end := range ends {
 		if p.State().Partition(name) != nil {
-			entries = append(entries, &state.Reached{Partition: name, End: end})
+			entries = append(entries, &state.ConfirmedEnd{Partition: name, End: end})
 		}
 	}
-	return p.Log.Note(ctx, append(entries, &state.Finish{Topic: topic, Finished: true, Applied: true})...)
+	return p.StateLog.Note(ctx, append(entries, &state.Finish{Topic: topic, Finished: true, FullyFinished: true})...)
 }
 
-// Unfinished reports whether a topic that a cluster may have is still being copied.
-func (p *Pair) Unfinished(on cluster.Metadata) bool { return len(p.UnfinishedTopics(on)) > 0 }
+// HasUnfinishedTopics reports whether a topic that a cluster may have is still being copied.
+func (p *Pair) HasUnfinishedTopics(on cluster.Metadata) bool { return len(p.UnfinishedTopics(on)) > 0 }
 
 // UnfinishedTopics returns the names of such topics, in order.
 func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
 	for name, t := range p.State().Topics {
-		if on.MayHave(name) && !t.Applied {
+		if on.MayHave(name) && !t.FullyFinished {
 			names = append(names, name)
 		}
 	}
@@ -289,7 +293,7 @@ func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
 // Mirrors returns the target's unfinished topics, divided by whether a run has seen them deleted on the source.
 func (p *Pair) Mirrors(target cluster.Metadata) (live, deleted []string) {
 	for _, name := range p.UnfinishedTopics(target) {
-		if slices.Contains(p.State().Source.DeletedTopics, name) {
+		if slices.Contains(p.State().SourceSummary.DeletedTopics, name) {
 			deleted = append(deleted, name)
 		} else {
 			live = append(live, name)
@@ -301,7 +305,7 @@ func (p *Pair) Mirrors(target cluster.Metadata) (live, deleted []string) {
 // NothingToFollow reports whether no live mirror is left, other than because of a drill.
 func (p *Pair) NothingToFollow(target cluster.Metadata) bool {
 	live, _ := p.Mirrors(target)
-	return len(live) == 0 && p.State().Notes[state.Drill] == ""
+	return len(live) == 0 && p.State().Notes[state.DrillNote] == ""
 }
 
 // AllPromoted reports whether finish or promote came last, and has left nothing to follow.
@@ -311,7 +315,7 @@ func (p *Pair) NothingToFollow(target cluster.Metadata) bool {
 // state must show that the topics were promoted.
 func (p *Pair) AllPromoted(target cluster.Metadata) bool {
 	s := p.State()
-	if !s.Claim.Same || !s.Claim.Finishing || !p.NothingToFollow(target) {
+	if !s.Claim.SameOffsets || !s.Claim.ByFinishOrPromote || !p.NothingToFollow(target) {
 		return false
 	}
 	return s.Ended() || s.PromotedAll()

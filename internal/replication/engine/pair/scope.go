@@ -23,21 +23,21 @@ type Scope struct {
 	earlier map[string]*state.Topic
 }
 
-// GivenScope is what the options select. It depends on the mode, so the state must have been read.
-func (p *Pair) GivenScope() Scope {
-	return Scope{Selection: p.Options.Selection, stateTopic: p.Options.StateTopic, same: p.Same()}
+// ScopeOfOptions is what the options select. It depends on the mode, so the state must have been read.
+func (p *Pair) ScopeOfOptions() Scope {
+	return Scope{Selection: p.Options.Selection, stateTopic: p.Options.StateTopic, same: p.SameOffsets()}
 }
 
 // RunsScope is what the options select, or else what the runs have selected. Exclusions alone narrow that.
 func (p *Pair) RunsScope() Scope {
-	s, last := p.GivenScope(), p.State().Claim.Selection
-	if len(s.Topics) == 0 {
+	s, last := p.ScopeOfOptions(), p.State().Claim.Selection
+	if len(s.TopicPatterns) == 0 {
 		s.earlier = maps.Clone(p.State().Topics)
 		maps.DeleteFunc(s.earlier, func(name string, _ *state.Topic) bool { return !Selected(nil, s.ExcludeTopics, name) })
-		s.Topics, s.ExcludeTopics = last.Topics, slices.Concat(s.ExcludeTopics, last.ExcludeTopics)
+		s.TopicPatterns, s.ExcludeTopics = last.TopicPatterns, slices.Concat(s.ExcludeTopics, last.ExcludeTopics)
 	}
-	if len(s.Groups) == 0 {
-		s.Groups, s.ExcludeGroups = last.Groups, slices.Concat(s.ExcludeGroups, last.ExcludeGroups)
+	if len(s.GroupPatterns) == 0 {
+		s.GroupPatterns, s.ExcludeGroups = last.GroupPatterns, slices.Concat(s.ExcludeGroups, last.ExcludeGroups)
 	}
 	return s
 }
@@ -57,16 +57,17 @@ func (s Scope) system(name string) bool {
 	return strings.HasPrefix(name, SystemPrefix) && (!s.same || Selected(brokerTopics, nil, name))
 }
 
-// LeftOut lists, in order, what a copy of a source lacks on purpose, other than the internal topics that every cluster has.
-func (s Scope) LeftOut(source cluster.Metadata, o Options) (items []string) {
+// Exclusions lists, in order, what a copy of a source lacks on purpose, other than the internal topics that every
+// cluster has.
+func (s Scope) Exclusions(source cluster.Metadata, o Options) (items []string) {
 	for name, t := range source.Topics {
-		if !s.Topic(t) && !t.Internal && name != s.stateTopic && name != DefaultStateTopic {
+		if !s.CoversTopic(t) && !t.Internal && name != s.stateTopic && name != DefaultStateTopic {
 			items = append(items, "the topic "+name)
 		}
 	}
 	slices.Sort(items)
-	if len(s.Groups) > 0 {
-		items = append(items, "the groups other than "+strings.Join(s.Groups, " and "))
+	if len(s.GroupPatterns) > 0 {
+		items = append(items, "the groups other than "+strings.Join(s.GroupPatterns, " and "))
 	}
 	for _, pattern := range s.ExcludeGroups {
 		items = append(items, "the groups that match "+pattern)
@@ -80,37 +81,37 @@ func (s Scope) LeftOut(source cluster.Metadata, o Options) (items []string) {
 	return items
 }
 
-// Topic reports whether a topic is covered.
-func (s Scope) Topic(t cluster.Topic) bool {
+// CoversTopic reports whether a topic is covered.
+func (s Scope) CoversTopic(t cluster.Topic) bool {
 	if t.Internal || t.Name == s.stateTopic {
 		return false
 	}
 	if s.earlier[t.Name] != nil {
 		return true
 	}
-	if s.system(t.Name) && !slices.ContainsFunc(s.Topics, func(pattern string) bool {
+	if s.system(t.Name) && !slices.ContainsFunc(s.TopicPatterns, func(pattern string) bool {
 		return strings.HasPrefix(pattern, SystemPrefix) && Match(pattern, t.Name)
 	}) {
 		return false
 	}
-	return Selected(s.Topics, s.ExcludeTopics, t.Name)
+	return Selected(s.TopicPatterns, s.ExcludeTopics, t.Name)
 }
 
-// Group reports whether a group is covered.
-func (s Scope) Group(name string) bool { return Selected(s.Groups, s.ExcludeGroups, name) }
+// CoversGroup reports whether a group is covered.
+func (s Scope) CoversGroup(name string) bool { return Selected(s.GroupPatterns, s.ExcludeGroups, name) }
 
-// Names reports whether the patterns or an earlier run select a name, even that of a system topic.
-func (s Scope) Names(topic string) bool {
-	return Selected(s.Topics, s.ExcludeTopics, topic) || s.earlier[topic] != nil
+// CoversTopicName reports whether the patterns or an earlier run select a name, even that of a system topic.
+func (s Scope) CoversTopicName(topic string) bool {
+	return Selected(s.TopicPatterns, s.ExcludeTopics, topic) || s.earlier[topic] != nil
 }
 
 // Omits reports whether a topic would be covered without a selection, and is not.
 func (s Scope) Omits(t cluster.Topic) bool {
-	return !s.Topic(t) && Scope{stateTopic: s.stateTopic, same: s.same}.Topic(t)
+	return !s.CoversTopic(t) && Scope{stateTopic: s.stateTopic, same: s.same}.CoversTopic(t)
 }
 
-// Literals returns the patterns that name exactly one topic or group.
-func Literals(patterns []string) []string {
+// LiteralNames returns the patterns that name exactly one topic or group.
+func LiteralNames(patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return strings.Contains(pattern, "*") })
 }
 
@@ -139,11 +140,11 @@ func Match(pattern, name string) bool {
 func (p *Pair) RequireTopics(source cluster.Metadata) error {
 	var names []string
 	for name, t := range source.Topics {
-		if p.GivenScope().Topic(t) {
+		if p.ScopeOfOptions().CoversTopic(t) {
 			names = append(names, name)
 		}
 	}
-	if patterns := Unmatched(p.Options.Selection.Topics, names); len(patterns) > 0 {
+	if patterns := UnmatchedPatterns(p.Options.Selection.TopicPatterns, names); len(patterns) > 0 {
 		return fmt.Errorf("%q matches no topic of the source that can be copied", patterns[0])
 	}
 	return nil
@@ -152,8 +153,8 @@ func (p *Pair) RequireTopics(source cluster.Metadata) error {
 // ErrNoTopics keeps status and verify from approving of nothing.
 var ErrNoTopics = errors.New("no topic of the source is selected; a topic without the permission DESCRIBE is invisible")
 
-// Unmatched returns the patterns that match none of the names.
-func Unmatched(patterns, names []string) []string {
+// UnmatchedPatterns returns the patterns that match none of the names.
+func UnmatchedPatterns(patterns, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return Match(pattern, name) })
 	})

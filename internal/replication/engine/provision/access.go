@@ -24,10 +24,10 @@ func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Fi
 	for _, acls := range [][]observe.ACL{denials, slices.DeleteFunc(missing, observe.ACL.Denies)} {
 		for chunk := range slices.Chunk(acls, aclsPerRequest) {
 			created, err := t.createACLs(ctx, chunk, f)
-			if added += created; cluster.Fatal(ctx, err) {
+			if added += created; cluster.IsFatal(ctx, err) {
 				return added, err
 			} else if err != nil {
-				f.Add(assess.Error, assess.ACLSubject, "they cannot be copied: %v", cluster.Needing(err, "ALTER on the cluster"))
+				f.Add(assess.Error, assess.ACLSubject, "they cannot be copied: %v", cluster.WithPermissionHint(err, "ALTER on the cluster"))
 				return added, nil
 			}
 		}
@@ -56,8 +56,8 @@ func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Fi
 		}
 		created = 0
 		for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
-			switch err := cluster.Refusal(r.ErrorCode, r.ErrorMessage); {
-			case cluster.Temporary(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
+			switch err := cluster.ResponseError(r.ErrorCode, r.ErrorMessage); {
+			case cluster.IsTemporary(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
 				return err
 			case err != nil:
 				f.Add(assess.Error, assess.ACLSubject, "%v is refused: %v; --skip-acls leaves ACLs out", acls[i], err)
@@ -70,11 +70,11 @@ func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Fi
 	return created, err
 }
 
-// LimitsCopy reports whether an entity's quotas may apply to the migration on the target. None applies inside it.
-func (t Target) LimitsCopy(entity kadm.ClientQuotaEntity) bool {
+// MayThrottleCopy reports whether an entity's quotas may apply to the migration on the target. None applies inside it.
+func (t Target) MayThrottleCopy(entity kadm.ClientQuotaEntity) bool {
 	clientID, _ := t.Pair.Target.Client.OptValue(kgo.ClientID).(string)
 	own := map[string]string{"user": cmp.Or(t.Pair.Options.TargetUser, "ANONYMOUS"), "client-id": clientID, "ip": "*"}
-	return t.Pair.Options.Replica == nil && !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool {
+	return !t.Pair.Options.InGateway() && !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool {
 		return c.Name != nil && !pair.Match(own[c.Type], *c.Name)
 	})
 }
@@ -83,10 +83,10 @@ func (t Target) LimitsCopy(entity kadm.ClientQuotaEntity) bool {
 func (t Target) AlterQuotas(ctx context.Context, alter quotaAlterer, quotas []kadm.AlterClientQuotaEntry, f *assess.Findings) (accepted int, err error) {
 	for _, q := range quotas {
 		switch err := t.alterQuota(ctx, alter, q); {
-		case cluster.Fatal(ctx, err):
+		case cluster.IsFatal(ctx, err):
 			return accepted, err
 		case err != nil:
-			f.Add(assess.Error, assess.QuotaSubject, "%s of %v is not copied: %v; --skip-quotas leaves quotas out", q.Ops[0].Key, q.Entity, cluster.Needing(err, "ALTER_CONFIGS on the cluster"))
+			f.Add(assess.Error, assess.QuotaSubject, "%s of %v is not copied: %v; --skip-quotas leaves quotas out", q.Ops[0].Key, q.Entity, cluster.WithPermissionHint(err, "ALTER_CONFIGS on the cluster"))
 		default:
 			accepted++
 		}
@@ -101,14 +101,14 @@ func (t Target) BatchLimit(ctx context.Context, largest int, f *assess.Findings)
 	limit := float64(largest)
 	for _, c := range []*cluster.Cluster{t.Pair.Source, t.Pair.Target} {
 		quotas, err := observe.DescribeQuotas(ctx, c)
-		if cluster.Fatal(ctx, err) {
+		if cluster.IsFatal(ctx, err) {
 			return 0, err
 		}
 		for _, q := range quotas {
 			if q.Name == "consumer_byte_rate" {
 				limit = min(limit, seconds*q.Value)
 			}
-			if q.Name == "producer_byte_rate" && c == t.Pair.Target && t.LimitsCopy(q.Entity) {
+			if q.Name == "producer_byte_rate" && c == t.Pair.Target && t.MayThrottleCopy(q.Entity) {
 				f.Add(assess.Warning, assess.QuotaSubject, "the target's %s of %v may throttle the copy", q.Name, q.Entity)
 			}
 		}

@@ -38,18 +38,18 @@ var held = cluster.Configs{
 
 // TopicConfigs is how the target gets a source topic's configs.
 type TopicConfigs struct {
-	// Final are the target's overrides after finish, and Copying those before.
-	Final, Copying cluster.Configs
+	// Final are the target's overrides after finish, and WhileCopying those before.
+	Final, WhileCopying cluster.Configs
 }
 
 // ConfigsFor chooses the overrides that make a target topic behave as the source's does: the source's
 // own overrides, and its defaults where the target's differ. The source's configs must be known.
 func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Findings) (TopicConfigs, error) {
-	c, source := TopicConfigs{Final: cluster.Configs{}}, t.Configs.Value
-	for name, value := range source.Configs.WithImplied() {
+	c, source := TopicConfigs{Final: cluster.Configs{}}, t.SourceConfigs.Value
+	for name, value := range source.Effective.WithImpliedDefaults() {
 		byDefault, known := p.Defaults[name]
 		_, overridden := source.Overrides[name]
-		if differs := known && byDefault != value || len(p.Defaults) == 0 && held[name] != ""; cluster.LocalConfig(name) || !overridden && !differs {
+		if differs := known && byDefault != value || len(p.Defaults) == 0 && held[name] != ""; cluster.IsClusterSpecific(name) || !overridden && !differs {
 			continue
 		}
 		switch why, err := p.refuses(ctx, name, value); {
@@ -61,9 +61,9 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 			c.Final[name] = value
 		}
 	}
-	if c.Copying = maps.Clone(c.Final); t.Mirror != "" {
+	if c.WhileCopying = maps.Clone(c.Final); t.SameOffsets() {
 		// Retention and limits do not apply to a mirror. The target refuses this config, and so all of them, after the promotion.
-		c.Copying[mirror.SourceConfig] = t.Mirror
+		c.WhileCopying[mirror.SourceConfig] = t.MirrorSource
 		return c, nil
 	}
 	for name, value := range held {
@@ -71,9 +71,9 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 		case err != nil:
 			return c, err
 		case why == nil:
-			c.Copying[name] = value
+			c.WhileCopying[name] = value
 		case name != MaxMessageBytes && p.Defaults[name] != "":
-			c.Copying[name] = value // essential, so the topic is refused
+			c.WhileCopying[name] = value // essential, so the topic is refused
 		}
 	}
 	return c, nil
@@ -87,7 +87,7 @@ func (t Target) SetConfigs(ctx context.Context, topic string, wanted cluster.Con
 	}
 	var changes []kadm.AlterConfig
 	for name := range present.Overrides {
-		if _, set := wanted[name]; !set && !cluster.LocalConfig(name) {
+		if _, set := wanted[name]; !set && !cluster.IsClusterSpecific(name) {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 		}
 	}

@@ -41,11 +41,11 @@ func (t Target) Profile(ctx context.Context, target cluster.Metadata) (*Profile,
 	}
 	for _, ask := range []func(context.Context, int32) error{p.readBroker, p.readStorage, p.readDefaults} {
 		err := p.target.RetryBrokers(ctx, target.Brokers, func(ids []int32) error { return ask(ctx, ids[0]) })
-		if cluster.Fatal(ctx, err) {
+		if cluster.IsFatal(ctx, err) {
 			return nil, err
 		}
 	}
-	if !t.Pair.Same() {
+	if !t.Pair.SameOffsets() {
 		return p, nil
 	}
 	why, err := p.refuses(ctx, mirror.SourceConfig, "probe")
@@ -66,7 +66,7 @@ func (p *Profile) readBroker(ctx context.Context, broker int32) error {
 	}
 	if limit, err := strconv.Atoi(values["socket.request.max.bytes"]); err == nil && limit > 0 {
 		p.RequestLimit = limit
-		p.Gateway = values.OfGateway()
+		p.Gateway = values.AreOfGateway()
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (p *Profile) readStorage(ctx context.Context, broker int32) error {
 
 // ReadDefaults reads the Defaults again. Its error is fatal.
 func (p *Profile) ReadDefaults(ctx context.Context) error {
-	if err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) }); cluster.Fatal(ctx, err) {
+	if err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) }); cluster.IsFatal(ctx, err) {
 		return err
 	}
 	return nil
@@ -117,7 +117,7 @@ func (p *Profile) refuses(ctx context.Context, name, value string) (why, err err
 		_, why = p.Validate(ctx, p.probe, 1, cluster.Configs{name: value})
 		return why
 	})
-	if cluster.Fatal(ctx, err) {
+	if cluster.IsFatal(ctx, err) {
 		return nil, err
 	}
 	if !errors.Is(why, kerr.InvalidConfig) && !errors.Is(why, kerr.PolicyViolation) || len(p.Defaults) == 0 && !errors.Is(why, kerr.InvalidConfig) {

@@ -22,7 +22,7 @@ import (
 // refused. The other failures become findings.
 func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe.Config]error, f *assess.Findings) (progress bool, fatal error) {
 	note := func(subject string, what any, err error) {
-		if progress = progress || err == nil; cluster.Fatal(ctx, err) {
+		if progress = progress || err == nil; cluster.IsFatal(ctx, err) {
 			fatal = err
 		} else if err != nil {
 			f.Add(assess.Error, subject, "%v cannot be changed: %v", what, err)
@@ -33,7 +33,7 @@ func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe
 		if s.Source != nil {
 			added = append(added, *s.Source)
 		} else if fatal == nil {
-			note(assess.ACLSubject, s.Item(), t.deleteACL(ctx, *s.Target))
+			note(assess.ACLSubject, s.Either(), t.deleteACL(ctx, *s.Target))
 		}
 	}
 	for chunk := range slices.Chunk(added, aclsPerRequest) {
@@ -42,20 +42,20 @@ func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe
 		}
 	}
 	for _, s := range c.Users {
-		note(assess.UserSubject, s.Item(), t.changeUser(ctx, s))
+		note(assess.UserSubject, s.Either(), t.changeUser(ctx, s))
 	}
 	for _, s := range c.Quotas {
-		note(assess.QuotaSubject, s.Item(), t.alterQuota(ctx, t.Pair.Target.Admin.AlterClientQuotas, s.Item().Change(s.Source == nil)))
+		note(assess.QuotaSubject, s.Either(), t.alterQuota(ctx, t.Pair.Target.Admin.AlterClientQuotas, s.Either().Change(s.Source == nil)))
 	}
 	for _, s := range c.Configs {
 		err := t.changeConfig(ctx, s)
-		if topic := s.Item().Topic; topic != "" && err == nil { // one config can limit another
+		if topic := s.Either().Topic; topic != "" && err == nil { // one config can limit another
 			maps.DeleteFunc(refused, func(c observe.Config, _ error) bool { return c.Topic == topic })
 		}
 		if s.Source != nil && (errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest)) {
 			refused[*s.Source], err = err, nil
 		}
-		note(cmp.Or(s.Item().Topic, assess.ConfigSubject), s.Item(), err)
+		note(cmp.Or(s.Either().Topic, assess.ConfigSubject), s.Either(), err)
 	}
 	return progress, fatal
 }
@@ -71,9 +71,9 @@ func (t Target) deleteACL(ctx context.Context, a observe.ACL) error {
 			return err
 		}
 		for _, r := range resp.Results {
-			err = cmp.Or(err, cluster.Refusal(r.ErrorCode, r.ErrorMessage))
+			err = cmp.Or(err, cluster.ResponseError(r.ErrorCode, r.ErrorMessage))
 			for _, match := range r.MatchingACLs {
-				err = cmp.Or(err, cluster.Refusal(match.ErrorCode, match.ErrorMessage))
+				err = cmp.Or(err, cluster.ResponseError(match.ErrorCode, match.ErrorMessage))
 			}
 		}
 		return err
@@ -81,8 +81,8 @@ func (t Target) deleteACL(ctx context.Context, a observe.ACL) error {
 }
 
 // changeUser replaces all credentials of a user at once.
-func (t Target) changeUser(ctx context.Context, s observe.Setting[observe.User]) error {
-	replica, user := t.Pair.Options.Replica, s.Item()
+func (t Target) changeUser(ctx context.Context, s observe.ItemPair[observe.User]) error {
+	replica, user := t.Pair.Options.Gateway, s.Either()
 	audited := security.Change{ResourceType: "USER", Resource: user.Name, Outcome: security.ChangeMade}
 	var changes []security.ScramChange
 	for _, mechanism := range security.ScramMechanisms {
@@ -103,10 +103,10 @@ func (t Target) changeUser(ctx context.Context, s observe.Setting[observe.User])
 	return err
 }
 
-func (t Target) changeConfig(ctx context.Context, s observe.Setting[observe.Config]) error {
-	c := s.Item()
+func (t Target) changeConfig(ctx context.Context, s observe.ItemPair[observe.Config]) error {
+	c := s.Either()
 	if c.Topic != "" {
-		changes := Setting(cluster.Configs{mirror.SourceConfig: c.Mirror})
+		changes := Setting(cluster.Configs{mirror.SourceConfig: c.MirrorSource})
 		if s.Source == nil {
 			return t.AlterTopic(ctx, c.Topic, append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: c.Name}))
 		}

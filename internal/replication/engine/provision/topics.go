@@ -57,7 +57,7 @@ func (t Target) GrowTopic(ctx context.Context, name, source string, partitions i
 				return err
 			}
 		}
-		return cluster.UnlessFull(cluster.Refusal(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage))
+		return cluster.UnlessFull(cluster.ResponseError(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage))
 	})
 }
 
@@ -95,7 +95,7 @@ func (t Target) AwaitTopics(ctx context.Context, partitions map[string]int) (tar
 // StateConfigs returns the configs of the state topic.
 func (t Target) StateConfigs() cluster.Configs {
 	c := cluster.Configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
-	if t.Pair.Same() {
+	if t.Pair.SameOffsets() {
 		// A snapshot is one record, and the space before it is freed in whole segments.
 		c[MaxMessageBytes], c["segment.bytes"] = held[MaxMessageBytes], strconv.Itoa(128<<20)
 		c["flush.messages"] = "1" // promote needs the state after a power failure of both sides
@@ -105,7 +105,7 @@ func (t Target) StateConfigs() cluster.Configs {
 
 // CreateState creates the state topic if it is missing, and reads it.
 func (t Target) CreateState(ctx context.Context) error {
-	if t.Pair.Log != nil {
+	if t.Pair.StateLog != nil {
 		return nil
 	}
 	name := t.Pair.Options.StateTopic

@@ -11,44 +11,46 @@ import (
 
 // Pass is one comparison of a partition's records. The zero value has not begun.
 type Pass struct {
-	// Began is in Unix milliseconds, and End was the source's last stable offset then.
-	Began, End int64
+	// BeganAtMs is in Unix milliseconds, and End was the source's last stable offset then.
+	BeganAtMs, End int64
 	// Next is the offset from which the pass continues.
 	Next int64
-	// Gaps says that the source has removed records that the target has, so that the keys must be compared too.
-	Gaps bool
+	// SourceHasGaps says that the source has removed records that the target has, so that the keys must be compared too.
+	SourceHasGaps bool
 }
 
-// Comparison is how far the records of a partition have been compared.
-type Comparison struct {
-	// AsOf is when the last complete pass began, or 0.
-	AsOf int64
-	Pass Pass
+// ComparisonProgress is how far the records of a partition have been compared.
+type ComparisonProgress struct {
+	// ComparedAsOfMs is when the last complete pass began, or 0.
+	ComparedAsOfMs int64
+	Pass           Pass
 }
 
-// ComparisonKey is the key of a topic's note with a partition's Comparison.
-func ComparisonKey(partition int32) string { return "compared " + strconv.Itoa(int(partition)) }
+// ComparisonProgressNote is the key of a topic's note with a partition's ComparisonProgress.
+func ComparisonProgressNote(partition int32) string {
+	return "compared " + strconv.Itoa(int(partition))
+}
 
-// UncomparedKey is the key of a topic's note on why a partition's records cannot be compared.
-func UncomparedKey(partition int32) string { return "uncompared " + strconv.Itoa(int(partition)) }
+// ComparisonErrorNote is the key of a topic's note on why a partition's records cannot be compared.
+func ComparisonErrorNote(partition int32) string { return "uncompared " + strconv.Itoa(int(partition)) }
 
 // String returns the value of the note.
-func (c Comparison) String() string {
-	return fmt.Sprint(c.AsOf, c.Pass.Began, c.Pass.End, c.Pass.Next, c.Pass.Gaps)
+func (c ComparisonProgress) String() string {
+	return fmt.Sprint(c.ComparedAsOfMs, c.Pass.BeganAtMs, c.Pass.End, c.Pass.Next, c.Pass.SourceHasGaps)
 }
 
-// Comparison returns that of a partition. Without a readable note, nothing has been compared.
-func (t *Topic) Comparison(partition int32) (c Comparison) {
-	if _, err := fmt.Sscan(t.Notes[ComparisonKey(partition)], &c.AsOf, &c.Pass.Began, &c.Pass.End, &c.Pass.Next, &c.Pass.Gaps); err != nil {
-		return Comparison{}
+// ComparisonProgress returns that of a partition. Without a readable note, nothing has been compared.
+func (t *Topic) ComparisonProgress(partition int32) (c ComparisonProgress) {
+	if _, err := fmt.Sscan(t.Notes[ComparisonProgressNote(partition)], &c.ComparedAsOfMs, &c.Pass.BeganAtMs, &c.Pass.End, &c.Pass.Next, &c.Pass.SourceHasGaps); err != nil {
+		return ComparisonProgress{}
 	}
 	return c
 }
 
-// Compacted is the key of a topic's note that its cleanup.policy has included compact. The value is
+// CompactedNote is the key of a topic's note that its cleanup.policy has included compact. The value is
 // StillCompacted, or else that of CompactedUntil.
 const (
-	Compacted      = "compacted"
+	CompactedNote  = "compacted"
 	StillCompacted = "still"
 )
 
@@ -57,7 +59,7 @@ func CompactedUntil(ends []int64) string { return strings.Trim(fmt.Sprint(ends),
 
 // CompactedBelow returns the source offset below which either side may have compacted a partition.
 func (t *Topic) CompactedBelow(partition int32) int64 {
-	for field := range strings.FieldsSeq(t.Notes[Compacted]) {
+	for field := range strings.FieldsSeq(t.Notes[CompactedNote]) {
 		end, err := strconv.ParseInt(field, 10, 64)
 		if err != nil {
 			return math.MaxInt64

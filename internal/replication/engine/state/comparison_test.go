@@ -9,10 +9,10 @@ import (
 
 func TestComparisonNote(t *testing.T) {
 	const stored = "1000 2000 90 40 true"
-	c := Comparison{AsOf: 1000, Pass: Pass{Began: 2000, End: 90, Next: 40, Gaps: true}}
+	c := ComparisonProgress{ComparedAsOfMs: 1000, Pass: Pass{BeganAtMs: 2000, End: 90, Next: 40, SourceHasGaps: true}}
 	require.Equal(t, stored, c.String())
-	for note, want := range map[string]Comparison{stored: c, stored + " later fields": c, "1000 2000": {}, "": {}} {
-		require.Equal(t, want, (&Topic{Notes: map[string]string{"compared 3": note}}).Comparison(3), note)
+	for note, want := range map[string]ComparisonProgress{stored: c, stored + " later fields": c, "1000 2000": {}, "": {}} {
+		require.Equal(t, want, (&Topic{Notes: map[string]string{"compared 3": note}}).ComparisonProgress(3), note)
 	}
 }
 

@@ -19,8 +19,8 @@ type Entry interface {
 // newEntry returns an empty entry of a kind, or nil. The numbers are stored.
 func newEntry(kind byte) Entry {
 	for _, e := range []Entry{
-		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{},
-		&Claim{Same: true}, &Trimmed{}, &Reached{}, &Seen{}, &Complete{}, &Source{}, &snapshot{}, &Groups{}, &Forget{},
+		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &KeyStatus{}, &Stale{}, &Problem{},
+		&Claim{SameOffsets: true}, &Trimmed{}, &ConfirmedEnd{}, &Seen{}, &RecordsAsOf{}, &SourceSummary{}, &snapshot{}, &CommitStatus{}, &Forget{},
 	} {
 		if e.kind() == kind {
 			return e
@@ -41,69 +41,69 @@ func versionOf(e Entry) byte {
 }
 
 // Selection holds the patterns that choose topics and groups.
-type Selection struct{ Topics, ExcludeTopics, Groups, ExcludeGroups []string }
+type Selection struct{ TopicPatterns, ExcludeTopics, GroupPatterns, ExcludeGroups []string }
 
 // Claim begins a run. It is alone in its record.
 type Claim struct {
-	// Source is the source's cluster ID.
-	Source string
+	// SourceClusterID is the source's cluster ID.
+	SourceClusterID string
 	// Host is where the run was started.
 	Host      string
 	Selection Selection
-	// Finishing says that the run is that of finish or promote.
-	Finishing bool
-	// Same says that the migration keeps the source's offsets. Such a claim is of another kind, which
+	// ByFinishOrPromote says that the run is that of finish or promote.
+	ByFinishOrPromote bool
+	// SameOffsets says that the migration keeps the source's offsets. Such a claim is of another kind, which
 	// earlier releases refuse.
-	Same bool
+	SameOffsets bool
 }
 
 func (e *Claim) kind() byte {
-	if e.Same {
+	if e.SameOffsets {
 		return 13
 	}
 	return 1
 }
 
 func (e *Claim) fields(c *codec) {
-	c.string(&e.Source)
+	c.string(&e.SourceClusterID)
 	c.string(&e.Host)
 	s := &e.Selection
-	for _, patterns := range []*[]string{&s.Topics, &s.ExcludeTopics, &s.Groups, &s.ExcludeGroups} {
+	for _, patterns := range []*[]string{&s.TopicPatterns, &s.ExcludeTopics, &s.GroupPatterns, &s.ExcludeGroups} {
 		list(c, patterns, c.string)
 	}
-	c.bool(&e.Finishing)
+	c.bool(&e.ByFinishOrPromote)
 }
 
 // Adopt pairs a source topic with an empty target topic, and forgets any earlier copy of it.
 type Adopt struct {
-	Topic          string
-	Source, Target cluster.TopicID
+	Topic              string
+	SourceID, TargetID cluster.TopicID
 }
 
 func (*Adopt) kind() byte { return 2 }
 func (e *Adopt) fields(c *codec) {
 	c.string(&e.Topic)
-	c.bytes(e.Source[:])
-	c.bytes(e.Target[:])
+	c.bytes(e.SourceID[:])
+	c.bytes(e.TargetID[:])
 }
 
 // Begin starts a partition at the source's log start offset and the target's log end offset.
 type Begin struct {
-	Partition cluster.Partition
-	Next, End int64
-	// Producer is the producer ID with which all runs write to the partition.
-	Producer int64
-	// Time is in Unix milliseconds.
-	Time int64
+	Partition                 cluster.Partition
+	SourcePosition, TargetEnd int64
+	// ProducerID is the producer ID with which all runs write to the partition.
+	ProducerID int64
+	// UnixMs is in Unix milliseconds.
+	UnixMs int64
 }
 
 func (*Begin) kind() byte { return 3 }
 func (e *Begin) fields(c *codec) {
 	c.partition(&e.Partition)
-	c.int(&e.Next)
-	c.int(&e.End)
-	c.int(&e.Producer)
-	c.int(&e.Time)
+	c.int(&e.SourcePosition)
+	c.int(&e.TargetEnd)
+	c.int(&e.ProducerID)
+	c.int(&e.UnixMs)
 }
 
 // Intent announces the partition's next batch before it is sent.
@@ -121,30 +121,30 @@ func (e *Intent) fields(c *codec) {
 // Copied says that the target has stored an announced batch. It repeats the batch, so that
 // offsets can be translated from these entries alone.
 type Copied struct {
-	Partition cluster.Partition
-	Batch     Batch
-	Base      int64 // the first record's offset on the target
+	Partition  cluster.Partition
+	Batch      Batch
+	BaseOffset int64 // the first record's offset on the target
 }
 
 func (*Copied) kind() byte { return 5 }
 func (e *Copied) fields(c *codec) {
 	c.partition(&e.Partition)
 	e.Batch.fields(c)
-	c.int(&e.Base)
+	c.int(&e.BaseOffset)
 }
 
-// Skip says that the source has no committed record between the partition's position and Next.
+// Skip says that the source has no committed record between the partition's position and NextPosition.
 type Skip struct {
-	Partition cluster.Partition
-	Next      int64
-	// Deleted says that Next is the log start offset: there may have been records.
+	Partition    cluster.Partition
+	NextPosition int64
+	// Deleted says that NextPosition is the log start offset: there may have been records.
 	Deleted bool
 }
 
 func (*Skip) kind() byte { return 6 }
 func (e *Skip) fields(c *codec) {
 	c.partition(&e.Partition)
-	c.int(&e.Next)
+	c.int(&e.NextPosition)
 	c.bool(&e.Deleted)
 }
 
@@ -152,23 +152,23 @@ func (e *Skip) fields(c *codec) {
 type Finish struct {
 	Topic    string
 	Finished bool
-	// Applied says that it has them.
-	Applied bool
+	// FullyFinished says that it has them.
+	FullyFinished bool
 }
 
 func (*Finish) kind() byte { return 7 }
 func (e *Finish) fields(c *codec) {
 	c.string(&e.Topic)
 	c.bool(&e.Finished)
-	c.bool(&e.Applied)
+	c.bool(&e.FullyFinished)
 }
 
-// Commit is written before a group's offset is committed on the target, and again with Done after.
+// Commit is written before a group's offset is committed on the target, and again with Confirmed after.
 type Commit struct {
 	Partition cluster.Partition
 	Group     string
 	Offset    int64 // on the target
-	Done      bool
+	Confirmed bool
 }
 
 func (*Commit) kind() byte { return 8 }
@@ -176,7 +176,7 @@ func (e *Commit) fields(c *codec) {
 	c.partition(&e.Partition)
 	c.string(&e.Group)
 	c.int(&e.Offset)
-	c.bool(&e.Done)
+	c.bool(&e.Confirmed)
 }
 
 // Stop ends the copy of a partition for good, for a reason that later runs may be unable to see.
@@ -191,17 +191,17 @@ func (e *Stop) fields(c *codec) {
 	c.string(&e.Reason)
 }
 
-// CaughtUp says that the copy of a compacted partition had missed no tombstone at a time. With the
+// KeyStatus says that the copy of a compacted partition had missed no tombstone at a time. With the
 // time 0, it says that this is unknown until the keys of both sides are compared. Either replaces a Stale.
-type CaughtUp struct {
+type KeyStatus struct {
 	Partition cluster.Partition
-	Time      int64 // in Unix milliseconds
+	KnownAtMs int64 // in Unix milliseconds
 }
 
-func (*CaughtUp) kind() byte { return 10 }
-func (e *CaughtUp) fields(c *codec) {
+func (*KeyStatus) kind() byte { return 10 }
+func (e *KeyStatus) fields(c *codec) {
 	c.partition(&e.Partition)
-	c.int(&e.Time)
+	c.int(&e.KnownAtMs)
 }
 
 // Stale says that the keys of a compacted partition differ, because the source removed a tombstone
@@ -217,47 +217,47 @@ type Problem struct {
 	Subject string
 	// Message is empty once the problem has gone.
 	Message string
-	// Temporary says that the run has not given up.
-	Temporary bool
+	// Retrying says that the run has not given up.
+	Retrying bool
 }
 
 func (*Problem) kind() byte { return 12 }
 func (e *Problem) fields(c *codec) {
 	c.string(&e.Subject)
 	c.string(&e.Message)
-	c.bool(&e.Temporary)
+	c.bool(&e.Retrying)
 }
 
-// Run is consecutive source offsets.
-type Run struct{ Offset, Count int64 }
+// OffsetRange is consecutive source offsets.
+type OffsetRange struct{ Offset, Count int64 }
 
 // Batch identifies the records of one batch for the target.
 type Batch struct {
-	// Runs are the records' source offsets, ascending.
-	Runs []Run
-	// Next is the source offset at which to go on.
-	Next int64
-	Hash Hash
-	// Times covers the timestamps.
-	Times Hash
-	// Last is the Fingerprint of the last record.
-	Last Hash
+	// SourceRanges are the records' source offsets, ascending.
+	SourceRanges []OffsetRange
+	// NextPosition is the source offset at which to go on.
+	NextPosition int64
+	ContentHash  Hash
+	// TimestampsHash covers the timestamps.
+	TimestampsHash Hash
+	// LastRecordHash is the Fingerprint of the last record.
+	LastRecordHash Hash
 }
 
 // Add appends a record.
 func (b *Batch) Add(r *cluster.Record) {
-	if n := len(b.Runs); n > 0 && b.Runs[n-1].Offset+b.Runs[n-1].Count == r.Offset {
-		b.Runs[n-1].Count++
+	if n := len(b.SourceRanges); n > 0 && b.SourceRanges[n-1].Offset+b.SourceRanges[n-1].Count == r.Offset {
+		b.SourceRanges[n-1].Count++
 	} else {
-		b.Runs = append(b.Runs, Run{r.Offset, 1})
+		b.SourceRanges = append(b.SourceRanges, OffsetRange{r.Offset, 1})
 	}
 	content := contentOf(r)
-	b.Next, b.Hash, b.Times, b.Last = r.Offset+1, b.Hash.mix(uint64(content)), b.Times.WithTime(r), content.WithTime(r)
+	b.NextPosition, b.ContentHash, b.TimestampsHash, b.LastRecordHash = r.Offset+1, b.ContentHash.mix(uint64(content)), b.TimestampsHash.WithTime(r), content.WithTime(r)
 }
 
 // Count returns the number of records.
 func (b *Batch) Count() (n int64) {
-	for _, r := range b.Runs {
+	for _, r := range b.SourceRanges {
 		n += r.Count
 	}
 	return n
@@ -273,17 +273,17 @@ func (b *Batch) fields(c *codec) {
 		}
 		c.require(*offset >= end)
 	}
-	list(c, &b.Runs, func(r *Run) {
+	list(c, &b.SourceRanges, func(r *OffsetRange) {
 		after(&r.Offset)
 		c.int(&r.Count)
 		end = r.Offset + r.Count
 		c.require(r.Count > 0 && end > r.Offset)
 	})
-	c.require(len(b.Runs) > 0)
-	after(&b.Next)
-	c.fixed((*uint64)(&b.Hash))
-	c.fixed((*uint64)(&b.Times))
-	c.fixed((*uint64)(&b.Last))
+	c.require(len(b.SourceRanges) > 0)
+	after(&b.NextPosition)
+	c.fixed((*uint64)(&b.ContentHash))
+	c.fixed((*uint64)(&b.TimestampsHash))
+	c.fixed((*uint64)(&b.LastRecordHash))
 }
 
 // Hash covers the keys, values and headers of a sequence of records. It leaves out timestamps,

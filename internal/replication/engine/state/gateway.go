@@ -27,20 +27,20 @@ func (l *Log) ClaimForGateway(ctx context.Context, claim Claim, generation int64
 	return l.claim(ctx, claim, generation)
 }
 
-// EndSubject is that of the Problem which says that the replica was promoted. It is like a partition
+// ReplicaEndedSubject is that of the Problem which says that the replica was promoted. It is like a partition
 // of the state topic, so no run withdraws it.
-const EndSubject = "__kafka_gateway_migration/end"
+const ReplicaEndedSubject = "__kafka_gateway_migration/end"
 
 // Ended reports whether the target must no longer follow its replica.source.
-func (s *State) Ended() bool { return s.Problems[EndSubject].Message != "" }
+func (s *State) Ended() bool { return s.Problems[ReplicaEndedSubject].Message != "" }
 
 // PromotedAll reports whether a topic was promoted, and so was every other that the source still had.
 func (s *State) PromotedAll() (promoted bool) {
 	for name, t := range s.Topics {
-		if !t.Applied && !slices.Contains(s.Source.DeletedTopics, name) {
+		if !t.FullyFinished && !slices.Contains(s.SourceSummary.DeletedTopics, name) {
 			return false
 		}
-		promoted = promoted || t.Applied
+		promoted = promoted || t.FullyFinished
 	}
 	return promoted
 }
@@ -50,7 +50,7 @@ func (l *Log) StoreEnd(ctx context.Context) error {
 	if l.State.Ended() {
 		return nil
 	}
-	return l.Append(ctx, &Problem{Subject: EndSubject, Message: "the replica was promoted", Temporary: true})
+	return l.Append(ctx, &Problem{Subject: ReplicaEndedSubject, Message: "the replica was promoted", Retrying: true})
 }
 
 // KeepAliveInterval is how long a command with the same offsets may store nothing while it works.
@@ -58,7 +58,7 @@ const KeepAliveInterval = 10 * time.Second
 
 // KeepAlive stores an entry without an effect if that is due, because a gateway takes over from a command that is silent.
 func (l *Log) KeepAlive(ctx context.Context) error {
-	if claim := l.State.Claim; !claim.Same || claim.ByGateway() || time.Since(l.written) < KeepAliveInterval {
+	if claim := l.State.Claim; !claim.SameOffsets || claim.ByGateway() || time.Since(l.written) < KeepAliveInterval {
 		return nil
 	}
 	return l.Append(ctx, &Problem{})

@@ -159,11 +159,11 @@ func (l *Log) Claim(ctx context.Context, claim Claim) error {
 
 // claim returns ErrSuperseded instead of taking over from a generation above the latest.
 func (l *Log) claim(ctx context.Context, claim Claim, latest int64) (err error) {
-	if l.producer, err = l.target.NewProducer(ctx); err != nil {
+	if l.producer, err = l.target.NewProducerID(ctx); err != nil {
 		return err
 	}
 	for { // until no other claim of the same generation comes first
-		if l.State.Started() && l.State.Claim.Same != claim.Same {
+		if l.State.Started() && l.State.Claim.SameOffsets != claim.SameOffsets {
 			return fmt.Errorf("%w with other --offsets, on %s", ErrSuperseded, l.State.Claim.Host)
 		}
 		if l.State.Generation() > latest {
@@ -217,13 +217,13 @@ func (l *Log) write(ctx context.Context, value []byte) (offset int64, err error)
 	var b record.Builder
 	b.Begin(nil, record.Start{BaseTimestamp: time.Now().UnixMilli()})
 	b.Add(&record.Record{Key: []byte(recordKey), Value: value})
-	batch, err := cluster.Seal(&b, l.producer, l.appended)
+	batch, err := cluster.SealBatch(&b, l.producer, l.appended)
 	if err != nil {
 		return 0, err
 	}
 	if err := l.target.Retry(ctx, func() error {
 		written := l.target.Produce(ctx, []cluster.Write{{Ref: l.ref, Batch: batch}})[0]
-		if offset = written.Base; errors.Is(written.Err, kerr.OutOfOrderSequenceNumber) {
+		if offset = written.BaseOffset; errors.Is(written.Err, kerr.OutOfOrderSequenceNumber) {
 			return fmt.Errorf("acknowledged records are lost: %w", written.Err)
 		}
 		return written.Err

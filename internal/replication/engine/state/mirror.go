@@ -9,61 +9,64 @@ import (
 // This file has the entries of a migration with the same offsets. The end of a mirror's log is its
 // progress, so no entry is about a batch.
 
-// Reach sets the progress of a mirror to its bounds on the target. That is not stored.
-func (p *Partition) Reach(start, end int64) {
-	p.Next, p.End, p.TargetStart = end, end, start
-	p.Records = max(0, end-max(start, p.SourceStart))
+// SetMirrorBounds sets the progress of a mirror to its bounds on the target. That is not stored.
+func (p *Partition) SetMirrorBounds(start, end int64) {
+	p.SourcePosition, p.TargetEnd, p.TargetStart = end, end, start
+	p.RecordCount = max(0, end-max(start, p.SkippedBelow))
 }
 
-// FirstRecord returns an offset below which a mirror is known to have no records.
-func (p *Partition) FirstRecord() int64 {
-	if p.Deleted > 0 {
+// FirstMirroredOffset returns where the offsets that a mirror holds begin.
+func (p *Partition) FirstMirroredOffset() int64 { return p.TargetEnd - p.RecordCount }
+
+// FirstPossibleOffset returns an offset below which a mirror is known to have no records.
+func (p *Partition) FirstPossibleOffset() int64 {
+	if p.DeletedBeforeCopy > 0 {
 		return 0
 	}
-	return p.SourceStart
+	return p.SkippedBelow
 }
 
-// Knew reports whether a group's offset on the source was known at the promotion.
-func (p *Partition) Knew(group string, offset int64) bool {
+// KnewCommitAtPromotion reports whether a group's offset on the source was known at the promotion.
+func (p *Partition) KnewCommitAtPromotion(group string, offset int64) bool {
 	c := p.commits[group]
 	return c != nil && (c.done == offset || c.seen == offset)
 }
 
 // Trimmed says that the source has no records below an offset, which the copy had not reached.
 type Trimmed struct {
-	Partition cluster.Partition
-	Start     int64
-	// Deleted is the partition's total of offsets that the source deleted before they were copied.
-	Deleted int64
+	Partition    cluster.Partition
+	SkippedBelow int64
+	// DeletedBeforeCopy is the partition's total of offsets that the source deleted before they were copied.
+	DeletedBeforeCopy int64
 }
 
 func (*Trimmed) kind() byte { return 14 }
 func (e *Trimmed) fields(c *codec) {
 	c.partition(&e.Partition)
-	c.int(&e.Start)
-	c.int(&e.Deleted)
+	c.int(&e.SkippedBelow)
+	c.int(&e.DeletedBeforeCopy)
 }
 
 func (e *Trimmed) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.SourceStart, p.Deleted = e.Start, e.Deleted })
+	return s.update(e.Partition, func(p *Partition) { p.SkippedBelow, p.DeletedBeforeCopy = e.SkippedBelow, e.DeletedBeforeCopy })
 }
 
-// Reached says that a mirror's copied records have reached an offset. Before a Complete, it is the
-// offset that the time is about, and a mirror that ends below it has lost records. Before a Finish,
-// it is where the copied records end for good.
-type Reached struct {
+// ConfirmedEnd says that a mirror's copied records have reached an offset. Before a RecordsAsOf, it is the offset that
+// the time is about, and a mirror that ends below it has lost records. Before a Finish, it is where the copied records
+// end for good.
+type ConfirmedEnd struct {
 	Partition cluster.Partition
 	End       int64
 }
 
-func (*Reached) kind() byte { return 15 }
-func (e *Reached) fields(c *codec) {
+func (*ConfirmedEnd) kind() byte { return 15 }
+func (e *ConfirmedEnd) fields(c *codec) {
 	c.partition(&e.Partition)
 	c.int(&e.End)
 }
 
-func (e *Reached) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.Reached = e.End })
+func (e *ConfirmedEnd) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.ConfirmedEnd = e.End })
 }
 
 // Seen is a group's last offset on the source, which was not copied because the group had switched.
@@ -84,40 +87,40 @@ func (e *Seen) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { p.commitsOf(e.Group).seen = e.Offset })
 }
 
-// Complete says that a mirror has everything that its source had at a time.
-type Complete struct {
-	Topic string
-	Time  int64 // in Unix milliseconds
+// RecordsAsOf says that a mirror has everything that its source had at a time.
+type RecordsAsOf struct {
+	Topic  string
+	UnixMs int64 // in Unix milliseconds
 }
 
-func (*Complete) kind() byte { return 17 }
-func (e *Complete) fields(c *codec) {
+func (*RecordsAsOf) kind() byte { return 17 }
+func (e *RecordsAsOf) fields(c *codec) {
 	c.string(&e.Topic)
-	c.int(&e.Time)
+	c.int(&e.UnixMs)
 }
 
-func (e *Complete) apply(s *State, _ position) error {
-	return s.updateTopic(e.Topic, func(t *Topic) { t.Complete = e.Time })
+func (e *RecordsAsOf) apply(s *State, _ position) error {
+	return s.updateTopic(e.Topic, func(t *Topic) { t.RecordsAsOfMs = e.UnixMs })
 }
 
-// Groups says how recent the commits for a mirror are.
-type Groups struct {
+// CommitStatus says how recent the commits for a mirror are.
+type CommitStatus struct {
 	Topic string
-	// Time is when the source had the commits that were copied, in Unix milliseconds, or 0.
-	Time int64
-	// LeftAlone are the source's groups whose commits are not copied, because they are active on the target.
-	LeftAlone []string
+	// AsOfMs is when the source had the commits that were copied, in Unix milliseconds, or 0.
+	AsOfMs int64
+	// SwitchedGroups are the source's groups whose commits are not copied, because they are active on the target.
+	SwitchedGroups []string
 }
 
-func (*Groups) kind() byte { return 20 }
-func (e *Groups) fields(c *codec) {
+func (*CommitStatus) kind() byte { return 20 }
+func (e *CommitStatus) fields(c *codec) {
 	c.string(&e.Topic)
-	c.int(&e.Time)
-	list(c, &e.LeftAlone, c.string)
+	c.int(&e.AsOfMs)
+	list(c, &e.SwitchedGroups, c.string)
 }
 
-func (e *Groups) apply(s *State, _ position) error {
-	return s.updateTopic(e.Topic, func(t *Topic) { t.Groups = *e })
+func (e *CommitStatus) apply(s *State, _ position) error {
+	return s.updateTopic(e.Topic, func(t *Topic) { t.CommitStatus = *e })
 }
 
 // Forget drops what is known of a group's commits in a partition.
@@ -136,9 +139,9 @@ func (e *Forget) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { delete(p.commits, e.Group) })
 }
 
-// Withdraw returns the entries that announce the deletion of a group's copied offset. The target is then no longer
-// expected to have one, but if the deletion fails or is lost, what the target has still counts as a copy.
-func (p *Partition) Withdraw(name cluster.Partition, group string, offset int64) []Entry {
+// EntriesToWithdrawCommit returns the entries that announce the deletion of a group's copied offset. The target is then
+// no longer expected to have one, but if the deletion fails or is lost, what the target has still counts as a copy.
+func (p *Partition) EntriesToWithdrawCommit(name cluster.Partition, group string, offset int64) []Entry {
 	entries := []Entry{&Forget{name, group}}
 	if c := p.commits[group]; c != nil {
 		for _, earlier := range c.unknown {
@@ -148,8 +151,8 @@ func (p *Partition) Withdraw(name cluster.Partition, group string, offset int64)
 	return append(entries, &Commit{name, group, offset, false})
 }
 
-// GroupNames returns the groups that the migration has given an offset, or has tried to.
-func (s *State) GroupNames() map[string]bool {
+// CopiedGroups returns the groups that the migration has given an offset, or has tried to.
+func (s *State) CopiedGroups() map[string]bool {
 	names := map[string]bool{}
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -161,8 +164,8 @@ func (s *State) GroupNames() map[string]bool {
 	return names
 }
 
-// Remembered returns the groups that have commits in unfinished topics, each with the entries that forget those.
-func (s *State) Remembered() map[string][]Entry {
+// EntriesToForgetGroups returns the groups that have commits in unfinished topics, each with the entries that forget those.
+func (s *State) EntriesToForgetGroups() map[string][]Entry {
 	groups := map[string][]Entry{}
 	for name, t := range s.Topics {
 		for index, p := range t.Partitions {
@@ -176,10 +179,10 @@ func (s *State) Remembered() map[string][]Entry {
 	return groups
 }
 
-// Source is what a promotion must know of a source that it cannot reach.
-type Source struct {
-	// Quotas are those that the target lacks.
-	Quotas []Quota
+// SourceSummary is what a promotion must know of a source that it cannot reach.
+type SourceSummary struct {
+	// MissingQuotas are those that the target lacks.
+	MissingQuotas []Quota
 	// DeletedTopics and DeletedACLs are on the target, and not on the source.
 	DeletedTopics, DeletedACLs []string
 }
@@ -197,9 +200,9 @@ type QuotaName struct {
 	Default    bool
 }
 
-func (*Source) kind() byte { return 18 }
-func (e *Source) fields(c *codec) {
-	list(c, &e.Quotas, func(q *Quota) {
+func (*SourceSummary) kind() byte { return 18 }
+func (e *SourceSummary) fields(c *codec) {
+	list(c, &e.MissingQuotas, func(q *Quota) {
 		list(c, &q.Entity, func(n *QuotaName) {
 			c.string(&n.Type)
 			c.string(&n.Name)
@@ -216,7 +219,7 @@ func (e *Source) fields(c *codec) {
 	list(c, &e.DeletedACLs, c.string)
 }
 
-func (e *Source) apply(s *State, _ position) error {
-	s.Source = *e
+func (e *SourceSummary) apply(s *State, _ position) error {
+	s.SourceSummary = *e
 	return nil
 }

@@ -9,18 +9,18 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-var lastKnown = Source{
-	Quotas:        []Quota{{[]QuotaName{{"user", "", true}, {"client-id", "shop", false}}, "producer_byte_rate", 1e6}},
+var lastKnown = SourceSummary{
+	MissingQuotas: []Quota{{[]QuotaName{{"user", "", true}, {"client-id", "shop", false}}, "producer_byte_rate", 1e6}},
 	DeletedTopics: []string{"old"}, DeletedACLs: []string{"ALLOW User:alice"},
 }
 
 // mirrorHistory is one run with every entry of version 3.
 var mirrorHistory = [][]Entry{
-	{&Claim{Source: "old", Host: "a", Same: true}},
-	{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{Partition: orders, Time: 1000}, &Trimmed{orders, 100, 4}},
-	{&Complete{"orders", 2000}, &lastKnown, &Stale{orders}, &Problem{"ACLs", "refused", false}},
+	{&Claim{SourceClusterID: "old", Host: "a", SameOffsets: true}},
+	{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{Partition: orders, UnixMs: 1000}, &Trimmed{orders, 100, 4}},
+	{&RecordsAsOf{"orders", 2000}, &lastKnown, &Stale{orders}, &Problem{"ACLs", "refused", false}},
 	{&Commit{orders, "billing", 105, true}, &Commit{orders, "billing", 107, false}, &Seen{orders, "audit", 101}},
-	{&Reached{orders, 110}, &Finish{"orders", true, true}},
+	{&ConfirmedEnd{orders, 110}, &Finish{"orders", true, true}},
 }
 
 // The fixture is mirrorHistory and a snapshot of it. It must never change.
@@ -37,10 +37,10 @@ func TestVersion3(t *testing.T) {
 		}
 	}
 	p := whole.Partition(orders)
-	require.True(t, whole.Claim.Same && whole.Topics["orders"].Finished && p.Stale)
-	require.Equal(t, [4]int64{110, 100, 4, 2000}, [4]int64{p.End, p.SourceStart, p.Deleted, whole.Topics["orders"].Complete})
-	require.True(t, p.Knew("billing", 105) && p.Knew("audit", 101) && !p.Knew("billing", 107) && p.Wrote("billing", 107))
-	require.Equal(t, lastKnown, whole.Source)
+	require.True(t, whole.Claim.SameOffsets && whole.Topics["orders"].Finished && p.HasStaleKeys)
+	require.Equal(t, [4]int64{110, 100, 4, 2000}, [4]int64{p.TargetEnd, p.SkippedBelow, p.DeletedBeforeCopy, whole.Topics["orders"].RecordsAsOfMs})
+	require.True(t, p.KnewCommitAtPromotion("billing", 105) && p.KnewCommitAtPromotion("audit", 101) && !p.KnewCommitAtPromotion("billing", 107) && p.IsCopiedCommit("billing", 107))
+	require.Equal(t, lastKnown, whole.SourceSummary)
 
 	last := len(values) - 1
 	require.NoError(t, restored.fold(int64(last), values[last], true))
@@ -59,7 +59,7 @@ func TestSnapshotHasTheWholeState(t *testing.T) {
 	require.NoError(t, restored.fold(9, value, true))
 	require.Equal(t, whole, restored)
 
-	claim, _ := encode(2, []Entry{&Claim{Host: "b", Same: true}}, maxRecord)
+	claim, _ := encode(2, []Entry{&Claim{Host: "b", SameOffsets: true}}, maxRecord)
 	require.NoError(t, whole.fold(10, claim, false))
 	require.NoError(t, whole.fold(12, value, true))
 	require.Equal(t, "b", whole.Claim.Host, "the snapshot of an earlier run is void")
@@ -70,14 +70,14 @@ func TestEntriesAboutGroups(t *testing.T) {
 	for i, value := range fixture(t, "v3")[:4] {
 		require.NoError(t, whole.fold(int64(i), value, false))
 	}
-	groups := Groups{"orders", 3000, []string{"audit"}}
+	groups := CommitStatus{"orders", 3000, []string{"audit"}}
 	value, _ := encode(1, []Entry{&groups, &Forget{orders, "billing"}}, maxRecord)
 	require.Equal(t, fixture(t, "v3-groups")[0], value, "the fixture must never change")
 	require.NoError(t, whole.fold(4, value, false))
-	require.Equal(t, map[string][]Entry{"audit": {&Forget{orders, "audit"}}}, whole.Remembered())
+	require.Equal(t, map[string][]Entry{"audit": {&Forget{orders, "audit"}}}, whole.EntriesToForgetGroups())
 
 	value, _ = encode(1, whole.entries(), math.MaxInt)
 	require.NoError(t, restored.fold(5, value, true))
-	require.Equal(t, groups, restored.Topics["orders"].Groups)
-	require.Equal(t, whole.Remembered(), restored.Remembered())
+	require.Equal(t, groups, restored.Topics["orders"].CommitStatus)
+	require.Equal(t, whole.EntriesToForgetGroups(), restored.EntriesToForgetGroups())
 }

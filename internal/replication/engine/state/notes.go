@@ -12,46 +12,51 @@ const notePrefix = "\x01"
 
 // The keys of the notes about the whole migration.
 const (
-	// LostTail names a partition in which the source has lost copied records, until an operator accepts that.
-	LostTail = "lost tail"
-	// Drill is set if the last promotion was a drill.
-	Drill = "drill"
-	// LeftOut lists what the last run has left out, one item on each line.
-	LeftOut = "left out"
-	// RecordsCompared is the time, in RFC 3339, as of which all records have been compared.
-	RecordsCompared = "records compared"
+	// LostTailNote names a partition in which the source has lost copied records, until an operator accepts that.
+	LostTailNote = "lost tail"
+	// DrillNote is set if the last promotion was a drill.
+	DrillNote = "drill"
+	// ExclusionsNote lists what the last run has left out, one item on each line.
+	ExclusionsNote = "left out"
+	// RecordsComparedNote is the time, in RFC 3339, as of which all records have been compared.
+	RecordsComparedNote = "records compared"
 )
 
-// ConfigsOwned is the key of a topic's note that Owned covers its configs.
-const ConfigsOwned = "configs owned"
+// ConfigsOwnedNote is the key of a topic's note that OwnedKeys covers its configs.
+const ConfigsOwnedNote = "configs owned"
 
-// CopyKey is the key of the note with the fingerprints of the values that were copied for a key of Owned.
-func CopyKey(owned string) string { return "copy " + owned }
+// CopiedValuesNote is the key of the note with the fingerprints of the values that were copied for a key of OwnedKeys.
+func CopiedValuesNote(owned string) string { return "copy " + owned }
 
-// MismatchKey is the key of a topic's note on how the records of a partition differ from the source's.
-func MismatchKey(partition int32) string { return "mismatch " + strconv.Itoa(int(partition)) }
+// MismatchNote is the key of a topic's note on how the records of a partition differ from the source's.
+func MismatchNote(partition int32) string { return "mismatch " + strconv.Itoa(int(partition)) }
 
-// PurgedKey is the key of a topic's note that counts those of a partition's Deleted offsets that are no loss.
-func PurgedKey(partition int32) string { return "purged " + strconv.Itoa(int(partition)) }
+// PurgedCountNote is the key of a topic's note that counts those of a partition's DeletedBeforeCopy offsets that are no
+// loss.
+func PurgedCountNote(partition int32) string { return "purged " + strconv.Itoa(int(partition)) }
 
-// Purged returns that count.
-func (t *Topic) Purged(partition int32) int64 {
-	n, _ := strconv.ParseInt(t.Notes[PurgedKey(partition)], 10, 64)
+// PurgedCount returns that count.
+func (t *Topic) PurgedCount(partition int32) int64 {
+	n, _ := strconv.ParseInt(t.Notes[PurgedCountNote(partition)], 10, 64)
 	return n
 }
 
-// Note returns the entry that sets a note of a topic's copy or, without a topic, of the migration. An empty value removes it.
-func Note(topic, key, value string) Entry {
+// NoteEntry returns the entry that sets a note of a topic's copy or, without a topic, of the migration. An empty value
+// removes it.
+func NoteEntry(topic, key, value string) Entry {
 	return &Problem{Subject: notePrefix + topic + "\x00" + strings.ReplaceAll(value, "\x00", " ") + "\x00" + key}
 }
 
-// Renote returns the entry of Note, unless the note has that value already.
-func (s *State) Renote(topic, key, value string) []Entry {
+// EntriesToSetNote returns the entry of NoteEntry, unless the note has that value already.
+func (s *State) EntriesToSetNote(topic, key, value string) []Entry {
 	if notes := s.notesOf(topic); notes == nil || (*notes)[key] == value {
 		return nil
 	}
-	return []Entry{Note(topic, key, value)}
+	return []Entry{NoteEntry(topic, key, value)}
 }
+
+// HasLostTail reports whether the source has lost copied records, and no operator has dealt with that yet.
+func (s *State) HasLostTail() bool { return s.Notes[LostTailNote] != "" }
 
 func (s *State) notesOf(topic string) *map[string]string {
 	if topic == "" {
@@ -62,7 +67,7 @@ func (s *State) notesOf(topic string) *map[string]string {
 	return nil
 }
 
-// note applies an entry of Note, and reports whether it is one.
+// note applies an entry of NoteEntry, and reports whether it is one.
 func (s *State) note(e *Problem) bool {
 	text, is := strings.CutPrefix(e.Subject, notePrefix)
 	topic, text, _ := strings.Cut(text, "\x00")
@@ -81,7 +86,7 @@ func (s *State) note(e *Problem) bool {
 
 func noteEntries(topic string, notes map[string]string) (entries []Entry) {
 	for key, value := range notes {
-		entries = append(entries, Note(topic, key, value))
+		entries = append(entries, NoteEntry(topic, key, value))
 	}
 	return entries
 }

@@ -12,8 +12,8 @@ import (
 type Span struct{ Source, Target, Count int64 }
 
 func (e *Copied) spans() []Span {
-	spans, target := make([]Span, len(e.Batch.Runs)), e.Base
-	for i, r := range e.Batch.Runs {
+	spans, target := make([]Span, len(e.Batch.SourceRanges)), e.BaseOffset
+	for i, r := range e.Batch.SourceRanges {
 		spans[i] = Span{r.Offset, target, r.Count}
 		target += r.Count
 	}
@@ -99,13 +99,13 @@ func (l *Log) Spans(ctx context.Context, name cluster.Partition, offset int64, v
 // offset after the last copied record. ok is false if the copy has not reached the offset.
 func (l *Log) Translate(ctx context.Context, name cluster.Partition, offset int64) (target int64, ok bool, err error) {
 	p := l.State.Partition(name)
-	if p == nil || offset > p.Next {
+	if p == nil || offset > p.SourcePosition {
 		return 0, false, nil
 	}
-	if l.State.Claim.Same {
+	if l.State.Claim.SameOffsets {
 		return offset, true, nil
 	}
-	target = p.End
+	target = p.TargetEnd
 	err = l.Spans(ctx, name, offset, func(s Span) bool {
 		target = s.Target + max(0, offset-s.Source)
 		return false

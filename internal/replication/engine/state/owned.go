@@ -11,32 +11,32 @@ import (
 // which a replica removes less, and reports more.
 const ownPrefix = "\x00"
 
-// Own returns the entries that add keys to [State.Owned], or remove them.
-func Own(keys []string, owned bool) (entries []Entry) {
+// OwnershipEntries returns the entries that add keys to [State.OwnedKeys], or remove them.
+func OwnershipEntries(keys []string, owned bool) (entries []Entry) {
 	for _, key := range keys {
-		entries = append(entries, &Problem{Subject: ownPrefix + key, Temporary: owned})
+		entries = append(entries, &Problem{Subject: ownPrefix + key, Retrying: owned})
 	}
 	return entries
 }
 
-// own applies an entry of Own, and reports whether it is one.
+// own applies an entry of OwnershipEntries, and reports whether it is one.
 func (s *State) own(e *Problem) bool {
 	key, is := strings.CutPrefix(e.Subject, ownPrefix)
 	switch {
 	case !is:
-	case !e.Temporary:
-		delete(s.Owned, key)
-	case s.Owned == nil:
-		s.Owned = map[string]bool{key: true}
+	case !e.Retrying:
+		delete(s.OwnedKeys, key)
+	case s.OwnedKeys == nil:
+		s.OwnedKeys = map[string]bool{key: true}
 	default:
-		s.Owned[key] = true
+		s.OwnedKeys[key] = true
 	}
 	return is
 }
 
-// Interject stores entries of Own and Note for an operator. It needs no Claim, and so does not end the run.
+// Interject stores those of OwnershipEntries and NoteEntry for an operator. It needs no Claim, and so does not end the run.
 func (l *Log) Interject(ctx context.Context, entries ...Entry) (err error) {
-	l.producer, err = l.target.NewProducer(ctx)
+	l.producer, err = l.target.NewProducerID(ctx)
 	for len(entries) > 0 && err == nil {
 		generation := l.State.Generation()
 		value, rest := encode(generation, entries, maxRecord)

@@ -13,7 +13,7 @@ func TestOwnershipNeedsNoNewVersion(t *testing.T) {
 		require.NoError(t, whole.fold(int64(i), value, false))
 	}
 	problems := len(whole.Problems)
-	value, _ := encode(1, append(Own([]string{"user alice", "user bob"}, true), Own([]string{"user bob"}, false)...), maxRecord)
+	value, _ := encode(1, append(OwnershipEntries([]string{"user alice", "user bob"}, true), OwnershipEntries([]string{"user bob"}, false)...), maxRecord)
 	require.EqualValues(t, 2, value[0])
 	_, entries, err := decode(value)
 	require.NoError(t, err)
@@ -21,10 +21,10 @@ func TestOwnershipNeedsNoNewVersion(t *testing.T) {
 		require.Empty(t, e.(*Problem).Message, "release 0.5.0 would report it")
 	}
 	require.NoError(t, whole.fold(8, value, false))
-	require.Equal(t, map[string]bool{"user alice": true}, whole.Owned)
+	require.Equal(t, map[string]bool{"user alice": true}, whole.OwnedKeys)
 	require.Len(t, whole.Problems, problems)
 
 	value, _ = encode(1, whole.entries(), math.MaxInt)
 	require.NoError(t, restored.fold(9, value, true))
-	require.Equal(t, whole.Owned, restored.Owned)
+	require.Equal(t, whole.OwnedKeys, restored.OwnedKeys)
 }

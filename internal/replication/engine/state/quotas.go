@@ -27,8 +27,8 @@ func QuotasOf(quotas []kadm.AlterClientQuotaEntry) (stored []Quota) {
 }
 
 // QuotaChanges returns the changes that set the stored quotas.
-func (e *Source) QuotaChanges() (quotas []kadm.AlterClientQuotaEntry) {
-	for _, q := range e.Quotas {
+func (e *SourceSummary) QuotaChanges() (quotas []kadm.AlterClientQuotaEntry) {
+	for _, q := range e.MissingQuotas {
 		out := kadm.AlterClientQuotaEntry{Ops: []kadm.AlterClientQuotaOp{{Key: q.Key, Value: q.Value}}}
 		for _, name := range q.Entity {
 			part := kadm.ClientQuotaEntityComponent{Type: name.Type}

@@ -22,7 +22,7 @@ type snapshot struct {
 
 func (*snapshot) kind() byte { return 19 }
 func (e *snapshot) fields(c *codec) {
-	e.claim.Same = true
+	e.claim.SameOffsets = true
 	e.claim.fields(c)
 	c.int(&e.claimedAt)
 }
@@ -34,26 +34,26 @@ func (e *snapshot) apply(s *State, at position) error {
 
 // entries returns the content of a snapshot's record.
 func (s *State) entries() []Entry {
-	all := []Entry{&snapshot{s.Claim, s.claimed.offset}, &s.Source}
+	all := []Entry{&snapshot{s.Claim, s.claimed.offset}, &s.SourceSummary}
 	for name, t := range s.Topics {
-		all = append(all, &Adopt{name, t.Source, t.Target}, &Complete{name, t.Complete})
-		if t.Groups.Topic != "" {
-			all = append(all, &t.Groups)
+		all = append(all, &Adopt{name, t.SourceID, t.TargetID}, &RecordsAsOf{name, t.RecordsAsOfMs})
+		if t.CommitStatus.Topic != "" {
+			all = append(all, &t.CommitStatus)
 		}
 		for index, p := range t.Partitions {
 			all = append(all, p.entries(cluster.Partition{Topic: name, Index: index})...)
 		}
-		all = append(append(all, &Finish{name, t.Finished, t.Applied}), noteEntries(name, t.Notes)...)
+		all = append(append(all, &Finish{name, t.Finished, t.FullyFinished}), noteEntries(name, t.Notes)...)
 	}
 	for _, p := range s.Problems {
 		all = append(all, &p)
 	}
-	return slices.Concat(all, Own(slices.Collect(maps.Keys(s.Owned)), true), noteEntries("", s.Notes))
+	return slices.Concat(all, OwnershipEntries(slices.Collect(maps.Keys(s.OwnedKeys)), true), noteEntries("", s.Notes))
 }
 
 func (p *Partition) entries(name cluster.Partition) []Entry {
-	all := []Entry{&Begin{Partition: name, Time: p.CaughtUp}, &Trimmed{name, p.SourceStart, p.Deleted}, &Reached{name, p.Reached}, &Stop{name, p.Stopped}}
-	if p.Stale {
+	all := []Entry{&Begin{Partition: name, UnixMs: p.KeysKnownAtMs}, &Trimmed{name, p.SkippedBelow, p.DeletedBeforeCopy}, &ConfirmedEnd{name, p.ConfirmedEnd}, &Stop{name, p.StopReason}}
+	if p.HasStaleKeys {
 		all = append(all, &Stale{name})
 	}
 	for group, c := range p.commits {
@@ -76,12 +76,12 @@ func (p *Partition) entries(name cluster.Partition) []Entry {
 // minGrowth is the least number of bytes between two snapshots.
 const minGrowth = 1 << 20
 
-// Shorten keeps the state topic of a migration with the same offsets at a small multiple of the
+// DeleteOldEntries keeps the state topic of a migration with the same offsets at a small multiple of the
 // state's size. It deletes the records before the previous snapshot, not before the new one, so
 // that it does not overtake a reader.
-func (l *Log) Shorten(ctx context.Context) error {
+func (l *Log) DeleteOldEntries(ctx context.Context) error {
 	previous := l.State.lastSnapshot
-	if !l.State.Claim.Same || l.State.growth < max(minGrowth, 4*previous.size) {
+	if !l.State.Claim.SameOffsets || l.State.growth < max(minGrowth, 4*previous.size) {
 		return nil
 	}
 	if err := l.append(ctx, l.State.entries(), math.MaxInt); err != nil || previous.offset == 0 {

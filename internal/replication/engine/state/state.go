@@ -11,9 +11,9 @@
 //  3. All runs write to a partition with one producer ID, and a batch's sequence number is the
 //     number of records copied before it. All pending batches thus have the same sequence number,
 //     and the target stores at most one of them, however late it arrives.
-//  4. Every committed source record below a partition's Next is on the target below its End,
-//     once and in order, unless the source deleted it first. If the source replaces records
-//     below Next, as after an unclean leader election, a [Stop] ends the partition's copy.
+//  4. Every committed source record below a partition's SourcePosition is on the target below its TargetEnd, once and
+//     in order, unless the source deleted it first. If the source replaces records below that position, as after an
+//     unclean leader election, a [Stop] ends the partition's copy.
 //
 // A migration with the same offsets has no pending batches. The target itself refuses an import
 // that does not begin at its log end offset, which gives invariant 4.
@@ -35,10 +35,10 @@ type State struct {
 	Topics map[string]*Topic
 	// Problems are those that no run has withdrawn, by subject.
 	Problems map[string]Problem
-	// Source is the last such entry.
-	Source Source
-	// Owned has the keys of the ACLs, quotas, users and configs that a replica may change and remove.
-	Owned map[string]bool
+	// SourceSummary is the last such entry.
+	SourceSummary SourceSummary
+	// OwnedKeys has the keys of the ACLs, quotas, users and configs that a replica may change and remove.
+	OwnedKeys map[string]bool
 	// Notes are those about the whole migration.
 	Notes map[string]string
 
@@ -78,45 +78,45 @@ func (s *State) Partition(p cluster.Partition) *Partition {
 
 // Topic is the state of a topic.
 type Topic struct {
-	Source, Target cluster.TopicID
-	// Finished and Applied are those of the last Finish.
-	Finished, Applied bool
-	Partitions        map[int32]*Partition
-	// Complete is the time of the last such entry, or 0.
-	Complete int64
-	// Groups is the last such entry.
-	Groups Groups
-	Notes  map[string]string
+	SourceID, TargetID cluster.TopicID
+	// Finished says that the copy is open to producers, and FullyFinished that it also has the source's configs.
+	Finished, FullyFinished bool
+	Partitions              map[int32]*Partition
+	// RecordsAsOfMs is the last time at which the mirror had all of its source's records, or 0.
+	RecordsAsOfMs int64
+	// CommitStatus is the last such entry.
+	CommitStatus CommitStatus
+	Notes        map[string]string
 }
 
 // Partition is the state of a partition.
 type Partition struct {
-	// Next is the source offset to copy next. End is the target offset after the last copied record.
-	Next, End int64
-	// Records is the number of copied records. For a mirror, it is the number of offsets that it holds.
-	Records  int64
-	Producer int64
-	// Pending are the batches that were announced since the last one was copied.
-	Pending []Batch
-	// Deleted is the number of offsets that the source deleted before they were copied.
-	Deleted int64
-	// LastOffset and Last are the source offset and the Fingerprint of the last copied record.
-	LastOffset int64
-	Last       Hash
-	// Stopped is the reason of a Stop, or empty.
-	Stopped string
-	// CaughtUp is the time of the last CaughtUp, or else of Begin.
-	CaughtUp int64
-	// Stale says that the target may have keys that the source has deleted.
-	Stale bool
-	// Released says that the topic was finished at some time, so the target may have removed records.
-	Released bool
-	// SourceStart is that of the last Trimmed, and TargetStart a mirror's log start offset.
-	SourceStart, TargetStart int64
-	// Reached is the offset of the last such entry.
-	Reached int64
+	// SourcePosition is the source offset to copy next. TargetEnd is the target offset after the last copied record.
+	SourcePosition, TargetEnd int64
+	// RecordCount is the number of copied records. For a mirror, it is the number of offsets that it holds.
+	RecordCount int64
+	ProducerID  int64
+	// PendingBatches are the batches that were announced since the last one was copied.
+	PendingBatches []Batch
+	// DeletedBeforeCopy is the number of offsets that the source deleted before they were copied.
+	DeletedBeforeCopy int64
+	// LastSourceOffset and LastRecordHash are the source offset and the Fingerprint of the last copied record.
+	LastSourceOffset int64
+	LastRecordHash   Hash
+	// StopReason is the reason of a Stop, or empty.
+	StopReason string
+	// KeysKnownAtMs is the time of the last KeyStatus, or else of Begin.
+	KeysKnownAtMs int64
+	// HasStaleKeys says that the target may have keys that the source has deleted.
+	HasStaleKeys bool
+	// EverFinished says that the topic was finished at some time, so the target may have removed records.
+	EverFinished bool
+	// SkippedBelow is that of the last Trimmed, and TargetStart a mirror's log start offset.
+	SkippedBelow, TargetStart int64
+	// ConfirmedEnd is the offset of the last such entry.
+	ConfirmedEnd int64
 
-	lastDeleted Run
+	lastDeleted OffsetRange
 	offsets     offsetMap
 	commits     map[string]*commits
 }
@@ -146,30 +146,39 @@ func (c *commits) remember(offset int64) {
 	c.unknown = append(c.unknown[max(0, len(c.unknown)+1-maxUnknownCommits):], offset)
 }
 
-// Wrote reports whether a group's offset on the target comes from the migration.
-func (p *Partition) Wrote(group string, offset int64) bool {
+// IsCopiedCommit reports whether a group's offset on the target comes from the migration.
+func (p *Partition) IsCopiedCommit(group string, offset int64) bool {
 	c := p.commits[group]
 	return c != nil && (c.done == offset || slices.Contains(c.unknown, offset))
 }
 
-// Given returns the last and the highest offset that the migration is known to have given a group, or -1.
-func (p *Partition) Given(group string) (last, highest int64) {
+// CopiedCommits returns the last and the highest offset that the migration is known to have given a group, or -1.
+func (p *Partition) CopiedCommits(group string) (last, highest int64) {
 	if c := p.commits[group]; c != nil {
 		return c.done, c.highest
 	}
 	return -1, -1
 }
 
+// LastCopiedCommit returns the last of those offsets, or -1.
+func (p *Partition) LastCopiedCommit(group string) int64 {
+	last, _ := p.CopiedCommits(group)
+	return last
+}
+
+// HasCopiedCommit reports whether the migration is known to have given a group an offset.
+func (p *Partition) HasCopiedCommit(group string) bool { return p.LastCopiedCommit(group) >= 0 }
+
 // KeysUnknown reports whether the copy may have missed a tombstone, which only its keys can tell.
-func (p *Partition) KeysUnknown() bool { return p.CaughtUp == 0 && !p.Stale }
+func (p *Partition) KeysUnknown() bool { return p.KeysKnownAtMs == 0 && !p.HasStaleKeys }
 
-// First returns the target offset of the first copied record. There must be one.
-func (p *Partition) First() int64 { return p.offsets.sections[0].target }
+// FirstTargetOffset returns the target offset of the first copied record. There must be one.
+func (p *Partition) FirstTargetOffset() int64 { return p.offsets.sections[0].target }
 
-// Announced reports whether a batch is pending.
-func (p *Partition) Announced(b Batch) bool {
-	return slices.ContainsFunc(p.Pending, func(other Batch) bool {
-		return b.Hash == other.Hash && b.Next == other.Next && slices.Equal(b.Runs, other.Runs)
+// IsPending reports whether a batch is pending.
+func (p *Partition) IsPending(b Batch) bool {
+	return slices.ContainsFunc(p.PendingBatches, func(other Batch) bool {
+		return b.ContentHash == other.ContentHash && b.NextPosition == other.NextPosition && slices.Equal(b.SourceRanges, other.SourceRanges)
 	})
 }
 
@@ -247,37 +256,37 @@ func (e *Adopt) apply(s *State, _ position) error {
 	if s.Topics == nil {
 		s.Topics = map[string]*Topic{}
 	}
-	s.Topics[e.Topic] = &Topic{Source: e.Source, Target: e.Target, Partitions: map[int32]*Partition{}}
+	s.Topics[e.Topic] = &Topic{SourceID: e.SourceID, TargetID: e.TargetID, Partitions: map[int32]*Partition{}}
 	return nil
 }
 
 func (e *Begin) apply(s *State, _ position) error {
 	return s.updateTopic(e.Partition.Topic, func(t *Topic) {
-		t.Partitions[e.Partition.Index] = &Partition{Next: e.Next, End: e.End, Producer: e.Producer, CaughtUp: e.Time, Released: t.Finished}
+		t.Partitions[e.Partition.Index] = &Partition{SourcePosition: e.SourcePosition, TargetEnd: e.TargetEnd, ProducerID: e.ProducerID, KeysKnownAtMs: e.UnixMs, EverFinished: t.Finished}
 	})
 }
 
 func (e *Finish) apply(s *State, _ position) error {
 	return s.updateTopic(e.Topic, func(t *Topic) {
-		t.Finished, t.Applied = e.Finished, e.Applied
+		t.Finished, t.FullyFinished = e.Finished, e.FullyFinished
 		for _, p := range t.Partitions {
-			if p.Released = p.Released || e.Finished; e.Finished && s.Claim.Same {
-				p.Reach(0, p.Reached)
+			if p.EverFinished = p.EverFinished || e.Finished; e.Finished && s.Claim.SameOffsets {
+				p.SetMirrorBounds(0, p.ConfirmedEnd)
 			}
 		}
 	})
 }
 
 func (e *Stop) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.Stopped = e.Reason })
+	return s.update(e.Partition, func(p *Partition) { p.StopReason = e.Reason })
 }
 
-func (e *CaughtUp) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.CaughtUp, p.Stale = e.Time, false })
+func (e *KeyStatus) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.KeysKnownAtMs, p.HasStaleKeys = e.KnownAtMs, false })
 }
 
 func (e *Stale) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.Stale = true })
+	return s.update(e.Partition, func(p *Partition) { p.HasStaleKeys = true })
 }
 
 func (e *Problem) apply(s *State, _ position) error {
@@ -294,30 +303,30 @@ func (e *Problem) apply(s *State, _ position) error {
 }
 
 func (e *Intent) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.Pending = append(p.Pending, e.Batch) })
+	return s.update(e.Partition, func(p *Partition) { p.PendingBatches = append(p.PendingBatches, e.Batch) })
 }
 
 func (e *Copied) apply(s *State, at position) error {
 	return s.update(e.Partition, func(p *Partition) {
 		for _, span := range e.spans() {
 			p.offsets.add(span, at)
-			p.End, p.Records = span.Target+span.Count, p.Records+span.Count
-			p.LastOffset, p.Last = span.Source+span.Count-1, e.Batch.Last
+			p.TargetEnd, p.RecordCount = span.Target+span.Count, p.RecordCount+span.Count
+			p.LastSourceOffset, p.LastRecordHash = span.Source+span.Count-1, e.Batch.LastRecordHash
 			// A late batch can bring records that were already reported as deleted.
 			gone := p.lastDeleted
-			p.Deleted -= max(0, min(span.Source+span.Count, gone.Offset+gone.Count)-max(span.Source, gone.Offset))
+			p.DeletedBeforeCopy -= max(0, min(span.Source+span.Count, gone.Offset+gone.Count)-max(span.Source, gone.Offset))
 		}
-		p.Next, p.Pending = max(p.Next, e.Batch.Next), nil
+		p.SourcePosition, p.PendingBatches = max(p.SourcePosition, e.Batch.NextPosition), nil
 	})
 }
 
 func (e *Skip) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) {
-		if e.Deleted && e.Next > p.Next {
-			p.lastDeleted = Run{p.Next, e.Next - p.Next}
-			p.Deleted += p.lastDeleted.Count
+		if e.Deleted && e.NextPosition > p.SourcePosition {
+			p.lastDeleted = OffsetRange{p.SourcePosition, e.NextPosition - p.SourcePosition}
+			p.DeletedBeforeCopy += p.lastDeleted.Count
 		}
-		p.Next = max(p.Next, e.Next)
+		p.SourcePosition = max(p.SourcePosition, e.NextPosition)
 	})
 }
 
@@ -325,11 +334,11 @@ func (e *Commit) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) {
 		c := p.commitsOf(e.Group)
 		c.unknown = slices.DeleteFunc(c.unknown, func(o int64) bool { return o == e.Offset })
-		if !e.Done {
+		if !e.Confirmed {
 			c.remember(e.Offset)
 			return
 		}
-		if s.Claim.Same && 0 <= c.done && c.done < e.Offset { // a power failure can bring it back
+		if s.Claim.SameOffsets && 0 <= c.done && c.done < e.Offset { // a power failure can bring it back
 			c.remember(c.done)
 		}
 		c.done, c.highest = e.Offset, max(c.highest, e.Offset)

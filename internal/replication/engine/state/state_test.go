@@ -33,15 +33,15 @@ var history = []struct {
 	generation int64
 	entries    []Entry
 }{
-	{1, []Entry{&Claim{Source: "old", Host: "a", Selection: Selection{Topics: []string{"o*"}, ExcludeGroups: []string{"x", "y"}}}}},
+	{1, []Entry{&Claim{SourceClusterID: "old", Host: "a", Selection: Selection{TopicPatterns: []string{"o*"}, ExcludeGroups: []string{"x", "y"}}}}},
 	{1, []Entry{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{orders, 100, 0, 7, 1000}}},
 	{1, []Entry{&Intent{orders, batchOf(100, 101, 105)}}},
 	{1, []Entry{&Copied{orders, batchOf(100, 101, 105), 0}, &Skip{orders, 110, true}, &Intent{orders, batchOf(110)}}},
-	{2, []Entry{&Claim{Source: "old", Host: "b", Finishing: true}}},
+	{2, []Entry{&Claim{SourceClusterID: "old", Host: "b", ByFinishOrPromote: true}}},
 	{1, []Entry{&Copied{orders, batchOf(110), 3}}},
-	{2, []Entry{&Claim{Source: "old", Host: "too late"}}},
+	{2, []Entry{&Claim{SourceClusterID: "old", Host: "too late"}}},
 	{2, []Entry{&Commit{orders, "billing", 2, false}, &Commit{orders, "billing", 2, true}, &Finish{"orders", true, true}}},
-	{2, []Entry{&CaughtUp{orders, 2000}, &Stale{orders}, &Stop{orders, "truncated"}}},
+	{2, []Entry{&KeyStatus{orders, 2000}, &Stale{orders}, &Stop{orders, "truncated"}}},
 }
 
 func fixture(t testing.TB, version string) (values [][]byte) {
@@ -64,7 +64,7 @@ func TestRecordWithoutItsClaim(t *testing.T) {
 		require.NoError(t, s.fold(int64(offset), value, false))
 	}
 	require.Equal(t, "b", s.Claim.Host)
-	require.False(t, s.Partition(orders).Stale, "the record is void")
+	require.False(t, s.Partition(orders).HasStaleKeys, "the record is void")
 
 	// After a gap, the claim and other entries may be among the records that were missed.
 	s = State{}
@@ -89,12 +89,12 @@ func TestVersion1(t *testing.T) {
 	}
 	p := s.Partition(orders)
 	require.Equal(t, "b", s.Claim.Host)
-	require.Equal(t, [4]int64{110, 3, 3, 4}, [4]int64{p.Next, p.End, p.Records, p.Deleted})
-	require.True(t, p.Announced(batchOf(110)))
-	require.True(t, p.Wrote("billing", 2))
-	require.True(t, s.Topics["orders"].Finished && s.Topics["orders"].Applied && p.Released && p.Stale)
-	require.Equal(t, [2]int64{105, 2000}, [2]int64{p.LastOffset, p.CaughtUp})
-	require.Equal(t, "truncated", p.Stopped)
+	require.Equal(t, [4]int64{110, 3, 3, 4}, [4]int64{p.SourcePosition, p.TargetEnd, p.RecordCount, p.DeletedBeforeCopy})
+	require.True(t, p.IsPending(batchOf(110)))
+	require.True(t, p.IsCopiedCommit("billing", 2))
+	require.True(t, s.Topics["orders"].Finished && s.Topics["orders"].FullyFinished && p.EverFinished && p.HasStaleKeys)
+	require.Equal(t, [2]int64{105, 2000}, [2]int64{p.LastSourceOffset, p.KeysKnownAtMs})
+	require.Equal(t, "truncated", p.StopReason)
 }
 
 // The fixture continues that of version 1. It must never change.

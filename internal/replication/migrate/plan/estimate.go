@@ -24,9 +24,9 @@ func (p *planner) estimate(ctx context.Context, t *observe.Topic, format string)
 	var bytes, measured float64
 	skip := int64(0) // from the start of a partition to the next sample
 	for _, partition := range t.Partitions {
-		offset, bounds := partition.Next()+skip, partition.Source.Value
+		offset, bounds := partition.SourcePosition()+skip, partition.SourceBounds.Value
 		for ; offset < bounds.End; offset += part {
-			size, offsets, err := p.sample(ctx, cluster.Read{Ref: partition.SourceRef(), Offset: offset}, min(offset+part, bounds.Stable), format)
+			size, offsets, err := p.sample(ctx, cluster.Read{Ref: partition.SourceRef(), Offset: offset}, min(offset+part, bounds.LastStable), format)
 			if err != nil {
 				return 0, err
 			}
@@ -46,7 +46,7 @@ func (p *planner) sample(ctx context.Context, from cluster.Read, end int64, form
 		count int32
 	)
 	offsets = end - from.Offset
-	err = p.Source.Sample(ctx, from, end, func(r *cluster.Record) bool {
+	err = p.Source.ScanFew(ctx, from, end, func(r *cluster.Record) bool {
 		if count == 0 {
 			b.Begin(nil, record.Start{Codec: r.Codec})
 		} else if b.Size() > sampleBytes {

@@ -81,18 +81,18 @@ func (p *planner) topicPermissions(ctx context.Context, _ *Plan) error {
 		missing := allowed.lacks(kmsg.ACLOperationRead, kmsg.ACLOperationWrite)
 		if name != p.Options.StateTopic {
 			needed := []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs}
-			if p.snapshot.Source.Unknown[name] != nil { // the source then tells nothing of the others
+			if p.snapshot.SourceMetadata.Unknown[name] != nil { // the source then tells nothing of the others
 				needed = []kmsg.ACLOperation{kmsg.ACLOperationDescribe}
 			}
 			p.reportMissing(name, p.Source, onSource[name].lacks(needed...))
 			missing = append(missing, allowed.lacks(kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs)...)
 		}
-		existing, exists := p.snapshot.Target.Topics[name]
+		existing, exists := p.snapshot.TargetMetadata.Topics[name]
 		if create := allowed.lacks(kmsg.ACLOperationCreate); !exists && len(create) > 0 {
 			if _, err := p.profile.Validate(ctx, name, 1, nil); cluster.Denied(err) { // CREATE on the cluster would do too
 				missing = append(missing, create...)
 			}
-		} else if exists && len(existing.Leaders) < len(p.snapshot.Source.Topics[name].Leaders) {
+		} else if exists && len(existing.Leaders) < len(p.snapshot.SourceMetadata.Topics[name].Leaders) {
 			missing = append(missing, allowed.lacks(kmsg.ACLOperationAlter)...)
 		}
 		p.reportMissing(name, p.Target, missing)
@@ -104,7 +104,7 @@ func (p *planner) topicPermissions(ctx context.Context, _ *Plan) error {
 func (p *planner) pluginRefusals(ctx context.Context, _ *Plan) error {
 	var open []string
 	for _, t := range p.snapshot.Topics {
-		if p.Same() && !t.Promoted() {
+		if p.SameOffsets() && !t.Promoted() {
 			open = append(open, t.Name)
 		}
 	}
@@ -155,7 +155,7 @@ func (p *planner) clusterPermissions(ctx context.Context, plan *Plan) error {
 	if len(allowed(p.Source).lacks(kmsg.ACLOperationDescribe)) > 0 {
 		p.findings.Add(assess.Warning, "cluster", "missing permission on the source: DESCRIBE; groups that the user may not describe are invisible, and not copied")
 	}
-	if plan.ACLs > 0 || p.Same() { // imports need it too
+	if plan.ACLs > 0 || p.SameOffsets() { // imports need it too
 		p.reportMissing("cluster", p.Target, allowed(p.Target).lacks(kmsg.ACLOperationAlter))
 	}
 	return ctx.Err()

@@ -81,10 +81,10 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	if _, err := p.ReadTarget(ctx); err != nil {
 		return nil, err
 	}
-	if p.snapshot, err = p.observer.Survey(ctx, p.GivenScope()); err != nil {
+	if p.snapshot, err = p.observer.FullSnapshot(ctx, p.ScopeOfOptions()); err != nil {
 		return nil, err
 	}
-	if p.profile, err = (provision.Target{Pair: sides}).Profile(ctx, p.snapshot.Target); err != nil {
+	if p.profile, err = (provision.Target{Pair: sides}).Profile(ctx, p.snapshot.TargetMetadata); err != nil {
 		return nil, err
 	}
 	if p.catalog, err = topicconfig.NewCatalog(nil); err != nil {
@@ -92,7 +92,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	}
 	p.verdict = assess.Assess(assess.Input{Snapshot: p.snapshot, Options: p.Options})
 	p.findings.Put(p.verdict.Findings...)
-	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets(), LeftOut: p.verdict.LeftOut}
+	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: p.Offsets(), LeftOut: p.verdict.Exclusions}
 	for _, step := range []func(context.Context, *Plan) error{
 		p.topicPermissions, p.pluginRefusals, p.stateRefusal, p.topics, p.applications, p.groups, p.groupRefusals, p.groupConfigs,
 		p.access, p.clusterPermissions, p.users, p.brokers,
@@ -108,7 +108,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 func (p *planner) topics(ctx context.Context, plan *Plan) error {
 	sizes, needed := p.Source.Storage(ctx, nil), int64(0)
 	for i, t := range p.snapshot.Topics {
-		planned := PlannedTopic{Name: t.Name, Action: "resume", Partitions: len(t.Source.Value.Leaders), Offsets: t.Lag(), TargetBytes: -1, Configs: cluster.Configs{}}
+		planned := PlannedTopic{Name: t.Name, Action: "resume", Partitions: t.Source.Value.PartitionCount(), Offsets: t.Lag(), TargetBytes: -1, Configs: cluster.Configs{}}
 		for _, name := range t.Source.Value.Partitions() {
 			if size, known := sizes[name]; known && planned.Bytes >= 0 {
 				planned.Bytes += size.Bytes
@@ -121,10 +121,10 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 			planned.Action = "blocked"
 		case !t.Target.Present():
 			planned.Action = "create"
-		case t.State == nil:
+		case t.Stored == nil:
 			planned.Action = "fill"
 		}
-		if err := p.check(ctx, t, &planned); cluster.Fatal(ctx, err) {
+		if err := p.check(ctx, t, &planned); cluster.IsFatal(ctx, err) {
 			return err
 		} else if err != nil {
 			planned.Action = "blocked"
@@ -135,9 +135,9 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 	if free := p.profile.FreeBytes; p.profile.Brokers == 1 && free > 0 && needed > free {
 		p.findings.Add(assess.Warning, "topics", "they will take about %d bytes, but the target has only %d free", needed, free)
 	}
-	for name, t := range p.snapshot.Source.Topics {
+	for name, t := range p.snapshot.SourceMetadata.Topics {
 		if strings.HasPrefix(name, pair.SystemPrefix) && !t.Internal && name != pair.DefaultStateTopic && name != p.Options.StateTopic &&
-			!p.snapshot.Scope.Topic(t) && pair.Selected(p.snapshot.Scope.Topics, p.snapshot.Scope.ExcludeTopics, name) {
+			!p.snapshot.Scope.CoversTopic(t) && pair.Selected(p.snapshot.Scope.TopicPatterns, p.snapshot.Scope.ExcludeTopics, name) {
 			p.findings.Add(assess.Warning, name, "not copied, because its name begins with %s; name it in --topics to copy it", pair.SystemPrefix)
 		}
 	}
@@ -151,7 +151,7 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 
 // blocks reports whether a problem keeps a run from copying a topic.
 func blocks(p assess.Problem) bool {
-	return p.Severity == assess.Error && p.Kind != assess.Stale && p.Kind != assess.Kept
+	return p.Severity == assess.Error && p.Kind != assess.Stale && p.Kind != assess.FirstRecordsKept
 }
 
 // formatNotes say what differs on Iggy, for each iggy.format.
@@ -167,13 +167,13 @@ func (p *planner) formatOf(ctx context.Context, t *observe.Topic) (string, error
 	switch {
 	case !p.profile.Iggy:
 		return "", nil
-	case p.Same():
+	case p.SameOffsets():
 		return topicconfig.FormatBatch, nil
 	case !t.Target.Present():
 		return topicconfig.FormatOf(p.profile.Defaults), nil
 	}
 	described, err := p.Target.DescribeTopic(ctx, t.Name)
-	return topicconfig.FormatOf(described.Configs), err
+	return topicconfig.FormatOf(described.Effective), err
 }
 
 func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedTopic) error {
@@ -185,7 +185,7 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 		return err
 	}
 	planned.Configs = c.Final
-	if err := p.Target.Retry(ctx, func() error { return p.topicRefusal(ctx, t, c.Copying) }); err != nil {
+	if err := p.Target.Retry(ctx, func() error { return p.topicRefusal(ctx, t, c.WhileCopying) }); err != nil {
 		return err
 	}
 	if planned.Format, err = p.formatOf(ctx, t); err != nil {
@@ -197,14 +197,14 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 	}
 	planned.TargetBytes = size
 	byRecord := planned.Format == topicconfig.FormatRecord
-	if n := len(t.Target.Value.Leaders); n > planned.Partitions {
+	if n := t.Target.Value.PartitionCount(); n > planned.Partitions {
 		p.findings.Add(assess.Warning, t.Name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
 	}
-	source, partitionBytes := t.Configs.Value.Configs, planned.Bytes/int64(max(1, planned.Partitions))
-	if limit := source.Retention("retention.bytes"); limit >= 0 && (byRecord || partitionBytes > limit && (!p.Same() || p.profile.Iggy || partitionBytes > source.Int("segment.bytes"))) {
+	source, partitionBytes := t.SourceConfigs.Value.Effective, planned.Bytes/int64(max(1, planned.Partitions))
+	if limit := source.Retention("retention.bytes"); limit >= 0 && (byRecord || partitionBytes > limit && (!p.SameOffsets() || p.profile.Iggy || partitionBytes > source.Int("segment.bytes"))) {
 		p.findings.Add(assess.Warning, t.Name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source, or use --accept retention", limit)
 	}
-	if slices.ContainsFunc(t.Partitions, (*observe.Partition).InTransaction) {
+	if slices.ContainsFunc(t.Partitions, (*observe.Partition).HasOpenTransaction) {
 		p.findings.Add(assess.Warning, t.Name, "a transaction is open; the records from its start on are copied once it has ended")
 	}
 	effective := func(config string) bool { return p.takesEffect(config) && !(byRecord && config == "compression.type") }
@@ -237,8 +237,8 @@ func (p *planner) recordLimit() int {
 func (p *planner) scan(ctx context.Context, t *observe.Topic, byRecord bool) error {
 	for _, partition := range t.Partitions {
 		var oversized, first, untimed int64
-		read := cluster.Read{Ref: partition.SourceRef(), Offset: partition.Next()}
-		if err := p.Source.Scan(ctx, read, partition.Source.Value.Stable, cluster.Committed, func(r *cluster.Record) bool {
+		read := cluster.Read{Ref: partition.SourceRef(), Offset: partition.SourcePosition()}
+		if err := p.Source.Scan(ctx, read, partition.SourceBounds.Value.LastStable, cluster.Committed, func(r *cluster.Record) bool {
 			if r.Size() > p.recordLimit() {
 				if oversized++; oversized == 1 {
 					first = r.Offset
@@ -280,23 +280,23 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 		for _, o := range g.Offsets {
 			var b cluster.Bounds
 			if partition := p.snapshot.Partition(o.Partition); partition != nil {
-				b = partition.Source.Value
+				b = partition.SourceBounds.Value
 			}
-			if planned.Lag += max(0, b.End-max(b.Start, o.Source.At)); o.BeyondEnd {
+			if planned.Lag += max(0, b.End-max(b.Start, o.Source.At)); o.BeyondSourceEnd {
 				p.findings.Add(assess.Warning, g.Subject(), "its offset %d is beyond the end of %s, and cannot be copied", o.Source.At, o.Partition)
 			}
 		}
-		if g.Active() {
+		if g.ActiveOnTarget() {
 			planned.Action = "leave"
-			p.findings.Add(assess.Warning, g.Subject(), assess.LeftAlone)
+			p.findings.Add(assess.Warning, g.Subject(), assess.ActiveOnTargetMessage)
 		} else if err := p.groupPermissions(ctx, g); err != nil {
 			return err
 		}
-		if g.Share != nil && g.Share.Unplaced != "" {
-			p.findings.Add(assess.Warning, g.Subject(), "%s", g.Unreached())
+		if g.Share != nil && g.Share.PartitionWithoutStart != "" {
+			p.findings.Add(assess.Warning, g.Subject(), "%s", g.WhyNotCommittable())
 		}
-		if len(g.Others) > 0 {
-			p.findings.Add(assess.Warning, g.Subject(), "it also has offsets for topics that are not selected: %s", strings.Join(g.Others, ", "))
+		if len(g.UnselectedTopics) > 0 {
+			p.findings.Add(assess.Warning, g.Subject(), "it also has offsets for topics that are not selected: %s", strings.Join(g.UnselectedTopics, ", "))
 		}
 		plan.Groups = append(plan.Groups, planned)
 	}
@@ -304,19 +304,19 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 }
 
 func (p *planner) access(ctx context.Context, plan *Plan) error {
-	acls, err := p.observer.ACLs(ctx, p.snapshot.Scope)
+	acls, err := p.observer.CompareACLs(ctx, p.snapshot.Scope)
 	if err != nil {
 		return err
 	}
-	quotas, err := p.observer.Quotas(ctx)
+	quotas, err := p.observer.CompareQuotas(ctx)
 	if err != nil {
 		return err
 	}
-	assess.ReportACLs(acls, p.Same(), &p.findings)
+	assess.ReportACLs(acls, p.SameOffsets(), &p.findings)
 	assess.ReportQuotas(quotas, &p.findings)
 	target := provision.Target{Pair: p.Pair}
-	plan.ACLs = len(acls.Value.Missing)
-	if plan.Quotas, err = target.AlterQuotas(ctx, p.Target.Admin.ValidateAlterClientQuotas, quotas.Value.Missing, &p.findings); err != nil {
+	plan.ACLs = len(acls.Value.MissingOnTarget)
+	if plan.Quotas, err = target.AlterQuotas(ctx, p.Target.Admin.ValidateAlterClientQuotas, quotas.Value.MissingOnTarget, &p.findings); err != nil {
 		return err
 	}
 	_, err = target.BatchLimit(ctx, act.MaxBatchBytes, &p.findings)
@@ -325,7 +325,7 @@ func (p *planner) access(ctx context.Context, plan *Plan) error {
 
 // brokers reports the defaults and limits that differ.
 func (p *planner) brokers(ctx context.Context, _ *Plan) error {
-	brokers, err := p.observer.Brokers(ctx, p.snapshot.Source, p.snapshot.Target, assess.BrokerConfigNames())
+	brokers, err := p.observer.ReadBrokers(ctx, p.snapshot.SourceMetadata, p.snapshot.TargetMetadata, assess.BrokerConfigNames())
 	if err != nil {
 		return err
 	}

@@ -25,14 +25,14 @@ import (
 // stateRefusal reports a state topic that cannot be created.
 func (p *planner) stateRefusal(ctx context.Context, _ *Plan) error {
 	name := p.Options.StateTopic
-	if p.snapshot.Target.MayHave(name) || p.denied[name] {
+	if p.snapshot.TargetMetadata.MayHave(name) || p.denied[name] {
 		return nil
 	}
 	err := p.Target.Retry(ctx, func() error {
 		_, err := p.profile.Validate(ctx, name, 1, provision.Target{Pair: p.Pair}.StateConfigs())
 		return err
 	})
-	if cluster.Fatal(ctx, err) {
+	if cluster.IsFatal(ctx, err) {
 		return err
 	}
 	if err != nil {
@@ -48,12 +48,12 @@ func (p *planner) topicRefusal(ctx context.Context, t *observe.Topic, configs cl
 		_, err := p.profile.Validate(ctx, t.Name, partitions, configs)
 		return err
 	}
-	if t.State == nil {
-		if err := p.Target.ValidateConfigs(ctx, configs.Setting(kmsg.ConfigResourceTypeTopic, t.Name)); err != nil {
+	if t.Stored == nil {
+		if err := p.Target.ValidateConfigs(ctx, configs.ChangeToSet(kmsg.ConfigResourceTypeTopic, t.Name)); err != nil {
 			return fmt.Errorf("the configs cannot be set: %w", err)
 		}
 	}
-	if t.Promoted() || partitions <= len(t.Target.Value.Leaders) {
+	if t.Promoted() || partitions <= t.Target.Value.PartitionCount() {
 		return nil
 	}
 	grown, err := p.Target.Admin.ValidateUpdatePartitions(ctx, partitions, t.Name)
@@ -68,25 +68,25 @@ const metadataLimit = "offset.metadata.max.bytes"
 
 // groupRefusals reports the groups whose offsets or configs the target would refuse.
 func (p *planner) groupRefusals(ctx context.Context, _ *Plan) error {
-	target := p.Target.Within(observe.CommandRetries)
-	brokers, err := target.DescribeBrokers(ctx, p.snapshot.Target.Brokers, []string{metadataLimit})
+	target := p.Target.WithRetryLimit(observe.CommandRetries)
+	brokers, err := target.DescribeBrokers(ctx, p.snapshot.TargetMetadata.Brokers, []string{metadataLimit})
 	if err != nil {
 		return err
 	}
 	limit := int64(-1) // of the most generous broker, because it is not known which one a group gets
 	for _, b := range brokers {
-		limit = max(limit, b.Configs.Int(metadataLimit))
+		limit = max(limit, b.Effective.Int(metadataLimit))
 	}
 	for _, g := range p.snapshot.Groups {
 		var refusal error
 		switch {
-		case !g.Known(), g.Active():
+		case !g.Known(), g.ActiveOnTarget():
 		case g.Share != nil:
 			refusal = shareGroupRefusal(ctx, target, g)
 		case limit >= 0:
 			refusal = metadataRefusal(g, limit)
 		}
-		if cluster.Fatal(ctx, refusal) {
+		if cluster.IsFatal(ctx, refusal) {
 			return refusal
 		}
 		if refusal != nil {
@@ -101,14 +101,14 @@ func shareGroupRefusal(ctx context.Context, target *cluster.Cluster, g *observe.
 	if cluster.Unsupported(err) || errors.Is(err, kerr.UnsupportedVersion) {
 		return errors.New("the target has no share groups")
 	}
-	if len(g.Share.Missing) == 0 {
+	if len(g.Share.MissingConfigs) == 0 {
 		return nil
 	}
 	err = target.Retry(ctx, func() error {
-		return cluster.Needing(target.ValidateConfigs(ctx, g.Share.Missing.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)), "ALTER_CONFIGS on the group")
+		return cluster.WithPermissionHint(target.ValidateConfigs(ctx, g.Share.MissingConfigs.ChangeToSet(kmsg.ConfigResourceTypeGroupConfig, g.Name)), "ALTER_CONFIGS on the group")
 	})
 	if err != nil {
-		return fmt.Errorf("its configs (%s) are refused: %w", describeConfigs(g.Share.Missing), err)
+		return fmt.Errorf("its configs (%s) are refused: %w", describeConfigs(g.Share.MissingConfigs), err)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func shareGroupRefusal(ctx context.Context, target *cluster.Cluster, g *observe.
 func metadataRefusal(g *observe.Group, limit int64) error {
 	for _, o := range g.Offsets {
 		// Despite the config's name, Kafka counts the characters of a Java string.
-		if size := len(utf16.Encode([]rune(o.Source.Metadata))); int64(size) > limit && !o.Promoted {
+		if size := len(utf16.Encode([]rune(o.Source.Metadata))); int64(size) > limit && !o.TopicPromoted {
 			return fmt.Errorf("the metadata of its commit for %s has %d characters, and the target's %s is %d", o.Partition, size, metadataLimit, limit)
 		}
 	}
@@ -132,20 +132,20 @@ func (p *planner) groupConfigs(ctx context.Context, _ *Plan) error {
 		}
 	}
 	// A broker before Kafka 4.0 has no such configs, and responds with errors.
-	source, err := p.Source.Within(observe.CommandRetries).Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, names)
+	source, err := p.Source.WithRetryLimit(observe.CommandRetries).Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, names)
 	if err != nil {
 		return err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return len(source[name].Overrides) == 0 })
-	target, err := p.Target.Within(observe.CommandRetries).Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, names)
+	target, err := p.Target.WithRetryLimit(observe.CommandRetries).Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, names)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
 		missing := source[name].Overrides
-		maps.DeleteFunc(missing, func(config, value string) bool { return target[name].Configs[config] == value })
+		maps.DeleteFunc(missing, func(config, value string) bool { return target[name].Effective[config] == value })
 		if len(missing) > 0 {
-			p.findings.Add(assess.Warning, observe.GroupPrefix+name, "run does not copy its configs, so set them on the target: %s", describeConfigs(missing))
+			p.findings.Add(assess.Warning, observe.GroupSubjectPrefix+name, "run does not copy its configs, so set them on the target: %s", describeConfigs(missing))
 		}
 	}
 	return nil

@@ -61,26 +61,26 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
 		return nil, err
 	}
-	if !p.Same() {
+	if !p.SameOffsets() {
 		return nil, errors.New("this migration translates offsets, so the target is no replica; use finish")
 	}
 	observer := observe.New(p, observe.CommandRetries)
-	before, err := observer.Snapshot(ctx, p.GivenScope())
+	before, err := observer.Snapshot(ctx, p.ScopeOfOptions())
 	if err != nil {
 		return nil, err
 	}
-	if before.Hidden != nil {
+	if before.TopicsDeniedErr != nil {
 		return nil, pair.ErrNoTopics
 	}
-	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.Within(observe.CommandRetries), Target: p.Target.Within(observe.CommandRetries)}}
-	result := &Result{Topics: []Topic{}, LeftOut: before.Scope.LeftOut(before.Source, p.Options)}
+	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.WithRetryLimit(observe.CommandRetries), Target: p.Target.WithRetryLimit(observe.CommandRetries)}}
+	result := &Result{Topics: []Topic{}, LeftOut: before.Scope.Exclusions(before.SourceMetadata, p.Options)}
 	for _, t := range before.Topics {
 		if err := s.topic(ctx, t); err != nil {
 			return nil, err
 		}
 		result.Topics = append(result.Topics, Topic{t.Name, s.records, s.makeAppendable(ctx, p, before, t)})
 	}
-	after, err := observer.Snapshot(ctx, p.GivenScope())
+	after, err := observer.Snapshot(ctx, p.ScopeOfOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -93,13 +93,13 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 
 // topic returns only an error that ends the operation.
 func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
-	if s.records = 0; !t.Identified() {
-		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Reason, t.Target.Reason, t.MirrorOf.Reason))
+	if s.records = 0; !t.KnownOnBothSides() {
+		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Err, t.Target.Err, t.ActualMirrorSource.Err))
 		return nil
 	}
 	for _, p := range t.Partitions {
 		switch err := s.partition(ctx, p); {
-		case s.failed != nil, cluster.Fatal(ctx, err):
+		case s.failed != nil, cluster.IsFatal(ctx, err):
 			return cmp.Or(s.failed, err)
 		case err != nil:
 			s.findings.Add(assess.Error, p.Name.String(), "%v", err)
@@ -109,12 +109,12 @@ func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 }
 
 func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
-	if !p.Source.Present() || !p.Target.Known() {
-		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.Source.Reason, p.Target.Reason, cluster.ErrNoTopic))
+	if !p.SourceBounds.Present() || !p.TargetBounds.Known() {
+		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
 	}
-	bounds, from := p.Source.Value, p.Source.Value.Start
-	if p.InTransaction() {
-		s.findings.Add(assess.Warning, p.Name.String(), "a transaction is open at offset %d; it was not committed, so its records are not saved", bounds.Stable)
+	bounds, from := p.SourceBounds.Value, p.SourceBounds.Value.Start
+	if p.HasOpenTransaction() {
+		s.findings.Add(assess.Warning, p.Name.String(), "a transaction is open at offset %d; it was not committed, so its records are not saved", bounds.LastStable)
 	}
 	save := func(r *cluster.Record) bool {
 		if s.failed == nil {
@@ -122,25 +122,26 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 		}
 		return s.failed == nil
 	}
-	if copied := p.Copy(); copied != nil {
+	if copied := p.Stored(); copied != nil {
 		var err error
-		match := observe.Match{Unsure: true}
-		if bounds.Stable >= min(copied.End, bounds.End) && p.Topic.State.Notes[state.MismatchKey(p.Name.Index)] == "" {
-			match, err = s.Ends(ctx, observe.Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: true, CompactedBelow: p.CompactedBelow()}, bounds)
+		match := observe.TailCheck{Inconclusive: true}
+		if bounds.LastStable >= min(copied.TargetEnd, bounds.End) && p.Topic.Stored.Notes[state.MismatchNote(p.Name.Index)] == "" {
+			partition := observe.CopiedPartition{Source: p.SourceRef(), Target: p.TargetRef(), Stored: copied, IsMirror: true, CompactedBelow: p.CompactedBelow()}
+			match, err = s.CompareLastRecords(ctx, partition, bounds)
 		}
 		switch {
 		case err != nil:
 			return err
-		case match.Fault != nil || match.Unsure || copied.Stopped != "":
+		case match.StopCause != nil || match.Inconclusive || copied.StopReason != "":
 			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
-			both := observe.KeyRange{Source: p.SourceRef(), Target: p.TargetRef(), End: min(copied.End, bounds.End)}
-			if err := s.Lacking(ctx, both, from, bounds, save); err != nil {
+			both := observe.CopiedRange{Source: p.SourceRef(), Target: p.TargetRef(), TargetEnd: min(copied.TargetEnd, bounds.End)}
+			if err := s.VisitMissingRecords(ctx, both, from, bounds, save); err != nil {
 				return err
 			}
-		case from > copied.End:
-			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.End, from-1)
+		case from > copied.TargetEnd:
+			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.TargetEnd, from-1)
 		}
-		from = max(from, copied.End)
+		from = max(from, copied.TargetEnd)
 	}
 	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
 }
@@ -152,17 +153,17 @@ func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *obse
 	switch {
 	case s.records > 0 && t.Name == assess.SchemasTopic: // its records would replace the versions that the target has added
 		return "do not append this file; before you empty the source, run schemas copy --source builtin with its connection flags, and the target's registry in --registry"
-	case s.records == 0 || len(t.Target.Value.Leaders) >= partitions:
+	case s.records == 0 || t.Target.Value.PartitionCount() >= partitions:
 		return ""
 	case t.Target.Present():
 		return fmt.Sprintf("it had %d partitions; add them on the target, or produce with --partition-by-key", partitions)
 	}
-	target, err := provision.Target{Pair: p}, t.Configs.Reason
-	if !p.State().Ended() && !p.AllPromoted(snapshot.Target) {
+	target, err := provision.Target{Pair: p}, t.SourceConfigs.Err
+	if !p.State().Ended() && !p.AllPromoted(snapshot.TargetMetadata) {
 		err = errors.New("the replica has not been promoted")
 	}
 	if err == nil && s.profile == nil {
-		s.profile, err = target.Profile(ctx, snapshot.Target)
+		s.profile, err = target.Profile(ctx, snapshot.TargetMetadata)
 	}
 	var configs provision.TopicConfigs
 	if err == nil {
@@ -181,7 +182,7 @@ func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *obse
 func (s *saver) reportWrites(before, after *observe.Snapshot) {
 	for _, t := range after.Topics {
 		for _, p := range t.Partitions {
-			if earlier := before.Partition(p.Name); earlier == nil || earlier.Source.Value.End < p.Source.Value.End {
+			if earlier := before.Partition(p.Name); earlier == nil || earlier.SourceBounds.Value.End < p.SourceBounds.Value.End {
 				s.findings.Add(assess.Error, p.Name.String(), "the source still gets records; keep its producers away, and repeat this")
 			}
 		}

@@ -29,9 +29,9 @@ func (c *comparison) runMirror(ctx context.Context) error {
 			delete(missing, xxh3.Hash128(c.source.Key))
 		}
 		switch {
-		case offset >= c.state.End && c.finished:
+		case offset >= c.state.TargetEnd && c.finished:
 			c.note("offset %d was not copied before the promotion", offset)
-		case offset >= c.state.End:
+		case offset >= c.state.TargetEnd:
 			c.note("offset %d has not been copied yet", offset)
 		case c.target.at(offset):
 			if what := difference(c.source.Record, c.target.Record); what != "" {
@@ -56,15 +56,15 @@ func (c *comparison) runMirror(ctx context.Context) error {
 		c.SourceOnly--
 		c.note("offset %d is missing on the target, and no later record replaces it", offset)
 	}
-	if c.Different == 0 && (c.state.End != c.source.end || c.target.end < c.state.End) {
-		c.note("the copy ends at offset %d, and the source's log at %d", min(c.state.End, c.target.end), c.source.end)
+	if c.Different == 0 && (c.state.TargetEnd != c.source.end || c.target.end < c.state.TargetEnd) {
+		c.note("the copy ends at offset %d, and the source's log at %d", min(c.state.TargetEnd, c.target.end), c.source.end)
 	}
 	return nil
 }
 
 func (c *comparison) onlyOnTarget(ctx context.Context) {
 	switch offset := c.target.Offset; {
-	case offset >= c.state.End:
+	case offset >= c.state.TargetEnd:
 		c.Newer++
 	case offset < c.source.end && c.source.removed(ctx, offset):
 		c.Removed++

@@ -72,9 +72,9 @@ func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verific
 		return nil, pair.ErrNoTopics
 	}
 	verdict := assess.Assess(assess.Input{Snapshot: s, Options: p.Options})
-	result := &Verification{Equal: true, Topics: []VerifiedTopic{}, Findings: []assess.Finding{}, Offsets: p.Offsets(), LeftOut: verdict.LeftOut}
+	result := &Verification{Equal: true, Topics: []VerifiedTopic{}, Findings: []assess.Finding{}, Offsets: p.Offsets(), LeftOut: verdict.Exclusions}
 	for _, problem := range verdict.Problems {
-		if problem.Kind == assess.Notice || problem.Kind == assess.Vanished {
+		if problem.Kind == assess.Notice || problem.Kind == assess.DeletedOnSource {
 			result.Findings = append(result.Findings, assess.FindingsOf([]assess.Problem{problem})...)
 		}
 	}
@@ -95,26 +95,26 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 	v := VerifiedTopic{Name: t.Name, Examples: []string{}}
 	for _, p := range verdict.Problems {
 		// The comparison decides whether an unfinished topic is stale, and names the records that it lacks.
-		decided := p.Kind == assess.Stale && !t.Finished() || p.Kind == assess.Diverged && !t.Recreated()
-		if p.Severity == assess.Error && !decided || p.Kind == assess.Transaction || p.Kind == assess.Stale && t.Finished() {
-			v.differ("%s", p.Located())
+		decided := p.Kind == assess.Stale && !t.Finished() || p.Kind == assess.Diverged && !t.RecreatedOnSource()
+		if p.Severity == assess.Error && !decided || p.Kind == assess.TransactionOpen || p.Kind == assess.Stale && t.Finished() {
+			v.differ("%s", p.MessageWithPartition())
 		}
 	}
-	if !assess.Copyable(t) || !t.Configs.Known() && !t.Finished() {
+	if !assess.Copyable(t) || !t.SourceConfigs.Known() && !t.Finished() {
 		return v, nil
 	}
-	if t.State == nil {
+	if t.Stored == nil {
 		v.differ("the topic has not been copied")
 		return v, nil
 	}
-	onSource := t.Configs.Value.Configs
+	onSource := t.SourceConfigs.Value.Effective
 	onTarget, err := sides.Target.DescribeTopic(ctx, t.Name)
-	if err = cmp.Or(err, t.Configs.Reason); err != nil {
+	if err = cmp.Or(err, t.SourceConfigs.Err); err != nil {
 		return v, err
 	}
 	for _, partition := range t.Partitions {
-		name, p, from := partition.Name, partition.Copy(), partition.Source.Value
-		if !partition.Source.Known() || !partition.Target.Known() {
+		name, p, from := partition.Name, partition.Stored(), partition.SourceBounds.Value
+		if !partition.SourceBounds.Known() || !partition.TargetBounds.Known() {
 			continue
 		}
 		if p == nil {
@@ -127,19 +127,19 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 			return v, err
 		}
 		c := comparison{
-			VerifiedTopic: &v, name: name, state: p, finished: t.State.Finished, compared: compared,
-			source: &cursor{cluster: sides.Source, ref: partition.SourceRef(), start: from.Start, end: from.Stable, compacts: onSource.Compacts(), deletes: onSource.Deletes()},
+			VerifiedTopic: &v, name: name, state: p, finished: t.Stored.Finished, compared: compared,
+			source: &cursor{cluster: sides.Source, ref: partition.SourceRef(), start: from.Start, end: from.LastStable, compacts: onSource.Compacts(), deletes: onSource.Deletes()},
 			target: &cursor{
 				cluster: sides.Target, ref: partition.TargetRef(), start: now[name].Start,
-				end: min(now[name].End, max(partition.Target.Value.End, p.End)), compacts: onTarget.Configs.Compacts(), deletes: onTarget.Configs.Deletes(),
+				end: min(now[name].End, max(partition.TargetBounds.Value.End, p.TargetEnd)), compacts: onTarget.Effective.Compacts(), deletes: onTarget.Effective.Deletes(),
 			},
 		}
 		c.source.compactedBelow = partition.CompactedBelow()
-		if sides.Same() {
-			c.target.compactedBelow = t.State.CompactedBelow(name.Index)
+		if sides.SameOffsets() {
+			c.target.compactedBelow = t.Stored.CompactedBelow(name.Index)
 			err = c.runMirror(ctx)
 		} else {
-			err = c.run(ctx, sides.Log)
+			err = c.run(ctx, sides.StateLog)
 		}
 		if err == nil && !c.finished && c.source.start < c.source.compactedBelow {
 			err = c.keys(ctx, sides)
@@ -153,15 +153,15 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 
 // keys finds the keys that the source has deleted, whose records on the target look like any that compaction has removed there.
 func (c *comparison) keys(ctx context.Context, sides *pair.Pair) error {
-	found, err := observe.Comparer{Source: sides.Source, Target: sides.Target}.Keys(ctx, observe.KeyRange{
-		Source: c.source.ref, Target: c.target.ref, Next: min(c.state.Next, c.source.end), End: min(c.state.End, c.target.end),
+	found, err := observe.Comparer{Source: sides.Source, Target: sides.Target}.CompareKeys(ctx, observe.CopiedRange{
+		Source: c.source.ref, Target: c.target.ref, SourcePosition: min(c.state.SourcePosition, c.source.end), TargetEnd: min(c.state.TargetEnd, c.target.end),
 	})
 	if err != nil {
 		return err
 	}
-	kept, err := found.Kept(ctx, sides.Log, c.name, c.source.deletes || sides.Same())
+	kept, err := found.LeftoverCount(ctx, sides.StateLog, c.name, c.source.deletes || sides.SameOffsets())
 	if kept > 0 {
-		c.note("the target keeps %d keys that the source has deleted or lost; %s", kept, observe.SaveAndStartOver)
+		c.note("the target keeps %d keys that the source has deleted or lost; %s", kept, observe.SaveAndRecopyAdvice)
 	}
 	return err
 }
@@ -237,7 +237,7 @@ func (c *comparison) run(ctx context.Context, log *state.Log) error {
 	if err := cmp.Or(c.source.err, c.target.err); err != nil {
 		return err
 	}
-	c.unmapped(c.state.Next, c.state.End)
+	c.unmapped(c.state.SourcePosition, c.state.TargetEnd)
 	for ; c.source.Record != nil; c.source.advance() {
 		c.note("source offset %d has not been copied yet", c.source.Offset)
 	}
@@ -248,8 +248,8 @@ func (c *comparison) run(ctx context.Context, log *state.Log) error {
 			c.note("target offset %d is not a confirmed copy", c.target.Offset)
 		}
 	}
-	if c.target.end < c.state.End && c.Different == 0 {
-		c.note("the target's log ends at offset %d, not %d", c.target.end, c.state.End)
+	if c.target.end < c.state.TargetEnd && c.Different == 0 {
+		c.note("the target's log ends at offset %d, not %d", c.target.end, c.state.TargetEnd)
 	}
 	return cmp.Or(c.source.err, c.target.err)
 }

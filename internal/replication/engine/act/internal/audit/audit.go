@@ -10,10 +10,7 @@
 //	pass    one comparison of a whole partition, up to the source's last stable offset when the pass began
 //	step    one call of [Advance], which compares the next part of a pass
 //	turn    the steps that one background goroutine makes, for about ten seconds
-//	note    a named value in the state topic, from which the replica's status is computed; Renote sets one
-//
-// The snapshot s is what the run has just read of both sides, starting at the time s.Began. A job's Stored.End is the
-// offset up to which its mirror has been copied.
+//	note    a named value in the state topic, from which the replica's status is computed
 //
 // A pass waits until the mirror has all the records that it covers. The partition whose last pass is the oldest goes
 // first. The progress is stored after each turn, so a new run continues where the last one was. A run waits an hour
@@ -44,9 +41,8 @@ const (
 // progress is how far the records of a job have been compared.
 type progress struct {
 	job *copier.Job
-	// Comparison is the part that the state topic keeps. Its field Pass is the pass that is under way, and AsOf is when
-	// the last complete pass began, in Unix milliseconds.
-	state.Comparison
+	// ComparisonProgress is the part that the state topic keeps.
+	state.ComparisonProgress
 	// due is the earliest time for the partition's next step.
 	due time.Time
 	// epoch is the target's leader epoch. It changes when the target restarts, as after a repair.
@@ -55,22 +51,21 @@ type progress struct {
 	failed bool
 }
 
-// audit is the work on one partition in one turn. The background goroutine reads the field mirror, and fills in Step
-// and err. It must not use the field progress, which only Review's goroutine may touch.
+// audit is the work on one partition in one turn. The background goroutine reads the field mirror, and fills in
+// PassStep and err. It must not use the field progress, which only Review's goroutine may touch.
 type audit struct {
 	progress    *progress
-	mirror      observe.Mirror // the offsets that may be compared
-	sourceEpoch int32          // the source's leader epoch when the turn began
+	mirror      observe.MirrorRange // the offsets that may be compared
+	sourceEpoch int32               // the source's leader epoch when the turn began
 
-	// Step is the result so far. Its field Pass says how far the pass has come, Done is true once that is complete, and
-	// Mismatch describes a difference between the sides, or is empty.
-	observe.Step
+	// PassStep is the result so far.
+	observe.PassStep
 	err error
 }
 
-// Advance makes the next step of a pass. Outside tests it is [observe.Comparer.Advance], with clients that nothing else
-// uses.
-type Advance func(context.Context, observe.Mirror, state.Pass) (observe.Step, error)
+// Advance makes the next step of a pass. Outside tests it is [observe.Comparer.AdvancePass], with clients that nothing
+// else uses.
+type Advance func(context.Context, observe.MirrorRange, state.Pass) (observe.PassStep, error)
 
 // Auditor compares one partition after another. It only reads the jobs.
 type Auditor struct {
@@ -98,7 +93,7 @@ func (a *Auditor) Review(ctx context.Context, s *observe.Snapshot, jobs []*copie
 		go a.compare(ctx, due, a.results)
 	}
 	if asOf := comparedAsOf(s, all); asOf > 0 {
-		entries = append(entries, s.State.Renote("", state.RecordsCompared, time.UnixMilli(asOf).UTC().Format(time.RFC3339))...)
+		entries = append(entries, s.State.EntriesToSetNote("", state.RecordsComparedNote, time.UnixMilli(asOf).UTC().Format(time.RFC3339))...)
 	}
 	return entries
 }
@@ -109,7 +104,7 @@ func (a *Auditor) progressOf(s *observe.Snapshot, jobs []*copier.Job) []*progres
 	all := make([]*progress, len(jobs))
 	for i, j := range jobs {
 		if a.progress[j] == nil {
-			a.progress[j] = &progress{job: j, Comparison: s.Topic(j.Name().Topic).State.Comparison(j.Name().Index)}
+			a.progress[j] = &progress{job: j, ComparisonProgress: s.Topic(j.Name().Topic).Stored.ComparisonProgress(j.Name().Index)}
 		}
 		all[i] = a.progress[j]
 	}
@@ -145,17 +140,15 @@ func comparedAsOf(s *observe.Snapshot, all []*progress) int64 {
 	if len(all) == 0 || len(all) < partitions {
 		return 0
 	}
-	return slices.MinFunc(all, byLastPass).AsOf
+	return slices.MinFunc(all, byLastPass).ComparedAsOfMs
 }
 
-func byLastPass(a, b *progress) int { return cmp.Compare(a.AsOf, b.AsOf) }
+func byLastPass(a, b *progress) int { return cmp.Compare(a.ComparedAsOfMs, b.ComparedAsOfMs) }
 
 // auditable reports whether a comparison makes sense. It does not if the job is failing, or knows already that it may
 // have missed a tombstone, because the mirror may then differ for a known reason.
 func auditable(j *copier.Job) bool {
-	// An Active job has not stopped, and has checked its source. Stale says that the mirror's keys have been found to
-	// differ from the source's, and KeysUnknown that they have yet to be compared.
-	return j.Active() && !j.Stored.Stale && !j.Stored.KeysUnknown()
+	return j.CheckedAndRunning() && !j.Stored.HasStaleKeys && !j.Stored.KeysUnknown()
 }
 
 // dueAudits returns the audits for the next turn, with the partition whose last pass is the oldest first. It begins a
@@ -164,36 +157,32 @@ func dueAudits(s *observe.Snapshot, all []*progress) (due []audit) {
 	for _, made := range slices.SortedStableFunc(slices.Values(all), byLastPass) {
 		j := made.job // made is the progress that the comparison has made in this job's partition
 		p, pass := s.Partition(j.Name()), &made.Pass
-		if made.epoch != p.Target.Value.Epoch {
-			made.epoch, made.due = p.Target.Value.Epoch, time.Time{} // the target has restarted, so compare at once
+		if made.epoch != p.TargetBounds.Value.LeaderEpoch {
+			made.epoch, made.due = p.TargetBounds.Value.LeaderEpoch, time.Time{} // the target has restarted, so compare at once
 		}
 		// Without the topic's configs, it is unknown whether compaction could explain a difference.
-		if !auditable(j) || !p.Topic.Configs.Known() || s.Began.Before(made.due) {
+		if !auditable(j) || !p.Topic.SourceConfigs.Known() || s.BeganAt.Before(made.due) {
 			continue
 		}
-		if pass.Began == 0 { // no pass is under way
-			*pass = state.Pass{Began: s.Began.UnixMilli(), End: p.Source.Value.Stable}
+		if pass.BeganAtMs == 0 { // no pass is under way
+			*pass = state.Pass{BeganAtMs: s.BeganAt.UnixMilli(), End: p.SourceBounds.Value.LastStable}
 		}
 		// If the source's log has become shorter, the mirror may never reach the old end, and the pass would wait for
 		// ever.
-		pass.End = min(pass.End, p.Source.Value.Stable)
-		if j.Stored.End < pass.End { // the mirror lacks records that the pass covers
+		pass.End = min(pass.End, p.SourceBounds.Value.LastStable)
+		if j.Stored.TargetEnd < pass.End { // the mirror lacks records that the pass covers
 			continue
 		}
-		// The mirror is compared from Start to End. Next is the same end as a source offset, and so is equal in a
-		// mirror.
-		//
 		// Start is the first offset that both sides should have. It is the highest of the source's log start offset,
-		// the target's (TargetStart), and the offset below which the source had deleted its records before they were
-		// copied (SourceStart).
+		// the target's, and the offset below which the source had deleted its records before they were copied.
 		//
 		// Below CompactedBelow, either side may have compacted, so only the latest value of each key must agree there.
-		mirror := observe.Mirror{
-			KeyRange:       observe.KeyRange{Source: j.Source, Target: j.Target, Next: j.Stored.End, End: j.Stored.End},
-			Start:          max(p.Source.Value.Start, j.Stored.TargetStart, j.Stored.SourceStart),
+		mirror := observe.MirrorRange{
+			CopiedRange:    observe.CopiedRange{Source: j.Source, Target: j.Target, SourcePosition: j.Stored.TargetEnd, TargetEnd: j.Stored.TargetEnd},
+			Start:          max(p.SourceBounds.Value.Start, j.Stored.TargetStart, j.Stored.SkippedBelow),
 			CompactedBelow: j.CompactedBelow(),
 		}
-		due = append(due, audit{progress: made, sourceEpoch: j.Epoch(), Step: observe.Step{Pass: *pass}, mirror: mirror})
+		due = append(due, audit{progress: made, sourceEpoch: j.CheckedEpoch(), PassStep: observe.PassStep{Pass: *pass}, mirror: mirror})
 	}
 	return due
 }
@@ -207,7 +196,7 @@ func (a *Auditor) compare(ctx context.Context, due []audit, results chan<- audit
 	for _, c := range due {
 		for !c.Done && spent < auditTurn {
 			began := time.Now()
-			c.Step, c.err = a.advance(ctx, c.mirror, c.Pass)
+			c.PassStep, c.err = a.advance(ctx, c.mirror, c.Pass)
 			if c.err != nil || c.Mismatch != "" {
 				break
 			}
@@ -226,21 +215,20 @@ func (a *Auditor) compare(ctx context.Context, due []audit, results chan<- audit
 func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entry) {
 	made := c.progress
 	j, name := made.job, c.mirror.Source.Partition
-	if !j.StillHolds(stored, c.mirror.End) { // the target has lost or replaced the compared records meanwhile
+	if !j.TargetStillHas(stored, c.mirror.TargetEnd) {
 		return nil
 	}
 	// During the turn, the job may have failed, or the source may have restarted or begun to compact.
-	changed := !auditable(j) || j.Epoch() != c.sourceEpoch || j.CompactedBelow() != c.mirror.CompactedBelow
+	changed := !auditable(j) || j.CheckedEpoch() != c.sourceEpoch || j.CompactedBelow() != c.mirror.CompactedBelow
 	if changed && (c.err != nil || c.Mismatch != "") {
 		return nil // that change may be the cause, and the job deals with it by itself
 	}
-	// note sets a note of the topic, and an empty value removes it. Each partition has three: its error
-	// (UncomparedKey), its mismatch (MismatchKey), and its progress (ComparisonKey).
-	note := func(key, value string) { entries = append(entries, stored.Renote(name.Topic, key, value)...) }
+	// note sets a note of the topic, and an empty value removes it.
+	note := func(key, value string) { entries = append(entries, stored.EntriesToSetNote(name.Topic, key, value)...) }
 	if c.err == nil {
-		note(state.UncomparedKey(name.Index), "")
+		note(state.ComparisonErrorNote(name.Index), "")
 	} else if made.failed { // report only the second error in a row, because one may be from an outage that has ended
-		note(state.UncomparedKey(name.Index), c.err.Error())
+		note(state.ComparisonErrorNote(name.Index), c.err.Error())
 	}
 	made.Pass, made.failed = c.Pass, c.err != nil
 	switch {
@@ -248,13 +236,13 @@ func (c audit) outcome(now time.Time, stored *state.State) (entries []state.Entr
 		made.due = now.Add(auditRetry)
 	case c.Mismatch != "":
 		made.due = now.Add(auditRecheck)
-		note(state.MismatchKey(name.Index), c.Mismatch)
+		note(state.MismatchNote(name.Index), c.Mismatch)
 	case c.Done:
 		made.due = now.Add(auditPause)
-		made.Comparison = state.Comparison{AsOf: c.Pass.Began}
-		note(state.MismatchKey(name.Index), "")
+		made.ComparisonProgress = state.ComparisonProgress{ComparedAsOfMs: c.Pass.BeganAtMs}
+		note(state.MismatchNote(name.Index), "")
 	}
-	note(state.ComparisonKey(name.Index), made.String())
+	note(state.ComparisonProgressNote(name.Index), made.String())
 	return entries
 }
 

@@ -35,14 +35,14 @@ type auditScene struct {
 
 func withAudits(t *testing.T, test func(*testing.T, *auditScene)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &auditScene{t: t, log: new(state.Log), topic: &observe.Topic{Name: "orders", Configs: observe.Found(cluster.Description{}, time.Now())}}
+		s := &auditScene{t: t, log: new(state.Log), topic: &observe.Topic{Name: "orders", SourceConfigs: observe.PresentFact(cluster.Description{}, time.Now())}}
 		s.Snapshot = &observe.Snapshot{State: &s.log.State, Topics: []*observe.Topic{s.topic}}
 		s.store(&state.Adopt{Topic: "orders"})
-		s.topic.State = s.State.Topics["orders"]
+		s.topic.Stored = s.State.Topics["orders"]
 		for range 2 {
 			p := s.topic.AddPartition()
-			p.Source.Value.Stable = 15
-			s.store(&state.Begin{Partition: p.Name, Next: 15, End: 15, Time: 1})
+			p.SourceBounds.Value.LastStable = 15
+			s.store(&state.Begin{Partition: p.Name, SourcePosition: 15, TargetEnd: 15, UnixMs: 1})
 		}
 		s.auditor = New(s.advance)
 		s.restart()
@@ -51,15 +51,15 @@ func withAudits(t *testing.T, test func(*testing.T, *auditScene)) {
 	})
 }
 
-func (s *auditScene) advance(_ context.Context, m observe.Mirror, pass state.Pass) (observe.Step, error) {
+func (s *auditScene) advance(_ context.Context, m observe.MirrorRange, pass state.Pass) (observe.PassStep, error) {
 	s.steps[m.Source.Index]++
 	if m.Source.Index == 0 && (s.err != nil || s.mismatch != "") {
 		time.Sleep(auditTurn)
-		return observe.Step{Pass: pass, Mismatch: s.mismatch}, s.err
+		return observe.PassStep{Pass: pass, Mismatch: s.mismatch}, s.err
 	}
 	time.Sleep(time.Second)
 	pass.Next = max(pass.Next, m.Start) + 1
-	return observe.Step{Pass: pass, Done: pass.Next >= pass.End}, nil
+	return observe.PassStep{Pass: pass, Done: pass.Next >= pass.End}, nil
 }
 
 func (s *auditScene) store(entries ...state.Entry) {
@@ -70,9 +70,9 @@ func (s *auditScene) restart() {
 	s.auditor.Wait()
 	s.jobs, s.steps = nil, [2]int{}
 	for _, p := range s.topic.Partitions {
-		config := partition.Config{Source: p.SourceRef(), Target: p.TargetRef(), Mirror: "source", Stored: p.Copy()}
-		j := &copier.Job{Copy: partition.New(time.Now(), config, p.Source.Value, partition.Records)}
-		j.Handle(partition.Checked{Source: p.Source.Value})
+		config := partition.Config{Source: p.SourceRef(), Target: p.TargetRef(), MirrorSource: "source", Stored: p.Stored()}
+		j := &copier.Job{Machine: partition.New(time.Now(), config, p.SourceBounds.Value, partition.OrdinaryRecords)}
+		j.Handle(partition.Checked{Source: p.SourceBounds.Value})
 		s.jobs = append(s.jobs, j)
 	}
 }
@@ -80,7 +80,7 @@ func (s *auditScene) restart() {
 // turns makes some reviews, each of which stores the last turn and lets another run.
 func (s *auditScene) turns(n int) {
 	for range n {
-		s.Began = time.Now()
+		s.BeganAt = time.Now()
 		for range 2 { // the second finds the turn running
 			s.store(s.auditor.Review(s.t.Context(), s.Snapshot, s.jobs)...)
 		}
@@ -89,7 +89,7 @@ func (s *auditScene) turns(n int) {
 	}
 }
 
-func (s *auditScene) compared() string { return s.State.Notes[state.RecordsCompared] }
+func (s *auditScene) compared() string { return s.State.Notes[state.RecordsComparedNote] }
 
 func stamp() string { return time.Now().UTC().Format(time.RFC3339) }
 
@@ -110,12 +110,12 @@ func TestComparisonPausesUntilTheTargetRestarts(t *testing.T) {
 	withAudits(t, func(t *testing.T, s *auditScene) {
 		s.turns(10)
 		require.Equal(t, [2]int{15, 15}, s.steps)
-		s.topic.Partitions[1].Target.Value.Epoch++
+		s.topic.Partitions[1].TargetBounds.Value.LeaderEpoch++
 		s.turns(10)
 		require.Equal(t, [2]int{15, 30}, s.steps)
 		time.Sleep(auditPause)
 		began := stamp()
-		s.topic.Partitions[0].Source.Value.Start = 5
+		s.topic.Partitions[0].SourceBounds.Value.Start = 5
 		s.jobs[1].Stored.TargetStart = 3
 		s.turns(10)
 		require.Equal(t, [2]int{25, 42}, s.steps)
@@ -125,10 +125,10 @@ func TestComparisonPausesUntilTheTargetRestarts(t *testing.T) {
 
 func TestComparisonWaitsForTheCopy(t *testing.T) {
 	withAudits(t, func(t *testing.T, s *auditScene) {
-		s.jobs[0].Stored.End = 0
+		s.jobs[0].Stored.TargetEnd = 0
 		s.turns(10)
 		require.Empty(t, s.compared())
-		s.jobs[0].Stored.End, s.topic.Partitions[0].Source.Value.Stable = 12, 12 // the source has lost the rest
+		s.jobs[0].Stored.TargetEnd, s.topic.Partitions[0].SourceBounds.Value.LastStable = 12, 12 // the source has lost the rest
 		s.turns(10)
 		require.Equal(t, [2]int{12, 15}, s.steps)
 		require.NotEmpty(t, s.compared())
@@ -139,7 +139,7 @@ func TestPassEndsAlthoughTheSourceGrows(t *testing.T) {
 	withAudits(t, func(t *testing.T, s *auditScene) {
 		for range 5 {
 			s.turns(1)
-			s.topic.Partitions[0].Source.Value.Stable++
+			s.topic.Partitions[0].SourceBounds.Value.LastStable++
 		}
 		require.NotEmpty(t, s.compared())
 	})
@@ -149,13 +149,13 @@ func TestComparisonCoversEveryMirror(t *testing.T) {
 	withAudits(t, func(t *testing.T, s *auditScene) {
 		other := &observe.Topic{Name: "unknown"}
 		s.Topics = append(s.Topics, other)
-		s.topic.Configs.Certainty = observe.Certainty{}
+		s.topic.SourceConfigs.Certainty = observe.Certainty{}
 		s.turns(2)
 		require.Zero(t, s.steps)
-		s.topic.Configs = observe.Found(cluster.Description{}, time.Now())
+		s.topic.SourceConfigs = observe.PresentFact(cluster.Description{}, time.Now())
 		s.turns(10)
 		require.Empty(t, s.compared())
-		other.Mirror, other.State = "source", &state.Topic{Finished: true}
+		other.MirrorSource, other.Stored = "source", &state.Topic{Finished: true}
 		s.turns(1)
 		require.NotEmpty(t, s.compared())
 		require.Zero(t, comparedAsOf(&observe.Snapshot{}, nil))
@@ -167,13 +167,13 @@ func TestRepeatedErrorIsStoredAndStarvesNothing(t *testing.T) {
 		s.err = errors.New("unreadable")
 		s.turns(2)
 		require.Equal(t, [2]int{1, 15}, s.steps)
-		require.Empty(t, s.topic.State.Notes[state.UncomparedKey(0)])
+		require.Empty(t, s.topic.Stored.Notes[state.ComparisonErrorNote(0)])
 		s.turns(2)
-		require.Equal(t, "unreadable", s.topic.State.Notes[state.UncomparedKey(0)])
+		require.Equal(t, "unreadable", s.topic.Stored.Notes[state.ComparisonErrorNote(0)])
 		require.Empty(t, s.compared())
 		s.err = nil
 		s.turns(3)
-		require.Empty(t, s.topic.State.Notes[state.UncomparedKey(0)])
+		require.Empty(t, s.topic.Stored.Notes[state.ComparisonErrorNote(0)])
 		require.NotEmpty(t, s.compared())
 	})
 }
@@ -187,29 +187,29 @@ func TestMismatchStaysUntilAPassEnds(t *testing.T) {
 		require.Equal(t, [2]int{1, 15}, s.steps)
 		s.mismatch = ""
 		s.turns(2)
-		require.Equal(t, "differs", s.topic.State.Notes[state.MismatchKey(0)])
+		require.Equal(t, "differs", s.topic.Stored.Notes[state.MismatchNote(0)])
 		s.turns(1)
-		require.Empty(t, s.topic.State.Notes[state.MismatchKey(0)])
+		require.Empty(t, s.topic.Stored.Notes[state.MismatchNote(0)])
 	})
 }
 
 func TestPartitionWithoutATurnKeepsItsError(t *testing.T) {
 	withAudits(t, func(t *testing.T, s *auditScene) {
-		s.store(state.Note("orders", state.UncomparedKey(1), "unreadable"))
+		s.store(state.NoteEntry("orders", state.ComparisonErrorNote(1), "unreadable"))
 		s.turns(2)
-		require.NotEmpty(t, s.topic.State.Notes[state.UncomparedKey(1)])
+		require.NotEmpty(t, s.topic.Stored.Notes[state.ComparisonErrorNote(1)])
 	})
 }
 
 func TestChangeDuringATurnVoidsItsFindings(t *testing.T) {
 	for name, change := range map[string]func(*copier.Job){
 		"copy replaced": func(j *copier.Job) { j.Stored = new(*j.Stored) },
-		"tail lost":     func(j *copier.Job) { j.Stored.End-- },
+		"tail lost":     func(j *copier.Job) { j.Stored.TargetEnd-- },
 		"unconfirmed":   func(j *copier.Job) { j.Handle(partition.SourceListed{}) },
 		"stopped":       func(j *copier.Job) { j.Handle(partition.SourceFailed{Err: errors.New("stopped")}) },
-		"stale":         func(j *copier.Job) { j.Stored.Stale = true },
-		"keys unknown":  func(j *copier.Job) { j.Stored.CaughtUp = 0 },
-		"new epoch":     func(j *copier.Job) { j.Handle(partition.Checked{Source: cluster.Bounds{Epoch: 1}}) },
+		"stale":         func(j *copier.Job) { j.Stored.HasStaleKeys = true },
+		"keys unknown":  func(j *copier.Job) { j.Stored.KeysKnownAtMs = 0 },
+		"new epoch":     func(j *copier.Job) { j.Handle(partition.Checked{Source: cluster.Bounds{LeaderEpoch: 1}}) },
 		"new policy":    func(j *copier.Job) { j.Handle(partition.CompactionNoted{Below: 1}) },
 	} {
 		withAudits(t, func(t *testing.T, s *auditScene) {

@@ -8,7 +8,7 @@
 //
 // # Terms
 //
-//	commit     a group's committed offset in one partition; its field At is the offset, or -1 if there is none
+//	commit     a group's committed offset in one partition, which kadm calls At; it is -1 if there is none
 //	sync       one call of [Copier.Sync]
 //	snapshot   what the review has read from both sides; the run's status is computed from it after the sync
 //	active     a group that has members on the target, or an offset of its own there
@@ -17,16 +17,10 @@
 //	translated any other target partition, whose records have new offsets; translator.go decides for it
 //	reached    a commit is reached once the records before its offset have been copied
 //	mark       the log end offsets of all source partitions, read just after some commits
-//	positions  records in which an application, such as Kafka Connect, stores how far it has come
-//	AsOf       the time at which the source had the commit that the target has now; it tells how recent that is
+//	checkpoint a record in which an application, such as Kafka Connect, stores how far it has come
 //	job        the copy of one partition's records; see package copier
 //
-// In a snapshot, Same is true if the target's partitions are mirrors. A group is Known if it could be read, and its Share
-// is nil unless it is a share group. It has an [observe.Offset] for each partition, with these members:
-//
-//	Source, Target  the group's commit on each side
-//	Translated      the target offset that corresponds to Source, and so the one to commit; -1 if it is not reached
-//	Copied()        true if a run has committed that offset already, or the topic takes no more commits
+// A commit's Translated offset is the one to commit on the target, or -1 if the commit is not reached.
 package commits
 
 import (
@@ -49,11 +43,11 @@ import (
 
 // Copier copies the commits of one run.
 type Copier struct {
-	pair     *pair.Pair
-	observer *observe.Observer
-	guard    *tailguard.Guard // holds back changes that may come from a restored backup; see screen
-	findings *assess.Findings // the warnings and errors for the operator
-	removes  bool             // whether to delete the copied commits that the source has deleted
+	pair           *pair.Pair
+	observer       *observe.Observer
+	guard          *tailguard.Guard // holds back changes that may come from a restored backup; see guardRollbacks
+	findings       *assess.Findings // the warnings and errors for the operator
+	removesCommits bool             // whether to delete the copied commits that the source has deleted
 
 	// gate decides which commits are due for mirrors, and translator does so for translated partitions.
 	gate       gate
@@ -63,28 +57,28 @@ type Copier struct {
 	lanes []*cluster.Cluster
 }
 
-// New returns a Copier. p has the clients of both sides, and the state topic (Log), which must exist already.
+// New returns a Copier. p has the clients of both sides, and the state topic, which must exist already.
 func New(p *pair.Pair, observer *observe.Observer, guard *tailguard.Guard, findings *assess.Findings, removes bool) *Copier {
-	return &Copier{pair: p, observer: observer, guard: guard, findings: findings, removes: removes, translator: translator{log: p.Log}, lanes: []*cluster.Cluster{p.Target}}
+	return &Copier{pair: p, observer: observer, guard: guard, findings: findings, removesCommits: removes, translator: translator{stateLog: p.StateLog}, lanes: []*cluster.Cluster{p.Target}}
 }
 
-// Mark returns the source offsets that the mirrors must reach before the next commits can be copied. It returns nil if
-// no commits are waiting.
-func (y *Copier) Mark() *observe.Mark { return y.gate.mark }
+// PendingMark returns the source offsets that the mirrors must reach before the next commits can be copied. It returns
+// nil if no commits are waiting.
+func (y *Copier) PendingMark() *observe.Mark { return y.gate.mark }
 
 // Sync reads the groups of both sides into the snapshot, makes the commits that are due, and removes those that the
 // source has deleted. It updates the snapshot with what it has changed. Groups that are active, or that cannot be read,
 // are left alone.
 func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.Job) error {
-	if err := y.observer.Groups(ctx, s); err != nil {
+	if err := y.observer.AddGroups(ctx, s); err != nil {
 		return err
 	}
-	groups := slices.DeleteFunc(slices.Clone(s.Groups), func(g *observe.Group) bool { return !g.Known() || g.Active() })
+	groups := slices.DeleteFunc(slices.Clone(s.Groups), func(g *observe.Group) bool { return !g.Known() || g.ActiveOnTarget() })
 	due, err := y.due(ctx, s, groups, jobs)
 	if err != nil {
 		return err
 	}
-	removals, err := y.screen(ctx, s, due)
+	removals, err := y.guardRollbacks(ctx, s, due)
 	if err != nil {
 		return err
 	}
@@ -104,7 +98,7 @@ func (y *Copier) Sync(ctx context.Context, s *observe.Snapshot, jobs []*copier.J
 
 // due returns, for each group, the commits that the target lacks, and that may be made now.
 func (y *Copier) due(ctx context.Context, s *observe.Snapshot, groups []*observe.Group, jobs []*copier.Job) (map[*observe.Group][]observe.Offset, error) {
-	if !s.Same {
+	if !s.SameOffsets {
 		return y.translator.due(ctx, groups)
 	}
 	// A commit waits at the gate until all mirrors have reached its mark. admit lets the waiting commits pass if they
@@ -127,7 +121,7 @@ func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*obser
 	for _, g := range groups {
 		announced = append(announced, commitEntries(g, due[g], false)...)
 	}
-	if err := y.pair.Log.Append(ctx, announced...); err != nil {
+	if err := y.pair.StateLog.Append(ctx, announced...); err != nil {
 		return err
 	}
 	errs, err := y.inLanes(ctx, s, len(groups), func(ctx context.Context, target *cluster.Cluster, i int) error {
@@ -141,25 +135,25 @@ func (y *Copier) write(ctx context.Context, s *observe.Snapshot, groups []*obser
 		err := errs[i]
 		switch {
 		case err == nil:
-			noteCommitted(g, due[g])
+			applyToSnapshot(g, due[g])
 			done = append(done, commitEntries(g, due[g], true)...)
-		case cluster.Fatal(ctx, err):
+		case cluster.IsFatal(ctx, err):
 			return err
 		case hasMembers(err):
-			g.OnTarget = true // it has members there, and so is active
-		case cluster.Temporary(err):
-			// This marks the group as not Known in the snapshot. The next sync tries again.
-			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: target: %w", err))
+			g.HasTargetMembers = true
+		case cluster.IsTemporary(err):
+			// The next sync tries again.
+			y.observer.MarkGroupUnknown(g, fmt.Errorf("its offsets cannot be committed: target: %w", err))
 		default:
 			failed = true
-			// Update replaces this group's earlier finding with the label "commit", whose message may differ.
-			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: target: %v", err)})
+			y.findings.PutLabeled("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: target: %v", err)})
 		}
 	}
-	// If every group is now up to date, the translator remembers this sync's time, to use it as the AsOf of later ones.
+	// If every group is now up to date, the translator remembers this sync's time, to use it as the TargetAsOf of later
+	// commits.
 	everyGroupDone := !failed && s.AllGroupsKnown()
-	y.translator.synced(s.Began, everyGroupDone)
-	return y.pair.Log.Append(ctx, done...)
+	y.translator.synced(s.BeganAt, everyGroupDone)
+	return y.pair.StateLog.Append(ctx, done...)
 }
 
 // hasMembers reports whether the target has refused a commit because the group has members there.
@@ -168,15 +162,15 @@ func hasMembers(err error) bool {
 		errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.NonEmptyGroup)
 }
 
-// screen protects the target from a source that was restored from a backup. Such a source has older commits, or none,
-// and to copy that would move the groups back. So if a due commit is lower than the target's, or a commit is to be
-// removed, screen asks the guard whether the source has lost records.
+// guardRollbacks protects the target from a source that was restored from a backup. Such a source has older commits, or
+// none, and to copy that would move the groups back. So if a due commit is lower than the target's, or a commit is to
+// be removed, guardRollbacks asks the guard whether the source has lost records.
 //
-// If the guard allows the changes, screen returns the commits to remove. Otherwise it returns none, and also changes
-// the map due: it takes out each commit that would move a group back.
-func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*observe.Group][]observe.Offset) ([]observe.Setting[observe.Commit], error) {
+// If the guard allows the changes, guardRollbacks returns the commits to remove. Otherwise it returns none, and also
+// changes the map due: it takes out each commit that would move a group back.
+func (y *Copier) guardRollbacks(ctx context.Context, s *observe.Snapshot, due map[*observe.Group][]observe.Offset) ([]observe.ItemPair[observe.Commit], error) {
 	// The removals are the copied commits that the source has deleted. In each, Target is the commit to delete.
-	removals, _ := assess.ReconcileCommits(s, y.removes)
+	removals, _ := assess.ReconcileCommits(s, y.removesCommits)
 	rewinds := func(o observe.Offset) bool { return o.Translated < o.Target.At }
 	guarded := len(removals) > 0
 	for _, offsets := range due {
@@ -196,19 +190,19 @@ func (y *Copier) screen(ctx context.Context, s *observe.Snapshot, due map[*obser
 
 // remove announces the removal of commits in the state topic, deletes them on the target, and drops them from the
 // snapshot. A commit that cannot be deleted stays in the snapshot, so the run's status reports it.
-func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []observe.Setting[observe.Commit]) error {
+func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []observe.ItemPair[observe.Commit]) error {
 	var entries []state.Entry
 	for _, c := range removals {
-		// Withdraw returns entries that fit either outcome. If the deletion succeeds, the missing commit is not
-		// reported as lost. If it fails, the remaining commit is not taken for the group's own.
-		entries = append(entries, s.State.Partition(c.Target.Partition).Withdraw(c.Target.Partition, c.Target.Group, c.Target.At)...)
+		// These entries fit either outcome. If the deletion succeeds, the missing commit is not reported as lost. If it
+		// fails, the remaining commit is not taken for the group's own.
+		entries = append(entries, s.State.Partition(c.Target.Partition).EntriesToWithdrawCommit(c.Target.Partition, c.Target.Group, c.Target.Offset)...)
 	}
-	if err := y.pair.Log.Append(ctx, entries...); err != nil || len(removals) == 0 {
+	if err := y.pair.StateLog.Append(ctx, entries...); err != nil || len(removals) == 0 {
 		return err
 	}
 	errs, err := y.inLanes(ctx, s, len(removals), func(ctx context.Context, target *cluster.Cluster, i int) error {
 		c := removals[i].Target
-		if c.Share { // a share group has start offsets in place of commits
+		if c.OfShareGroup { // a share group has start offsets in place of commits
 			return target.DeleteStartOffsets(ctx, c.Group, c.Partition.Topic)
 		}
 		// Delete the commit by committing the offset -1, which a gateway takes for a deletion. OffsetDelete would be
@@ -220,8 +214,7 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 	for i, c := range removals {
 		removed[c.Target] = err == nil && errs[i] == nil
 	}
-	// This is the snapshot's list of commits, in which each element pairs the source's commit with the target's.
-	s.Commits.Value.Settings = slices.DeleteFunc(s.Commits.Value.Settings, func(c observe.Setting[observe.Commit]) bool { return removed[c.Target] })
+	s.CommitComparison.Value.Pairs = slices.DeleteFunc(s.CommitComparison.Value.Pairs, func(c observe.ItemPair[observe.Commit]) bool { return removed[c.Target] })
 	return err
 }
 
@@ -229,8 +222,8 @@ func (y *Copier) remove(ctx context.Context, s *observe.Snapshot, removals []obs
 const requestsPerLane, maxLanes = 8, 32
 
 // inLanes calls request for each index below n, in parallel over several clients of the target, and returns the error
-// of each call. The calls can take long, so they run inside Observer.Await. In a replica, that hook keeps copying
-// records until they have returned.
+// of each call. The calls can take long, so they run inside Observer.RunSlowRequests. In a replica, that hook keeps
+// copying records until they have returned.
 func (y *Copier) inLanes(ctx context.Context, s *observe.Snapshot, n int, request func(context.Context, *cluster.Cluster, int) error) ([]error, error) {
 	lanes, errs := min(1+n/requestsPerLane, maxLanes), make([]error, n)
 	for len(y.lanes) < lanes {
@@ -252,12 +245,12 @@ func (y *Copier) inLanes(ctx context.Context, s *observe.Snapshot, n int, reques
 		running.Wait()
 		return ctx.Err()
 	}
-	return errs, y.observer.Await(ctx, s, sendAll)
+	return errs, y.observer.RunSlowRequests(ctx, s, sendAll)
 }
 
-// noteCommitted updates a group in the snapshot after the target has accepted its commits. committed is a subset of
+// applyToSnapshot updates a group in the snapshot after the target has accepted its commits. committed is a subset of
 // g.Offsets, in the same order.
-func noteCommitted(g *observe.Group, committed []observe.Offset) {
+func applyToSnapshot(g *observe.Group, committed []observe.Offset) {
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
 		if len(committed) == 0 || committed[0].Partition != o.Partition {
@@ -266,20 +259,18 @@ func noteCommitted(g *observe.Group, committed []observe.Offset) {
 		made := committed[0]
 		committed = committed[1:]
 		o.Target.At, o.Target.Metadata = made.Translated, made.Source.Metadata
-		o.AsOf = made.AsOf
-		// Given says that a run has committed for the group in this partition. Regressed says that the target's commit
-		// is below the last one that a run has made, which is no longer so.
-		o.Given, o.Regressed = true, false
+		o.TargetAsOf = made.TargetAsOf
+		o.EverCopied, o.BelowLastCopied = true, false
 	}
 	if g.Share != nil {
-		g.Share.Missing = nil // the group configs that the target lacked have been set too
+		g.Share.MissingConfigs = nil // they have been set too
 	}
 }
 
 // commitEntries returns the entries for the state topic that announce a group's commits or, with done, confirm them.
 func commitEntries(g *observe.Group, offsets []observe.Offset, done bool) (entries []state.Entry) {
 	for _, o := range offsets {
-		entries = append(entries, &state.Commit{Partition: o.Partition, Group: g.Name, Offset: o.Translated, Done: done})
+		entries = append(entries, &state.Commit{Partition: o.Partition, Group: g.Name, Offset: o.Translated, Confirmed: done})
 	}
 	return entries
 }

@@ -39,14 +39,13 @@ type gate struct {
 // reading is the commits that one sync has read from the source.
 type reading struct {
 	offsets map[observe.GroupPartition]kadm.Offset
-	// positions has the last stable offset of each partition that holds an application's positions. Those records say
-	// how far the application has come, as commits do, so the ones below that offset wait at the gate too.
-	positions map[*copier.Job]int64
-	// whole is true if every group could be read.
-	whole bool
-	// asOf says how recent the commits are. For a whole reading, it is when the snapshot began, because the reading
-	// lacks any topic that was created later. A reading that is not whole keeps the asOf of the last one that has
-	// passed.
+	// checkpointEnds has the last stable offset of each partition that holds an application's checkpoints. Those
+	// records say how far the application has come, as commits do, so the ones below that offset wait at the gate too.
+	checkpointEnds map[*copier.Job]int64
+	// allGroupsKnown is true if every group could be read.
+	allGroupsKnown bool
+	// asOf says how recent the commits are. If all groups are known, it is when the snapshot began, because the reading
+	// lacks any topic that was created later. Any other reading keeps the asOf of the last one that has passed.
 	asOf time.Time
 }
 
@@ -54,7 +53,7 @@ type reading struct {
 // earlier commits must still wait, admit ignores the new ones. Otherwise the mark would move on in every sync, and the
 // mirrors of a busy source would never reach it.
 func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe.Snapshot, jobs []*copier.Job) (err error) {
-	if c.mark != nil && assess.Outdated(s, c.mark) {
+	if c.mark != nil && assess.MarkIsOutdated(s, c.mark) {
 		c.mark = nil // the mirrors may never reach it, as after a topic was recreated, so give up the held commits
 	}
 	c.pass(s)
@@ -62,30 +61,29 @@ func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe
 		return nil
 	}
 	c.held = c.read(s, jobs)
-	unchanged := maps.Equal(c.held.offsets, c.passed.offsets) && maps.Equal(c.held.positions, c.passed.positions)
+	unchanged := maps.Equal(c.held.offsets, c.passed.offsets) && maps.Equal(c.held.checkpointEnds, c.passed.checkpointEnds)
 	if unchanged { // the same commits have passed before, so they need no new mark
 		c.passed = c.held
 		return nil
 	}
-	c.mark, err = observer.Mark(ctx, s)
+	c.mark, err = observer.TakeMark(ctx, s)
 	if err == nil {
 		c.pass(s)
 	}
 	return err
 }
 
-// read collects the source's commits and positions from a snapshot.
+// read collects the source's commits and checkpoints from a snapshot.
 func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
-	r := reading{offsets: map[observe.GroupPartition]kadm.Offset{}, positions: map[*copier.Job]int64{}, whole: s.AllGroupsKnown(), asOf: c.passed.asOf}
+	r := reading{offsets: map[observe.GroupPartition]kadm.Offset{}, checkpointEnds: map[*copier.Job]int64{}, allGroupsKnown: s.AllGroupsKnown(), asOf: c.passed.asOf}
 	for _, j := range jobs {
-		// A job whose partition holds positions may copy only below a limit, which pass raises. Limit's second result
-		// says whether this is such a job.
-		if _, hasPositions := j.Limit(); hasPositions {
-			r.positions[j] = s.Partition(j.Name()).Source.Value.Stable
+		// A job whose partition holds checkpoints may copy only below a limit, which pass raises.
+		if _, hasCheckpoints := j.CheckpointLimit(); hasCheckpoints {
+			r.checkpointEnds[j] = s.Partition(j.Name()).SourceBounds.Value.LastStable
 		}
 	}
-	if r.whole {
-		r.asOf = s.Began
+	if r.allGroupsKnown {
+		r.asOf = s.BeganAt
 	}
 	for _, g := range s.Groups {
 		for _, o := range g.Offsets {
@@ -96,14 +94,14 @@ func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
 }
 
 // pass lets the held commits pass if every mirror has reached the mark. It also tells the jobs of the partitions with
-// positions how far they may now copy.
+// checkpoints how far they may now copy.
 func (c *gate) pass(s *observe.Snapshot) {
-	// The holders are the topics and partitions that have yet to reach the mark. Partitions with positions do not count,
-	// because their records wait for this very step. Nor do copies that can never reach it, such as abandoned ones.
-	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
+	// Partitions with checkpoints do not count, because their records wait for this very step. Nor do copies that can
+	// never reach the mark, such as abandoned ones.
+	if c.mark != nil && len(assess.BehindMark(s, c.mark)) == 0 {
 		c.passed, c.mark = c.held, nil
 		c.unreached.keepOnly(c.passed.offsets)
-		for j, stable := range c.passed.positions {
+		for j, stable := range c.passed.checkpointEnds {
 			j.Handle(partition.Released{Below: stable})
 		}
 	}
@@ -122,7 +120,7 @@ func (c *gate) extendAims(jobs []*copier.Job) {
 }
 
 // due returns the commits of a group that have passed, and that the target lacks. For those that the target has
-// already, it updates AsOf in the snapshot.
+// already, it updates TargetAsOf in the snapshot.
 //
 // The source's present commit can be lower than the one that has passed, if the group has been reset since, or its
 // topic recreated. due then uses the present one.
@@ -133,28 +131,28 @@ func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset)
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
-		// The target is as recent as the reading that has passed in two cases. Either it has that reading's commit, or
-		// the reading is whole and lacks this group and partition, which shows that the source had no commit then.
+		// The target is as recent as the reading that has passed in two cases. Either it has that reading's commit, or the
+		// reading covers all groups and lacks this group and partition, which shows that the source had no commit then.
 		upToDate := o.Target.At == passed.At
 		if !hasPassed {
-			upToDate = c.passed.whole
+			upToDate = c.passed.allGroupsKnown
 		}
 		if upToDate {
-			g.Offsets[i].AsOf = c.passed.asOf
+			g.Offsets[i].TargetAsOf = c.passed.asOf
 		}
-		if !hasPassed || o.Promoted { // a promoted topic has been opened to producers, and gets no commits
+		if !hasPassed || o.TopicPromoted { // a promoted topic has been opened to producers, and gets no commits
 			continue
 		}
-		// A commit must not lie beyond the end of its own mirror, and a mirror with positions can still lag. So reached
-		// returns this commit if the mirror has come that far, or else an earlier one, or none.
+		// A commit must not lie beyond the end of its own mirror, and a mirror with checkpoints can still lag. So
+		// reached returns this commit if the mirror has come that far, or else an earlier one, or none.
 		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})
 		if !ok {
 			continue
 		}
 		// o is a copy, so the snapshot keeps the source's present commit while o describes the one to make.
 		o.Source, o.Translated = commit.Offset, commit.At // a mirror keeps the offsets, so nothing is translated
-		o.AsOf = commit.asOf
-		if !o.Copied() {
+		o.TargetAsOf = commit.asOf
+		if !o.NeedsNoCommit() {
 			due = append(due, o)
 		}
 	}

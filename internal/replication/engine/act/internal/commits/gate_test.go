@@ -24,24 +24,24 @@ var (
 // snapshotOfOrders has one partition, which is copied up to an offset.
 func snapshotOfOrders(began time.Time, copied, end int64) *observe.Snapshot {
 	t := &observe.Topic{
-		Name: "orders", Source: observe.Found(cluster.Topic{}, began),
-		State: &state.Topic{Partitions: map[int32]*state.Partition{0: {Next: copied, End: copied}}},
+		Name: "orders", Source: observe.PresentFact(cluster.Topic{}, began),
+		Stored: &state.Topic{Partitions: map[int32]*state.Partition{0: {SourcePosition: copied, TargetEnd: copied}}},
 	}
 	p := t.AddPartition()
-	p.Source, p.Target = observe.Found(cluster.Bounds{End: end}, began), observe.Found(cluster.Bounds{End: copied}, began)
-	p.Fault = observe.FaultOf(nil, began)
-	return &observe.Snapshot{Began: began, Topics: []*observe.Topic{t}}
+	p.SourceBounds, p.TargetBounds = observe.PresentFact(cluster.Bounds{End: end}, began), observe.PresentFact(cluster.Bounds{End: copied}, began)
+	p.StopCause = observe.StopCauseFact(nil, began)
+	return &observe.Snapshot{BeganAt: began, Topics: []*observe.Topic{t}}
 }
 
 func TestCommitsDoNotWaitForTheEndOfARecreatedTopic(t *testing.T) {
 	now := time.Now()
 	g := gate{
 		held: reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: 900}}},
-		mark: &observe.Mark{At: now, Ends: map[cluster.Partition]int64{firstOfOrders: 1000}},
+		mark: &observe.Mark{TakenAt: now, Ends: map[cluster.Partition]int64{firstOfOrders: 1000}},
 	}
 	for _, s := range []*observe.Snapshot{snapshotOfOrders(now.Add(-time.Second), 950, 950), snapshotOfOrders(now.Add(time.Second), 950, 1000)} {
 		require.NoError(t, g.admit(t.Context(), nil, s, nil))
-		require.Equal(t, []string{"orders/0"}, assess.Holders(s, g.mark))
+		require.Equal(t, []string{"orders/0"}, assess.BehindMark(s, g.mark))
 	}
 	require.NoError(t, g.admit(t.Context(), nil, snapshotOfOrders(now.Add(time.Minute), 10, 10), nil))
 	require.Nil(t, g.mark)
@@ -68,7 +68,7 @@ func TestEarlierCommitIsDueWhileTheLatestIsAheadOfItsMirror(t *testing.T) {
 		if len(due) == 0 {
 			return -1
 		}
-		require.Equal(t, due[0].Translated, due[0].AsOf.Unix(), "a commit keeps its own time")
+		require.Equal(t, due[0].Translated, due[0].TargetAsOf.Unix(), "a commit keeps its own time")
 		return due[0].Translated
 	}
 	require.EqualValues(t, -1, review(5, 0))

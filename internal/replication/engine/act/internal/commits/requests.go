@@ -26,16 +26,16 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 	for _, o := range due {
 		t := s.Topic(o.Partition.Topic)
-		// A mirror is identified by its topic ID and by t.Mirror, its config mirror.source. A topic loses that config
-		// when it is opened to producers.
-		mirrors[t.Name] = cluster.Mirror{ID: t.Target.Value.ID, Source: t.Mirror}
+		// A mirror is identified by its topic ID and by its config mirror.source. A topic loses that config when it is
+		// opened to producers.
+		mirrors[t.Name] = cluster.Mirror{ID: t.Target.Value.ID, MirrorSource: t.MirrorSource}
 		// The source's leader epoch means nothing on the target.
 		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})
 	}
 	switch {
 	case g.Share != nil:
 		return copyShareGroup(ctx, target, g, offsets, mirrors)
-	case s.Same:
+	case s.SameOffsets:
 		return target.CommitToMirrors(ctx, g.Name, offsets, mirrors)
 	default:
 		committed, err := target.Admin.CommitOffsets(ctx, g.Name, offsets)
@@ -46,9 +46,9 @@ func commit(ctx context.Context, target *cluster.Cluster, s *observe.Snapshot, g
 // copyShareGroup sets the configs of a share group that the target lacks, and then its start offsets, which take the
 // place of commits. The target refuses the offsets while the group has members.
 func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
-	if missingConfigs := g.Share.Missing; len(missingConfigs) > 0 {
-		if err := target.AlterConfigs(ctx, missingConfigs.Setting(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {
-			return cluster.Needing(err, "ALTER_CONFIGS on the group") // if it is a denial, this names the permission
+	if missingConfigs := g.Share.MissingConfigs; len(missingConfigs) > 0 {
+		if err := target.AlterConfigs(ctx, missingConfigs.ChangeToSet(kmsg.ConfigResourceTypeGroupConfig, g.Name)); err != nil {
+			return cluster.WithPermissionHint(err, "ALTER_CONFIGS on the group")
 		}
 	}
 	if len(offsets) == 0 {

@@ -20,7 +20,7 @@ import (
 // ahead. Say that one sync reads the commit 100 while the copy is at 90, and the next reads 200 while it is at 190.
 // The group would never get a commit. So the translator remembers 100, and the second sync commits that.
 type translator struct {
-	log *state.Log // the state topic
+	stateLog *state.Log // the state topic
 	// ahead has the source's commits that the copy of the records had not reached at the last sync.
 	ahead map[observe.GroupPartition]aheadOffset
 	// readAt is when the last sync began, and so how recent the commits are that it has left on the target. It is zero
@@ -45,7 +45,7 @@ func (t *translator) due(ctx context.Context, groups []*observe.Group) (map[*obs
 			if err != nil {
 				return nil, err
 			}
-			if o != nil && !o.Copied() {
+			if o != nil && !o.NeedsNoCommit() {
 				due[g] = append(due[g], *o)
 			}
 		}
@@ -57,8 +57,8 @@ func (t *translator) due(ctx context.Context, groups []*observe.Group) (map[*obs
 // first choice is the source's present commit, if the copy has reached it. The second is the commit that the last sync
 // has remembered, if the copy has reached that by now.
 //
-// reached also notes in t.ahead which commit the next sync should try, and updates present.AsOf if the target's commit
-// is known to be recent.
+// reached also notes in t.ahead which commit the next sync should try, and updates present.TargetAsOf if the target's
+// commit is known to be recent.
 func (t *translator) reached(ctx context.Context, g *observe.Group, present *observe.Offset, remembered map[observe.GroupPartition]aheadOffset) (*observe.Offset, error) {
 	if present.Translated >= 0 { // the copy has reached it
 		return present, nil
@@ -68,23 +68,23 @@ func (t *translator) reached(ctx context.Context, g *observe.Group, present *obs
 	earlier, noted := remembered[key]
 	// If nothing is remembered, the group's commit was not ahead at the last sync, which has therefore copied it.
 	if !noted {
-		present.AsOf = t.readAt
+		present.TargetAsOf = t.readAt
 		return nil, nil
 	}
 	movedBack := earlier.At > present.Source.At // the group was reset, so the earlier commit is obsolete
-	if movedBack || !present.Begun {            // Begun is false if the partition is not being copied
+	if movedBack || !present.PartitionHasCopy {
 		return nil, nil
 	}
-	translated, reached, err := t.log.Translate(ctx, present.Partition, earlier.At)
+	translated, reached, err := t.stateLog.Translate(ctx, present.Partition, earlier.At)
 	if err != nil || !reached {
 		t.ahead[key] = earlier // keep waiting for the earlier commit, which the copy will reach first
 		return nil, err
 	}
 	o := *present
-	o.Source, o.AsOf = earlier.Offset, earlier.readAt
+	o.Source, o.TargetAsOf = earlier.Offset, earlier.readAt
 	o.Translated = translated
-	if o.Copied() { // the target has the earlier commit already, and so is as recent as that
-		present.AsOf = o.AsOf
+	if o.NeedsNoCommit() { // the target has the earlier commit already, and so is as recent as that
+		present.TargetAsOf = o.TargetAsOf
 	}
 	return &o, nil
 }

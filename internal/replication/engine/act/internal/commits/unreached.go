@@ -11,7 +11,7 @@ import (
 
 // This file makes sure that a mirror never gets a commit beyond its own log end offset. The gate (gate.go) lets a
 // commit pass once the mirrors of ordinary topics have reached its mark. That does not cover the mirrors with
-// positions, so the gate then asks this file about each commit that has passed.
+// checkpoints, so the gate then asks this file about each commit that has passed.
 
 // datedOffset is a commit, together with a time at which the source had it.
 type datedOffset struct {
@@ -21,7 +21,7 @@ type datedOffset struct {
 
 // unreachedCommits remembers commits that have passed the gate before their own mirror had the records.
 //
-// That is normal in a partition with positions, because its records wait at the gate together with the commits. Say
+// That is normal in a partition with checkpoints, because its records wait at the gate together with the commits. Say
 // that a group reads such a partition, and commits offset 5. The records below 5 may be copied only once that commit
 // has passed. By the next sync the mirror has them, but the latest commit to have passed is now 6. In a busy partition
 // the latest commit is thus always ahead of the mirror, so the second sync must copy the remembered commit 5.
@@ -70,10 +70,10 @@ func (u *unreachedCommits) keepOnly(offsets map[observe.GroupPartition]kadm.Offs
 
 // hasReached reports whether a mirror has all records below an offset, and is known to be healthy.
 func hasReached(p *observe.Partition, offset int64) bool {
-	progress := p.Copy() // its End is where the copied records end; nil if the copy has not begun
-	if progress == nil || !p.Target.Present() {
+	progress := p.Stored() // nil if the copy has not begun
+	if progress == nil || !p.TargetBounds.Present() {
 		return false
 	}
-	healthy := p.Fault.Presence == observe.Absent // a fault can also be present, or unknown
-	return offset <= progress.End && healthy
+	healthy := p.StopCause.Absent()
+	return offset <= progress.TargetEnd && healthy
 }

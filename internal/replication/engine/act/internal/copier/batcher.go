@@ -19,9 +19,9 @@ const (
 	MaxBatchBytes = 1_000_000
 	// maxRoundBytes limits a worker's fetch responses and produce requests, which take most of a run's memory.
 	maxRoundBytes = 3 << 20
-	// maxRuns limits the ranges of consecutive source offsets in one batch. For example, the offsets 5, 6, 7 and 10 are
-	// two ranges. The state topic lists them for each batch (Batch.Runs), so this keeps its entries small.
-	maxRuns = 16 << 10
+	// maxSourceRanges limits the ranges of consecutive source offsets in one batch. For example, the offsets 5, 6, 7
+	// and 10 are two ranges. The state topic lists them for each batch, so this keeps its entries small.
+	maxSourceRanges = 16 << 10
 	// RequestOverhead is an upper bound of the bytes that a produce request for one partition needs beside the batch.
 	RequestOverhead = 1 << 10
 )
@@ -77,10 +77,10 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	)
 	each := chunk.Each // calls a function for each record, and removes the record from the chunk
 	maxCount, maxBytes := int64(math.MaxInt32), b.batchBytes
-	if n := len(p.Pending); n > 0 {
+	if n := len(p.PendingBatches); n > 0 {
 		each = chunk.EachToEnd // it fetches more if the chunk has fewer records than the pending batch
 		// Repeat the latest pending batch. An earlier run may have built it under a higher limit than batchBytes.
-		maxCount, maxBytes = p.Pending[n-1].Count(), MaxBatchBytes
+		maxCount, maxBytes = p.PendingBatches[n-1].Count(), MaxBatchBytes
 	}
 	// add adds a record to the batch. If the record does not fit, add returns false, which ends the iteration and
 	// leaves the record in the chunk.
@@ -95,11 +95,11 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 			b.builder.Begin(free, record.Start{BaseTimestamp: base, Codec: r.Codec})
 		}
 		next := record.Record{OffsetDelta: count, TimestampDelta: r.Timestamp - base, Key: r.Key, Value: r.Value, Headers: r.Headers}
-		// After its first record, the batch ends at any of three limits: maxCount records, maxRuns ranges of offsets, or
-		// maxBytes. AddWithin adds the record only if the batch then stays within maxBytes.
+		// After its first record, the batch ends at any of three limits: maxCount records, maxSourceRanges ranges of
+		// offsets, or maxBytes. AddWithin adds the record only if the batch then stays within maxBytes.
 		if count == 0 {
 			b.builder.Add(&next) // the first record is taken whatever its size
-		} else if int64(count) == maxCount || len(out.Runs) == maxRuns || !b.builder.AddWithin(&next, maxBytes) {
+		} else if int64(count) == maxCount || len(out.SourceRanges) == maxSourceRanges || !b.builder.AddWithin(&next, maxBytes) {
 			return false
 		}
 		count++
@@ -112,18 +112,16 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 	if count == 0 {
 		return batch{}, nil
 	}
-	// out.Next is the position that the partition will have once this batch is copied.
-	out.Next, out.size = chunk.Next, b.builder.Size()
-	// Seal encodes the batch, with the partition's producer ID and a sequence number. The latter is p.Records, the
-	// count of the records that were copied before.
-	out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records)
+	out.NextPosition, out.size = chunk.Next, b.builder.Size()
+	// The batch's sequence number is the count of the records that were copied before.
+	out.bytes, err = cluster.SealBatch(&b.builder, p.ProducerID, p.RecordCount)
 	if err != nil {
 		return batch{}, err
 	}
 	// The error names the batch's first record, because only that one is taken whatever its size.
 	if len(out.bytes) > b.requestLimit-RequestOverhead {
 		return batch{}, fmt.Errorf("the record at offset %d takes %d bytes, but the target's requests are limited to %d "+
-			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)
+			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.SourceRanges[0].Offset, len(out.bytes), b.requestLimit)
 	}
 	b.used += out.size
 	// If the batch lies in the buffer, keep the next one from overwriting it. A batch that did not fit lies elsewhere.

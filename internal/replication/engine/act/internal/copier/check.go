@@ -22,14 +22,14 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 	var due []*task
 	for _, t := range tasks {
 		actions := t.Handle(partition.Polled{}) // asks the machine whether it needs a check
-		if actions.Do == partition.Check {
+		if actions.NextStep == partition.CheckSource {
 			due = append(due, t)
 		}
 	}
 	if len(due) == 0 {
 		return nil
 	}
-	bounds, failed, err := l.brief.Source.EachBounds(ctx, namesOf(due))
+	bounds, failed, err := l.briefRetries.Source.BoundsOrErrors(ctx, namesOf(due))
 	if err != nil {
 		return err
 	}
@@ -37,9 +37,9 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 		outcome := partition.Checked{Source: bounds[t.Name()]}
 		err := failed[t.Name()]
 		if err == nil {
-			outcome.Match, err = compareTails(ctx, l.brief, t.Copy, outcome.Source) // t.Copy is the task's machine
+			outcome.Result, err = compareTails(ctx, l.briefRetries, t.Machine, outcome.Source)
 		}
-		if cluster.Fatal(ctx, err) {
+		if cluster.IsFatal(ctx, err) {
 			return err
 		}
 		if err != nil {
@@ -47,40 +47,37 @@ func check(ctx context.Context, l *link, tasks []*task, deadline time.Time) erro
 			continue
 		}
 		actions := t.Handle(outcome) // after a loss, its entries store that the copy is abandoned
-		if err := l.log.Append(ctx, actions.Store...); err != nil {
+		if err := l.stateLog.Append(ctx, actions.Entries...); err != nil {
 			return err
 		}
-		if t.IsChecked() && time.Now().After(deadline) { // IsChecked: the partition was found intact
+		if t.IsChecked() && time.Now().After(deadline) { // it was found intact
 			break
 		}
 	}
 	return nil
 }
 
-// compareTails compares the end of the source's log with what c has copied. In the result, Fault describes the loss if
-// there is one. There are three tests, from the cheapest to the most expensive. First, the source's log must not end
-// before the position. Second, the source must not have truncated the leader epoch in which the records were read.
-// Third, the last copied records must be the same on both sides.
+// compareTails compares the end of the source's log with what c has copied. There are three tests, from the cheapest to the
+// most expensive. First, the source's log must not end before the position. Second, the source must not have truncated the
+// leader epoch in which the records were read. Third, the last copied records must be the same on both sides.
 //
 // sides has the clients of the two clusters, c.Source and c.Target name the partition on each, and source has the
 // present bounds of the source's partition.
-func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Copy, source cluster.Bounds) (found observe.Match, err error) {
-	found.Fault = observe.Truncated(source.End, c.Stored)
-	if found.Fault == nil {
-		// At the last check, the source was in the leader epoch c.Epoch(), and its log is known to have reached the
-		// offset c.ReadInEpoch() in it. Epochs asks the source where that epoch ended, and returns a fault if that is
-		// earlier.
-		found.Fault, err = sides.Epochs(ctx, c.Source, c.Epoch(), c.ReadInEpoch(), source)
+func compareTails(ctx context.Context, sides observe.Comparer, c *partition.Machine, source cluster.Bounds) (found observe.TailCheck, err error) {
+	found.StopCause = observe.CheckSourceEnd(source.End, c.Stored)
+	if found.StopCause == nil {
+		// Ask the source where the leader epoch of the last check has ended.
+		found.StopCause, err = sides.CheckEpochEnd(ctx, c.Source, c.CheckedEpoch(), c.OffsetReachedInEpoch(), source)
 	}
-	if found.Fault == nil && err == nil {
-		// Ends compares the last records. Below CompactedBelow, a missing record may only have been compacted away.
-		copied := observe.Copy{Source: c.Source, Target: c.Target, State: c.Stored, Mirror: c.IsMirror(), CompactedBelow: c.CompactedBelow()}
-		found, err = sides.Ends(ctx, copied, source)
+	if found.StopCause == nil && err == nil {
+		// Below CompactedBelow, a missing record may only have been compacted away.
+		copied := observe.CopiedPartition{Source: c.Source, Target: c.Target, Stored: c.Stored, IsMirror: c.IsMirror(), CompactedBelow: c.CompactedBelow()}
+		found, err = sides.CompareLastRecords(ctx, copied, source)
 	}
-	if found.Fault != nil && err == nil {
-		// A topic that was deleted and recreated would look like a loss too, but is none. CheckID returns an error if
-		// the topic's ID has changed, and the caller then ignores the fault.
-		err = sides.Source.CheckID(ctx, c.Source)
+	if found.StopCause != nil && err == nil {
+		// A topic that was deleted and recreated would look like a loss too, but is none. CheckTopicID returns an error
+		// if the topic's ID has changed, and the caller then ignores the loss.
+		err = sides.Source.CheckTopicID(ctx, c.Source)
 	}
 	return found, err
 }

@@ -33,11 +33,11 @@ type backlog struct {
 	crowdedOut bool
 }
 
-// pressing reports whether the worker should fetch again at once, because the task has records left. The worker asks
-// after the write. If the task got records and its position has still not moved, the write has failed. Such a task is
-// not pressing, or else the worker would spin.
-func (b backlog) pressing() bool {
-	position := b.task.Stored.Next
+// needsFetchNow reports whether the worker should fetch again at once, because the task has records left. The worker
+// asks after the write. If the task got records and its position has still not moved, the write has failed. Such a task
+// must wait, or else the worker would spin.
+func (b backlog) needsFetchNow() bool {
+	position := b.task.Stored.SourcePosition
 	moved := b.from < position
 	return b.crowdedOut || (moved && position < b.end)
 }
@@ -52,8 +52,8 @@ func (f *fetcher) fetch(ctx context.Context, tasks []*task) (backlogs []backlog,
 	tasks = slices.Concat(tasks[f.turn:], tasks[:f.turn]) // rotate, so that the task at f.turn is first
 	reads := make([]cluster.Read, len(tasks))
 	for i, t := range tasks {
-		// Epoch is the source's leader epoch at the last check for a lost tail. The fetch fails if that has changed.
-		reads[i] = cluster.Read{Ref: t.Source, Offset: t.Stored.Next, Epoch: new(t.Epoch())}
+		// The fetch fails if the source's leader epoch has changed since the last check for a lost tail.
+		reads[i] = cluster.Read{Ref: t.Source, Offset: t.Stored.SourcePosition, Epoch: new(t.CheckedEpoch())}
 	}
 	sent := time.Now()
 	results := f.source.Fetch(ctx, reads, cluster.Committed, f.roundBytes)
@@ -96,11 +96,11 @@ func (f *fetcher) report(ctx context.Context, tasks []*task, results []cluster.F
 		case got.Err != nil:
 			actions = t.Handle(partition.FetchFailed{Failure: f.source.Failure(got.Err)})
 		case t.chunk == nil:
-			actions = t.Handle(partition.FoundNothing{End: got.Chunk.End, Crowded: crowded})
+			actions = t.Handle(partition.FoundNothing{LastStable: got.Chunk.End, Crowded: crowded})
 		default:
-			backlogs = append(backlogs, backlog{task: t, from: t.Stored.Next, end: got.Chunk.End})
+			backlogs = append(backlogs, backlog{task: t, from: t.Stored.SourcePosition, end: got.Chunk.End})
 		}
-		switch actions.Do {
+		switch actions.NextStep {
 		case partition.ListSource: // the fetch got OFFSET_OUT_OF_RANGE
 			outOfRange = append(outOfRange, t)
 		case partition.FetchAgain: // the task has records to copy, but the response had no room for them
@@ -116,21 +116,21 @@ func throttled(got cluster.Fetched) bool { return errors.Is(got.Err, cluster.Err
 // receive reports a successful fetch to the task's machine, and gives the task the chunk. It discards a chunk that has
 // no records and would not move the position.
 //
-// Some partitions hold an application's own progress, such as the offsets of Kafka Connect. Their records must wait
+// Some partitions hold an application's checkpoints, such as the offsets of Kafka Connect. Their records must wait
 // until the target has the data that they refer to. receive shows the first record to a machine that has yet to decide
 // whether its partition is of that kind. If it is, receive cuts off the records that must wait.
 func receive(ctx context.Context, t *task, sent time.Time, chunk *cluster.Chunk) {
-	t.Handle(partition.Fetched{Sent: sent, Stable: chunk.End})
+	t.Handle(partition.Fetched{SentAt: sent, LastStable: chunk.End})
 	if t.NeedsSample() { // the machine has yet to decide
 		_ = chunk.Peek(ctx, func(r *cluster.Record) bool { // if the batch is unreadable, the importer reports that
-			t.Handle(partition.Sampled{IsPosition: observe.IsConnectPosition(r)}) // is it an offset of Kafka Connect?
-			return false                                                          // the first record is enough
+			t.Handle(partition.Sampled{IsCheckpoint: observe.IsConnectCheckpoint(r)})
+			return false // the first record is enough
 		})
 	}
-	if limit, held := t.Limit(); held { // held: the records from the offset limit on must wait
+	if limit, held := t.CheckpointLimit(); held { // held: the records from the offset limit on must wait
 		chunk.Cut(limit)
 	}
-	if !chunk.Empty() || chunk.Next > t.Stored.Next {
+	if !chunk.Empty() || chunk.Next > t.Stored.SourcePosition {
 		t.chunk = chunk
 	}
 }
@@ -141,7 +141,7 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 	if len(tasks) == 0 {
 		return nil, nil
 	}
-	bounds, _, err := f.brief.Source.EachBounds(ctx, namesOf(tasks))
+	bounds, _, err := f.briefRetries.Source.BoundsOrErrors(ctx, namesOf(tasks))
 	if err != nil {
 		return nil, err
 	}
@@ -150,20 +150,20 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 		// b is zero if the partition's bounds could not be read. The machine then skips nothing.
 		b := bounds[t.Name()]
 		actions := t.Handle(partition.OutOfRange{Source: b})
-		entries = append(entries, actions.Store...)
-		switch actions.Do {
+		entries = append(entries, actions.Entries...)
+		switch actions.NextStep {
 		// A mirror must skip the same offsets. For a chunk without records, the importer sends an import that only
 		// moves the mirror's end to Next.
 		case partition.ImportSkip:
 			t.chunk = &cluster.Chunk{Next: b.Start}
 		// A translated copy only needs the entries. They move its position to b.Start when they are appended below, so
-		// t.Stored.Next is still the old position here.
+		// t.Stored.SourcePosition is still the old position here.
 		case partition.FetchAgain:
-			f.progress.Remaining.Add(t.Stored.Next - b.Start) // subtracts the skipped offsets
+			f.progress.Remaining.Add(t.Stored.SourcePosition - b.Start) // subtracts the skipped offsets
 		default: // the machine skips nothing
 			continue
 		}
-		backlogs = append(backlogs, backlog{task: t, from: t.Stored.Next, end: b.Stable})
+		backlogs = append(backlogs, backlog{task: t, from: t.Stored.SourcePosition, end: b.LastStable})
 	}
-	return backlogs, f.log.Append(ctx, entries...)
+	return backlogs, f.stateLog.Append(ctx, entries...)
 }

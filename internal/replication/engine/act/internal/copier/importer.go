@@ -30,7 +30,7 @@ type delivery struct {
 // write imports as much of the tasks' chunks as one request holds.
 func (w *importer) write(ctx context.Context, tasks []*task) error {
 	imports, deliveries, entries := w.pack(ctx, tasks)
-	if err := w.prepareWrite(ctx, len(w.batches.Bytes), entries); err != nil {
+	if err := w.throttleAndStore(ctx, len(w.batches.Bytes), entries); err != nil {
 		return err
 	}
 	for i, got := range w.target.Import(ctx, imports) {
@@ -51,22 +51,21 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (imports []cluster.I
 			continue
 		}
 		// Add moves batches from the chunk to the buffer, until the buffer has about roundBytes. It returns the batches
-		// that it has added, which are to follow the mirror's end (Stored.End), and the number of records in them. If
-		// the buffer is full, it adds none, and the chunk waits for the next request. Offsets without records, up to the
-		// chunk's Next, are encoded as a gap, so even a chunk without records can yield bytes to import.
-		batches, records, err := w.batches.Add(ctx, t.chunk, t.Stored.End, w.roundBytes)
+		// that it has added, which are to follow the mirror's end, and the number of records in them. If the buffer is
+		// full, it adds none, and the chunk waits for the next request. Offsets without records, up to the chunk's
+		// Next, are encoded as a gap, so even a chunk without records can yield bytes to import.
+		batches, records, err := w.batches.Add(ctx, t.chunk, t.Stored.TargetEnd, w.roundBytes)
 		switch {
 		case err != nil:
 			t.drop(partition.SourceFailed{Err: err})
 		case len(batches) > w.requestLimit-RequestOverhead: // no request can hold them beside its headers
 			t.drop(partition.TooLarge{Bytes: len(batches), Limit: w.requestLimit})
 		case len(batches) > 0:
-			// Compacted is true if the batches span a gap. If that may have held a tombstone, the target could keep a
-			// deleted key. The machine then returns an entry that makes the run compare the keys of both sides later.
-			actions := t.Handle(partition.Packed{Gap: t.chunk.Compacted})
-			entries = append(entries, actions.Store...)
-			// t.Target is the target's partition. t.Mirror is its topic's config mirror.source, which an import must name.
-			imports = append(imports, cluster.Import{Ref: t.Target, Source: t.Mirror, End: t.Stored.End, Batches: batches})
+			// If the batches span a gap that may have held a tombstone, the target could keep a deleted key. The
+			// machine then returns an entry that makes the run compare the keys of both sides later.
+			actions := t.Handle(partition.Packed{SpansGap: t.chunk.PassedGap})
+			entries = append(entries, actions.Entries...)
+			imports = append(imports, cluster.Import{Ref: t.Target, MirrorSource: t.MirrorSource, ExpectedEnd: t.Stored.TargetEnd, Batches: batches})
 			deliveries = append(deliveries, delivery{t, records, len(batches)})
 		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
 			t.drop(partition.Stalled{})
@@ -82,13 +81,13 @@ func (w *importer) imported(d delivery, got cluster.Imported) {
 		w.count(d.records, d.bytes)
 	}
 	actions := d.Handle(partition.Imported{Err: got.Err})
-	if actions.Do != partition.Advance { // the machine does not accept the response
+	if actions.NextStep != partition.MoveToMirrorEnd { // the machine does not accept the response
 		d.chunk = nil
 		return
 	}
-	// got has the mirror's log start and log end offsets after the import. A mirror keeps the source's offsets, so Reach
-	// sets both Stored.End and the position to got.End.
-	w.progress.Remaining.Add(d.Stored.End - got.End) // subtracts the imported offsets
-	d.Stored.Reach(got.Start, got.End)               // moves the position in memory only, because the mirror itself records it
-	d.settle()                                       // keeps the rest of the chunk if that continues at the position
+	// got has the mirror's log start and log end offsets after the import. A mirror keeps the source's offsets, so its
+	// end is also the position.
+	w.progress.Remaining.Add(d.Stored.TargetEnd - got.End) // subtracts the imported offsets
+	d.Stored.SetMirrorBounds(got.Start, got.End)           // moves the position in memory only, because the mirror itself records it
+	d.dropChunkUnlessUsable()
 }

@@ -19,18 +19,18 @@ import (
 // link is one worker's connections, and what it shares with the other workers.
 type link struct {
 	source, target *cluster.Cluster
-	// brief has the same two clients, but they retry a failing partition only briefly, so that it does not hold up the
-	// worker's other partitions.
-	brief observe.Comparer
+	// briefRetries has the same two clients, but they retry a failing partition only briefly, so that it does not hold
+	// up the worker's other partitions.
+	briefRetries observe.Comparer
 
-	log      *state.Log        // the state topic
+	stateLog *state.Log
 	limiter  *rate.Limiter     // limits the bytes per second of all workers together; nil if there is no limit
 	progress *monitor.Progress // the counters that the user sees
 }
 
-// prepareWrite must precede each write to the target. It waits until the rate limit allows the write's bytes, and then
+// throttleAndStore must precede each write to the target. It waits until the rate limit allows the write's bytes, and then
 // stores the entries that announce the write. If the run is killed during the write, the next run finds them.
-func (l *link) prepareWrite(ctx context.Context, bytes int, entries []state.Entry) error {
+func (l *link) throttleAndStore(ctx context.Context, bytes int, entries []state.Entry) error {
 	for l.limiter != nil && bytes > 0 {
 		n := min(bytes, l.limiter.Burst()) // the limiter grants at most one burst at a time
 		reservation := l.limiter.ReserveN(time.Now(), n)
@@ -39,7 +39,7 @@ func (l *link) prepareWrite(ctx context.Context, bytes int, entries []state.Entr
 		}
 		bytes -= n
 	}
-	return l.log.Append(ctx, entries...)
+	return l.stateLog.Append(ctx, entries...)
 }
 
 // count adds records that the target has stored to the progress counters.

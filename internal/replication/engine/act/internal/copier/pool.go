@@ -23,22 +23,22 @@ const workers = 4
 
 // Config describes a Pool.
 type Config struct {
-	// Follow makes the workers go on beyond the jobs' goals. Same is true if the target partitions are mirrors.
-	Follow, Same bool
+	// Following makes the workers go on beyond the jobs' aims.
+	Following, SameOffsets bool
 	// BatchBytes limits a translated batch. RequestLimit is the size of the largest request that the target accepts.
 	BatchBytes, RequestLimit int
 	// Rate limits the bytes per second. Zero is no limit.
 	Rate int64
-	// Retries is how long a worker retries one partition before it turns to the others.
-	Retries  time.Duration
-	Progress *monitor.Progress // the counters that the user sees
+	// RetryLimit is how long a worker retries one partition before it turns to the others.
+	RetryLimit time.Duration
+	Progress   *monitor.Progress // the counters that the user sees
 }
 
 // Pool holds the workers of a run. They work only during a call of Copy or CheckTails, so the caller may use the jobs
 // between calls. Only one goroutine at a time may use the pool.
 type Pool struct {
-	workers [workers]*worker
-	follow  bool
+	workers   [workers]*worker
+	following bool
 }
 
 // NewPool returns a pool whose workers each have their own clients of both sides. The state topic must exist already.
@@ -53,18 +53,18 @@ func NewPool(p *pair.Pair, c Config) (*Pool, error) {
 		roundBytes = int(min(int64(roundBytes), share))
 		limiter = rate.NewLimiter(rate.Limit(c.Rate), roundBytes)
 	}
-	pool := &Pool{follow: c.Follow}
+	pool := &Pool{following: c.Following}
 	for i := range pool.workers {
 		source, target, err := p.CloneBoth()
 		if err != nil {
 			return nil, err
 		}
 		l := &link{
-			source: source, target: target, log: p.Log, limiter: limiter, progress: c.Progress,
-			brief: observe.Comparer{Source: source.Within(c.Retries), Target: target.Within(c.Retries)},
+			source: source, target: target, stateLog: p.StateLog, limiter: limiter, progress: c.Progress,
+			briefRetries: observe.Comparer{Source: source.WithRetryLimit(c.RetryLimit), Target: target.WithRetryLimit(c.RetryLimit)},
 		}
-		w := &worker{link: l, follow: c.Follow, fetcher: fetcher{link: l, roundBytes: roundBytes}}
-		if c.Same {
+		w := &worker{link: l, following: c.Following, fetcher: fetcher{link: l, roundBytes: roundBytes}}
+		if c.SameOffsets {
 			w.writer = &importer{link: l, roundBytes: roundBytes, requestLimit: c.RequestLimit}
 		} else {
 			w.writer = &producer{link: l, batcher: batcher{batchBytes: min(c.BatchBytes, roundBytes), roundBytes: roundBytes, requestLimit: c.RequestLimit}}
@@ -75,14 +75,14 @@ func NewPool(p *pair.Pair, c Config) (*Pool, error) {
 }
 
 // Copy lets the workers copy the jobs' records for about the duration limit. Unless the run follows the source, it
-// returns earlier if all jobs have reached their goals. The snapshot s shows which jobs have a backlog.
+// returns earlier if all jobs have reached their aims. The snapshot s shows which jobs have a backlog.
 func (p *Pool) Copy(ctx context.Context, s *observe.Snapshot, jobs []*Job, limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	group, ctx := errgroup.WithContext(ctx)
 	for i, share := range deal(s, jobs) {
 		group.Go(func() error { return p.workers[i].copy(ctx, tasksOf(share), deadline) })
 	}
-	if p.follow { // take the whole time even if there are no jobs, so that the caller's loop does not spin
+	if p.following { // take the whole time even if there are no jobs, so that the caller's loop does not spin
 		group.Go(func() error { return backoff.Sleep(ctx, limit) })
 	}
 	return group.Wait()
@@ -94,8 +94,8 @@ func deal(s *observe.Snapshot, jobs []*Job) (shares [workers][]*Job) {
 	var behind, idle []*Job
 	for _, j := range jobs {
 		switch {
-		case j.Err() != nil: // no worker gets a job that has stopped
-		case j.Stored.Next < s.Partition(j.Name()).Source.Value.Stable:
+		case j.StopErr() != nil: // no worker gets a job that has stopped
+		case j.Stored.SourcePosition < s.Partition(j.Name()).SourceBounds.Value.LastStable:
 			behind = append(behind, j)
 		default:
 			idle = append(idle, j)
@@ -115,7 +115,7 @@ func deal(s *observe.Snapshot, jobs []*Job) (shares [workers][]*Job) {
 // changes that may come from a restored backup of the source.
 func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err error) {
 	l := p.workers[0].link
-	bounds, failed, err := l.brief.Source.EachBounds(ctx, namesOf(jobs))
+	bounds, failed, err := l.briefRetries.Source.BoundsOrErrors(ctx, namesOf(jobs))
 	if err != nil {
 		return false, err
 	}
@@ -136,4 +136,4 @@ func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err er
 
 // Comparer returns the first worker's clients of the source and the target. The caller may use them until it next calls
 // Copy or CheckTails.
-func (p *Pool) Comparer() observe.Comparer { return p.workers[0].brief }
+func (p *Pool) Comparer() observe.Comparer { return p.workers[0].briefRetries }

@@ -35,9 +35,7 @@ type send struct {
 func (w *producer) write(ctx context.Context, tasks []*task) error {
 	before := sumOfPositions(tasks)
 	sends, entries := w.build(ctx, tasks)
-	// prepareWrite waits until the rate limit allows the size of the batches (batcher.used), and then stores the
-	// entries.
-	if err := w.prepareWrite(ctx, w.batcher.used, entries); err != nil {
+	if err := w.throttleAndStore(ctx, w.batcher.used, entries); err != nil {
 		return err
 	}
 	unresolved, err := w.produce(ctx, sends)
@@ -48,7 +46,7 @@ func (w *producer) write(ctx context.Context, tasks []*task) error {
 		return err
 	}
 	for _, t := range tasks {
-		t.settle() // keeps the rest of the chunk if that continues at the position
+		t.dropChunkUnlessUsable()
 	}
 	w.progress.Remaining.Add(before - sumOfPositions(tasks)) // subtracts the offsets that this write has dealt with
 	return nil
@@ -58,7 +56,7 @@ func (w *producer) write(ctx context.Context, tasks []*task) error {
 // with.
 func sumOfPositions(tasks []*task) (sum int64) {
 	for _, t := range tasks {
-		sum += t.Stored.Next
+		sum += t.Stored.SourcePosition
 	}
 	return sum
 }
@@ -78,15 +76,15 @@ func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entr
 		switch {
 		case err != nil:
 			t.drop(partition.SourceFailed{Err: err})
-		case b.bytes != nil: // there is a batch to send; chunk.Compacted is true if its records span a gap
-			actions = t.Handle(partition.Batched{Batch: b.Batch, Gap: t.chunk.Compacted})
+		case b.bytes != nil: // there is a batch to send
+			actions = t.Handle(partition.Batched{Batch: b.Batch, SpansGap: t.chunk.PassedGap})
 			sends = append(sends, send{task: t, batch: b})
-		case t.chunk.Next > t.Stored.Next: // there were only transaction markers, aborted records or a gap
-			actions = t.Handle(partition.Passed{Next: t.chunk.Next, Gap: t.chunk.Compacted})
+		case t.chunk.Next > t.Stored.SourcePosition: // there were only transaction markers, aborted records or a gap
+			actions = t.Handle(partition.Passed{NextPosition: t.chunk.Next, SpansGap: t.chunk.PassedGap})
 		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
 			t.drop(partition.Stalled{})
 		}
-		entries = append(entries, actions.Store...)
+		entries = append(entries, actions.Entries...)
 	}
 	return sends, entries
 }
@@ -107,15 +105,14 @@ func (w *producer) produce(ctx context.Context, sends []send) (unresolved []send
 	}
 	var entries []state.Entry
 	for i, s := range sends {
-		// Batch is the batch's description in the state, and Written is the target's response.
 		actions := w.report(s, partition.Produced{Batch: s.batch.Batch, Written: results[i]})
-		entries = append(entries, actions.Store...)
-		if actions.Do == partition.ReadTail { // only the target's log can tell what was appended
+		entries = append(entries, actions.Entries...)
+		if actions.NextStep == partition.ReadTargetTail { // only the target's log can tell what was appended
 			s.err = results[i].Err
 			unresolved = append(unresolved, s)
 		}
 	}
-	return unresolved, w.log.Append(ctx, entries...)
+	return unresolved, w.stateLog.Append(ctx, entries...)
 }
 
 // resolve reads the end of the target's log for each of the unresolved sends. The machine then either counts the batch
@@ -124,7 +121,7 @@ func (w *producer) resolve(ctx context.Context, sends []send) error {
 	if len(sends) == 0 {
 		return nil
 	}
-	bounds, failed, err := w.brief.Target.EachBounds(ctx, namesOf(sends))
+	bounds, failed, err := w.briefRetries.Target.BoundsOrErrors(ctx, namesOf(sends))
 	if err != nil {
 		return err
 	}
@@ -133,23 +130,23 @@ func (w *producer) resolve(ctx context.Context, sends []send) error {
 		outcome := partition.Resolved{SendErr: s.err, ReadErr: failed[s.Name()]}
 		if outcome.ReadErr == nil {
 			// The tail is what follows the last copied record: nothing, a pending batch, or another producer's records.
-			outcome.Tail, outcome.ReadErr = observe.ReadTail(ctx, w.brief.Target, s.Target, s.Stored, bounds[s.Name()].End)
+			outcome.Tail, outcome.ReadErr = observe.ReadTargetTail(ctx, w.briefRetries.Target, s.Target, s.Stored, bounds[s.Name()].End)
 		}
-		if cluster.Fatal(ctx, outcome.ReadErr) {
+		if cluster.IsFatal(ctx, outcome.ReadErr) {
 			return outcome.ReadErr
 		}
 		actions := w.report(s, outcome)
-		entries = append(entries, actions.Store...)
+		entries = append(entries, actions.Entries...)
 	}
-	return w.log.Append(ctx, entries...)
+	return w.stateLog.Append(ctx, entries...)
 }
 
 // report passes the outcome of a send to the task's machine. If the machine concludes that records are now on the
-// target (actions.Copied), report adds them to the progress counters.
+// target, report adds them to the progress counters.
 func (w *producer) report(s send, outcome partition.Event) partition.Actions {
 	actions := s.Handle(outcome)
-	if actions.Copied > 0 {
-		w.count(actions.Copied, s.batch.size)
+	if actions.CopiedCount > 0 {
+		w.count(actions.CopiedCount, s.batch.size)
 	}
 	return actions
 }

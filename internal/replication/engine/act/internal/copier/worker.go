@@ -25,9 +25,9 @@ type writer interface {
 // embedded link has those connections, and the rate limiter that all workers share, which is nil if there is no limit.
 type worker struct {
 	*link
-	fetcher fetcher
-	writer  writer
-	follow  bool // true if the worker goes on beyond the goals of its tasks
+	fetcher   fetcher
+	writer    writer
+	following bool // true if the worker goes on beyond the aims of its tasks
 }
 
 // copy repeats check, fetch and write until the deadline, or until no task is left. It returns only an error that ends
@@ -57,13 +57,14 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 		if !time.Now().Before(deadline) {
 			return nil
 		}
-		// A backlog is pressing if its task has records left, and is not failing.
-		idle = !slices.ContainsFunc(backlogs, backlog.pressing)
+		idle = !slices.ContainsFunc(backlogs, backlog.needsFetchNow)
 	}
 }
 
-// isOver reports whether a task has stopped, or has reached its goal in a run that does not follow.
-func (w *worker) isOver(t *task) bool { return t.Err() != nil || (!w.follow && t.Done()) }
+// isOver reports whether a task has stopped, or has reached its aim in a run that does not follow.
+func (w *worker) isOver(t *task) bool {
+	return t.StopErr() != nil || (!w.following && t.StoppedOrCaughtUp())
+}
 
 // drain writes until no task has a chunk left. Under a rate limit that can take long, so drain then stops at the
 // deadline. The records that it has not written are fetched again later.

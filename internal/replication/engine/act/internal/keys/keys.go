@@ -20,9 +20,9 @@ import (
 // Comparer compares one partition after another in a background goroutine. That goroutine needs no lock, because only
 // the method Review uses the jobs and the state topic, in its caller's goroutine.
 type Comparer struct {
-	sides  observe.Comparer // the clients of the source and the target
-	log    *state.Log       // the state topic
-	follow bool
+	sides     observe.Comparer // the clients of the source and the target
+	stateLog  *state.Log       // the state topic
+	following bool
 	// results receives each comparison that has ended, and the goroutine closes it after the last. It is nil if no
 	// goroutine is running.
 	results chan comparison
@@ -31,25 +31,25 @@ type Comparer struct {
 // comparison is the comparison of one partition.
 type comparison struct {
 	job    *copier.Job
-	copied observe.KeyRange      // the records to compare: those that the job had copied when the comparison began
+	copied observe.CopiedRange   // the records to compare: those that the job had copied when the comparison began
 	found  observe.KeyDifference // the result, unless err is set
 	err    error
 }
 
-// New returns a Comparer. sides must have clients that nothing else uses. follow is true if the copy goes on until it
+// New returns a Comparer. sides must have clients that nothing else uses. following is true if the copy goes on until it
 // is stopped, instead of ending once it has caught up.
-func New(sides observe.Comparer, log *state.Log, follow bool) *Comparer {
-	return &Comparer{sides: sides, log: log, follow: follow}
+func New(sides observe.Comparer, log *state.Log, following bool) *Comparer {
+	return &Comparer{sides: sides, stateLog: log, following: following}
 }
 
 // Review starts the comparisons that are due, unless earlier ones are still running, and stores the results of those
-// that have ended. If follow is false, it waits for all of them, because there may be no later review.
+// that have ended. Unless the run is following, it waits for all of them, because there may be no later review.
 func (k *Comparer) Review(ctx context.Context, jobs []*copier.Job) error {
 	if k.results == nil {
 		k.start(ctx, jobs)
 	}
 	for {
-		c, ok := k.next(!k.follow)
+		c, ok := k.next(!k.following)
 		if !ok {
 			return nil
 		}
@@ -71,10 +71,9 @@ func (k *Comparer) Wait() {
 func (k *Comparer) start(ctx context.Context, jobs []*copier.Job) {
 	var due []comparison
 	for _, j := range jobs {
-		if j.KeysDue(k.follow) {
+		if j.KeyComparisonDue(k.following) {
 			j.Handle(partition.ComparingKeys{}) // tells the job that a comparison has begun
-			// The copied records end at the offset Next on the source, and at End on the target.
-			due = append(due, comparison{job: j, copied: observe.KeyRange{Source: j.Source, Target: j.Target, Next: j.Stored.Next, End: j.Stored.End}})
+			due = append(due, comparison{job: j, copied: observe.CopiedRange{Source: j.Source, Target: j.Target, SourcePosition: j.Stored.SourcePosition, TargetEnd: j.Stored.TargetEnd}})
 		}
 	}
 	if len(due) == 0 {
@@ -85,7 +84,7 @@ func (k *Comparer) start(ctx context.Context, jobs []*copier.Job) {
 	go func() {
 		defer close(results)
 		for _, c := range due {
-			c.found, c.err = k.sides.Keys(ctx, c.copied)
+			c.found, c.err = k.sides.CompareKeys(ctx, c.copied)
 			results <- c
 		}
 	}()
@@ -115,24 +114,21 @@ func (k *Comparer) next(wait bool) (c comparison, ok bool) {
 func (k *Comparer) store(ctx context.Context, c comparison) error {
 	j := c.job
 	switch {
-	case cluster.Fatal(ctx, c.err): // the error ends the whole run, and not only this comparison
+	case cluster.IsFatal(ctx, c.err):
 		return c.err
-	case !j.StillHolds(&k.log.State, c.copied.End): // the target has lost or replaced the compared records meanwhile
+	case !j.TargetStillHas(&k.stateLog.State, c.copied.TargetEnd):
 		j.Handle(partition.KeysNotCompared{})
 		return nil
 	case c.err != nil:
 		j.Handle(partition.KeysNotCompared{Err: c.err})
 		return nil
 	}
-	// Two kinds of keys differ. kept counts those that only the target has, and Changed counts those that the target
-	// lacks, or has with another value.
-	//
 	// kept is 0 if the target is about to delete those keys anyway. That is so if they all lie below the source's log
-	// start offset, and the target deletes old records as the source does (FollowsLogStart).
-	kept, err := c.found.Kept(ctx, k.log, j.Name(), j.FollowsLogStart())
+	// start offset, and the target deletes old records as the source does.
+	kept, err := c.found.LeftoverCount(ctx, k.stateLog, j.Name(), j.FollowsLogStart())
 	if err != nil {
 		return err
 	}
-	actions := j.Handle(partition.KeysCompared{Different: kept + c.found.Changed})
-	return k.log.Append(ctx, actions.Store...)
+	actions := j.Handle(partition.KeysCompared{DifferentCount: kept + c.found.MissingOrChangedCount})
+	return k.stateLog.Append(ctx, actions.Entries...)
 }

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := &story{t: t, now: time.UnixMilli(1_700_000_000_000)}
-		s.store(&state.Adopt{Topic: orders.Topic}, &state.Begin{Partition: orders, Time: 1})
+		s.store(&state.Adopt{Topic: orders.Topic}, &state.Begin{Partition: orders, UnixMs: 1})
 		datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "run" {
 				s.begin(d)
@@ -59,7 +59,7 @@ type story struct {
 	source  cluster.Bounds
 	cleanup Cleanup
 	follow  bool
-	copy    *Copy
+	copy    *Machine
 	batch   state.Batch // the last
 	shown   string      // the last status
 }
@@ -72,14 +72,14 @@ func (s *story) begin(d *datadriven.TestData) {
 	ref := cluster.Ref{Partition: orders}
 	config := Config{Source: ref, Target: ref, Stored: s.log.State.Partition(orders), Timeout: time.Minute}
 	if !d.HasArg("translated") {
-		config.Mirror = "source"
+		config.MirrorSource = "source"
 	}
 	if d.HasArg("no-epochs") {
-		s.source.Epoch = -1
+		s.source.LeaderEpoch = -1
 	}
-	content := Records
+	content := OrdinaryRecords
 	if d.HasArg("positions") {
-		content = Positions
+		content = Checkpoints
 	} else if d.HasArg("undecided") {
 		content = Undecided
 	}
@@ -133,11 +133,11 @@ func (s *story) parse(words []string) arguments {
 		case "start":
 			s.source.Start = n
 		case "end":
-			s.source.Stable, s.source.End = n, n
+			s.source.LastStable, s.source.End = n, n
 		case "stable":
-			s.source.Stable = n
+			s.source.LastStable = n
 		case "epoch":
-			s.source.Epoch = int32(n)
+			s.source.LeaderEpoch = int32(n)
 		case "keep-seconds":
 			s.cleanup.TombstoneRetention = time.Duration(n) * time.Second
 		}
@@ -148,23 +148,23 @@ func (s *story) parse(words []string) arguments {
 func (s *story) event(name string, a arguments) Event {
 	p := s.copy.Stored
 	if name == "Batched" {
-		s.batch = state.Batch{Runs: []state.Run{{Offset: p.Next, Count: a["to"] - p.Next}}, Next: a["to"]}
+		s.batch = state.Batch{SourceRanges: []state.OffsetRange{{Offset: p.SourcePosition, Count: a["to"] - p.SourcePosition}}, NextPosition: a["to"]}
 	}
-	var tail observe.Tail
+	var tail observe.TargetTail
 	if a.has("first-pending") {
-		tail.Copied = &state.Copied{Partition: orders, Batch: p.Pending[0], Base: p.End}
+		tail.FoundBatch = &state.Copied{Partition: orders, Batch: p.PendingBatches[0], BaseOffset: p.TargetEnd}
 	}
 	if a.has("foreign") {
-		tail.Problem = observe.ErrForeign
+		tail.StopCause = observe.ErrForeignRecords
 	}
 	for _, e := range []Event{
 		Observed{s.now, s.source, s.cleanup}, Aimed{s.source.End}, Resumed{}, Released{a["below"]}, CompactionNoted{a["below"]},
-		Polled{}, Checked{s.source, observe.Match{Fault: a.err(), Unsure: a.has("unsure")}}, SourceFailed{a.err()},
-		Fetched{s.now, s.source.Stable}, Sampled{a.has("position")}, FoundNothing{s.source.Stable, a.has("crowded")},
+		Polled{}, Checked{s.source, observe.TailCheck{StopCause: a.err(), Inconclusive: a.has("unsure")}}, SourceFailed{a.err()},
+		Fetched{s.now, s.source.LastStable}, Sampled{a.has("position")}, FoundNothing{s.source.LastStable, a.has("crowded")},
 		FetchFailed{cluster.Failure{Side: "source", Err: a.err(), Served: s.now}}, OutOfRange{s.source},
 		Packed{a.has("gap")}, TooLarge{200, 100}, Imported{a.err()}, SkipsJudged{},
 		TargetListed{cluster.Bounds{Start: a["from"], End: a["to"]}}, TailRead{tail, a["to"]}, TailUnreadable{a.err()},
-		Batched{s.batch, a.has("gap")}, Passed{a["to"], a.has("gap")}, Produced{s.batch, cluster.Written{Base: a["base"], Err: a.err()}},
+		Batched{s.batch, a.has("gap")}, Passed{a["to"], a.has("gap")}, Produced{s.batch, cluster.Written{BaseOffset: a["base"], Err: a.err()}},
 		Resolved{Tail: tail, SendErr: a.err()}, ComparingKeys{}, KeysCompared{a["different"]}, KeysNotCompared{a.err()},
 	} {
 		if reflect.TypeOf(e).Name() == name {
@@ -192,25 +192,25 @@ func (s *story) step(words []string) (effects []string) {
 
 func (s *story) handle(name string, a arguments) (effects []string) {
 	actions := s.copy.Step(s.now, s.event(name, a))
-	s.store(actions.Store...)
-	for _, e := range actions.Store {
+	s.store(actions.Entries...)
+	for _, e := range actions.Entries {
 		effects = append(effects, "store "+describe(e))
 	}
-	if actions.Do == Advance {
-		s.copy.Stored.Reach(0, a["to"])
-	} else if actions.Do != "" {
-		effects = append(effects, string(actions.Do))
+	if actions.NextStep == MoveToMirrorEnd {
+		s.copy.Stored.SetMirrorBounds(0, a["to"])
+	} else if actions.NextStep != "" {
+		effects = append(effects, string(actions.NextStep))
 	}
-	if actions.Report != nil {
-		effects = append(effects, fmt.Sprintf("report %q", actions.Report))
+	if actions.LastingErr != nil {
+		effects = append(effects, fmt.Sprintf("report %q", actions.LastingErr))
 	}
 	return effects
 }
 
 func describe(e state.Entry) string {
 	switch e := e.(type) {
-	case *state.CaughtUp:
-		if e.Time == 0 {
+	case *state.KeyStatus:
+		if e.KnownAtMs == 0 {
 			return "that the keys are unknown"
 		}
 		return "that the keys are equal"
@@ -222,19 +222,19 @@ func describe(e state.Entry) string {
 
 func (s *story) status() string {
 	c := s.copy
-	status := fmt.Sprintf("%s at %d", c.State(), c.Stored.Next)
+	status := fmt.Sprintf("%s at %d", c.State(), c.Stored.SourcePosition)
 	add := func(holds bool, text string) {
 		if holds {
 			status += ", " + text
 		}
 	}
-	add(c.Active() && !c.Done(), fmt.Sprint("goal ", c.Goal()))
-	add(c.HeldUp(s.now), "held up")
-	add(c.KeysDue(s.follow), "keys due")
+	add(c.CheckedAndRunning() && !c.StoppedOrCaughtUp(), fmt.Sprint("goal ", c.ReadableAim()))
+	add(c.WaitsForTransaction(s.now), "held up")
+	add(c.KeyComparisonDue(s.follow), "keys due")
 	add(c.NeedsSample(), "needs a sample")
 	add(c.TargetFull(), "target full")
-	add(c.Skipped() > 0, fmt.Sprint(c.Skipped(), " skipped"))
-	add(c.Fault(s.now, s.now).Reason != nil, "failing")
-	add(c.Err() != nil, fmt.Sprint("because: ", c.Err()))
+	add(c.UnjudgedSkipCount() > 0, fmt.Sprint(c.UnjudgedSkipCount(), " skipped"))
+	add(c.StopCause(s.now, s.now).Err != nil, "failing")
+	add(c.StopErr() != nil, fmt.Sprint("because: ", c.StopErr()))
 	return "[" + status + "]"
 }

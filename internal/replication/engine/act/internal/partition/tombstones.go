@@ -18,11 +18,11 @@ import (
 //
 //  1. It times its backlog, which is the records that it has yet to copy. If all of those are younger than
 //     delete.retention.ms, no tombstone among them can have expired, and it passes the gap (mayHideTombstone).
-//  2. Otherwise it suspects the gap. It stores that the partition's keys are unknown before it passes the gap, so
-//     a run that is killed just afterwards leaves the suspicion to the next one (Copy.beforePassing). The run's
+//  2. Otherwise it suspects the gap. It stores that the partition's keys are unknown before it passes the gap, so a run
+//     that is killed just afterwards leaves the suspicion to the next one (Machine.entriesBeforeMoving). The run's
 //     status does not call such a partition safe.
-//  3. Once the copy has caught up (Copy.KeysDue), package keys reads the partition on both sides, and compares the
-//     latest value of each key. In the example, only the target has the key a.
+//  3. Once the copy has caught up (Machine.KeyComparisonDue), package keys reads the partition on both sides, and
+//     compares the latest value of each key. In the example, only the target has the key a.
 //  4. If a key differs, the copy stores that the partition is stale. If none does, it stores that the keys are known
 //     again (KeysCompared).
 //
@@ -85,15 +85,15 @@ const (
 // under another value, so the age of the backlog no longer proves anything.
 func (w *tombstoneWatch) configure(cleanup Cleanup) {
 	if cleanup.TombstoneRetention != w.cleanup.TombstoneRetention {
-		w.interrupt()
+		w.forgetBacklogAge()
 	}
 	w.cleanup = cleanup
 }
 
 func (w *tombstoneWatch) noteCompaction(below int64) { w.compactedBelow = below }
 
-// interrupt makes the age of the backlog unknown.
-func (w *tombstoneWatch) interrupt() {
+// forgetBacklogAge makes the age of the backlog unknown.
+func (w *tombstoneWatch) forgetBacklogAge() {
 	w.backlogSince = time.Time{}
 	w.milestone = milestone{}
 }
@@ -103,21 +103,22 @@ func (w *tombstoneWatch) interrupt() {
 // Say that a fetch at 10:00 shows the last stable offset 500. Once the position is 500, the whole backlog is from after
 // 10:00.
 func (w *tombstoneWatch) fetched(p *state.Partition, sent time.Time, stable int64) {
-	// At first, and after interrupt, the milestone is zero. This then sets the first one, and leaves the age unknown.
-	if p.Next >= w.milestone.offset { // the position has reached the milestone, so use it and set the next one
+	// At first, and after forgetBacklogAge, the milestone is zero. This then sets the first one, and leaves the age
+	// unknown.
+	if p.SourcePosition >= w.milestone.offset { // the position has reached the milestone, so use it and set the next one
 		w.backlogSince = w.milestone.after
 		w.milestone = milestone{offset: stable, after: sent}
 	}
 	// Only future records matter if there is no backlog, or if nothing has been copied. In the second case, the target
 	// has no key that a tombstone in the backlog could delete.
-	if p.Next >= stable || p.Records == 0 {
+	if p.SourcePosition >= stable || p.RecordCount == 0 {
 		w.backlogSince = sent
 	}
 }
 
 // mayHideTombstone reports whether a gap after the position can have held a tombstone for a key on the target.
 func (w *tombstoneWatch) mayHideTombstone(now time.Time, p *state.Partition) bool {
-	if p.Records == 0 || p.Next >= w.compactedBelow { // the target has no keys, or nothing ahead was compacted
+	if p.RecordCount == 0 || p.SourcePosition >= w.compactedBelow { // the target has no keys, or nothing ahead was compacted
 		return false
 	}
 	return w.backlogSince.IsZero() || now.Sub(w.backlogSince) >= w.cleanup.TombstoneRetention
@@ -139,7 +140,7 @@ func (w *tombstoneWatch) needsComparison(p *state.Partition) bool {
 	if w.comparison != notComparing {
 		return false
 	}
-	return p.KeysUnknown() || (p.Stale && !w.compared)
+	return p.KeysUnknown() || (p.HasStaleKeys && !w.compared)
 }
 
 func (w *tombstoneWatch) beginComparison()  { w.comparison = comparing }

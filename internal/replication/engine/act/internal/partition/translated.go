@@ -22,114 +22,114 @@ import (
 // The copy therefore trusts a response only if one batch is pending. Otherwise the host reads the target's tail, and
 // the hashes of the pending batches show which one is there.
 //
-// A batch can also be torn. After a crash, a gateway that stores its logs in Apache Iggy 0.8 can show only a part of
-// a batch until that is sent again. The part looks like another producer's records (observe.ErrForeign), but must not
-// stop the copy.
+// A batch can also be torn. After a crash, a gateway that stores its logs in Apache Iggy 0.8 can show only a part of a
+// batch until that is sent again. The part looks like another producer's records (observe.ErrForeignRecords), but must
+// not stop the copy.
 
 // TargetListed brings the target's bounds in a review. The copy asks the host to read the target's tail the first time,
 // because an earlier run may have left a pending batch there. It asks again if the log ends at an unexpected offset,
 // because another producer has then written to the target, or the target has lost records.
 type TargetListed struct{ Target cluster.Bounds }
 
-func (e TargetListed) apply(c *Copy, _ time.Time) Actions {
-	// A new run's copy can be Abandoned by the stored state alone. Stop it too, so that Err returns the reason.
+func (e TargetListed) apply(c *Machine, _ time.Time) Actions {
+	// A new run's copy can be Abandoned by the stored state alone. Stop it too, so that StopErr returns the reason.
 	if c.State() == Abandoned {
-		return c.stop(errors.New(c.Stored.Stopped))
+		return c.stop(errors.New(c.Stored.StopReason))
 	}
-	if c.stopped != nil || c.IsMirror() { // nothing else can write to a mirror, and what it loses is copied again
+	if c.stopErr != nil || c.IsMirror() { // nothing else can write to a mirror, and what it loses is copied again
 		return Actions{}
 	}
-	if err := observe.LostHead(c.Stored, e.Target); err != nil { // the target has deleted the first copied records
+	if err := observe.CheckFirstRecordKept(c.Stored, e.Target); err != nil {
 		return c.stop(err)
 	}
 	// The log's end needs no explanation if it follows the last copied record, or has not moved since the host last
-	// read the tail (reconciledAt).
-	endIsKnown := e.Target.End == c.Stored.End || e.Target.End == c.target.reconciledAt
+	// read the tail.
+	endIsKnown := e.Target.End == c.Stored.TargetEnd || e.Target.End == c.target.reconciledEnd
 	if c.reconciled() && endIsKnown {
 		return Actions{}
 	}
-	return Actions{Do: ReadTail}
+	return Actions{NextStep: ReadTargetTail}
 }
 
 // TailRead brings what the host has found in the target's log, between the last copied record and the log end offset
-// End. If a pending batch is there, Tail.Copied is the entry that stores it as copied. Tail.Problem, unless nil, stops
-// the copy: records are missing, or another producer has written some (observe.ErrForeign).
+// End. A pending batch that is there counts as copied. The copy stops if records are missing, or another producer has
+// written some.
 type TailRead struct {
-	Tail observe.Tail
+	Tail observe.TargetTail
 	End  int64
 }
 
-func (e TailRead) apply(c *Copy, _ time.Time) Actions {
+func (e TailRead) apply(c *Machine, _ time.Time) Actions {
 	// If this run's last batch has failed and waits to be sent again (resending), records that look like another
 	// producer's may be that batch, torn. The next attempt will show that, so do not stop the copy now.
-	if c.target.resending && e.Tail.Copied == nil && errors.Is(e.Tail.Problem, observe.ErrForeign) {
+	if c.target.resending && e.Tail.FoundBatch == nil && errors.Is(e.Tail.StopCause, observe.ErrForeignRecords) {
 		return Actions{} // the next review can read the tail again
 	}
-	c.target.reconciledAt = e.End
-	c.stopped = e.Tail.Problem
-	if e.Tail.Copied == nil {
+	c.target.reconciledEnd = e.End
+	c.stopErr = e.Tail.StopCause
+	if e.Tail.FoundBatch == nil {
 		return Actions{}
 	}
-	return Actions{Store: []state.Entry{e.Tail.Copied}}
+	return Actions{Entries: []state.Entry{e.Tail.FoundBatch}}
 }
 
 // TailUnreadable says that a temporary error has kept the host from reading the target's tail. The copy writes nothing
 // until a later review has read it.
 type TailUnreadable struct{ Err error }
 
-func (e TailUnreadable) apply(c *Copy, now time.Time) Actions {
+func (e TailUnreadable) apply(c *Machine, now time.Time) Actions {
 	c.source.checked = false // together, these two make the copy Unreconciled
-	c.target.reconciledAt = -1
+	c.target.reconciledEnd = -1
 	return c.tolerate(now, ofTarget(e.Err))
 }
 
 // Batched says that the host has built a batch, and is about to send it. The copy announces it with an Intent entry,
-// unless it is the retry of an announced batch. Gap is true if compaction has removed records within the batch's source
-// offsets.
+// unless it is the retry of an announced batch. SpansGap is true if compaction has removed records within the batch's
+// source offsets.
 type Batched struct {
-	Batch state.Batch
-	Gap   bool
+	Batch    state.Batch
+	SpansGap bool
 }
 
-func (e Batched) apply(c *Copy, now time.Time) Actions {
-	if c.Stored.Announced(e.Batch) {
+func (e Batched) apply(c *Machine, now time.Time) Actions {
+	if c.Stored.IsPending(e.Batch) {
 		return Actions{}
 	}
-	// If the gap may have held a tombstone, beforePassing returns the entry that marks the keys as unknown.
-	return Actions{Store: append(c.beforePassing(now, e.Gap), &state.Intent{Partition: c.Name(), Batch: e.Batch})}
+	// If the gap may have held a tombstone, entriesBeforeMoving returns the entry that marks the keys as unknown.
+	return Actions{Entries: append(c.entriesBeforeMoving(now, e.SpansGap), &state.Intent{Partition: c.Name(), Batch: e.Batch})}
 }
 
-// Passed says that the offsets from the position up to Next have no records to copy, so the position moves to Next.
-// They hold only transaction markers and aborted records or, if Gap is true, also offsets that compaction has emptied.
+// Passed says that the offsets from the position up to NextPosition have no records to copy, so the position moves there.
+// They hold only transaction markers and aborted records or, if SpansGap is true, also offsets that compaction has emptied.
 type Passed struct {
-	Next int64
-	Gap  bool
+	NextPosition int64
+	SpansGap     bool
 }
 
-func (e Passed) apply(c *Copy, now time.Time) Actions {
+func (e Passed) apply(c *Machine, now time.Time) Actions {
 	c.endOutage()
-	return Actions{Store: append(c.beforePassing(now, e.Gap), &state.Skip{Partition: c.Name(), Next: e.Next})}
+	return Actions{Entries: append(c.entriesBeforeMoving(now, e.SpansGap), &state.Skip{Partition: c.Name(), NextPosition: e.NextPosition})}
 }
 
 // Produced is the target's response to a batch. The batch counts as copied if it is the only pending one, and was
 // appended at the expected offset. If the response leaves a doubt, the copy asks for the target's tail, and the host
 // reports that as Resolved. A batch that was not stored stays pending, and its records are fetched again.
 type Produced struct {
-	Batch           state.Batch
-	cluster.Written // Err, or else Base, the target offset of the batch's first record
+	Batch state.Batch
+	cluster.Written
 }
 
-func (e Produced) apply(c *Copy, now time.Time) Actions {
+func (e Produced) apply(c *Machine, now time.Time) Actions {
 	switch {
-	case e.Err == nil && e.Base == c.Stored.End && len(c.Stored.Pending) == 1:
-		return c.copied(&state.Copied{Partition: c.Name(), Batch: e.Batch, Base: e.Base})
+	case e.Err == nil && e.BaseOffset == c.Stored.TargetEnd && len(c.Stored.PendingBatches) == 1:
+		return c.copied(&state.Copied{Partition: c.Name(), Batch: e.Batch, BaseOffset: e.BaseOffset})
 	case topicMissing(e.Err): // the next review finds out whether the topic was deleted
 		return c.tolerate(now, ofTarget(e.Err))
 	// In these cases the target may have stored this batch, another pending one, or none.
-	case e.Err == nil, cluster.Temporary(e.Err), sequenceTaken(e.Err):
-		return Actions{Do: ReadTail}
+	case e.Err == nil, cluster.IsTemporary(e.Err), sequenceTaken(e.Err):
+		return Actions{NextStep: ReadTargetTail}
 	}
-	firstOffset := e.Batch.Runs[0].Offset // Runs are the ranges of the batch's source offsets
+	firstOffset := e.Batch.SourceRanges[0].Offset
 	return c.stop(fmt.Errorf("the target refuses the records from source offset %d on: %w", firstOffset, e.Err))
 }
 
@@ -146,24 +146,24 @@ func sequenceTaken(err error) bool {
 // Resolved brings the target's tail, which the host has read because a response did not tell what was stored. Tail has
 // the same meaning as in TailRead.
 type Resolved struct {
-	Tail observe.Tail
+	Tail observe.TargetTail
 	// SendErr is the error in the response to the batch. ReadErr, unless nil, says why the host could not read the
 	// tail.
 	SendErr, ReadErr error
 }
 
-func (e Resolved) apply(c *Copy, now time.Time) Actions {
+func (e Resolved) apply(c *Machine, now time.Time) Actions {
 	// If the write has failed with a temporary error, the target may have crashed and torn the batch.
-	mayBeTorn := errors.Is(e.Tail.Problem, observe.ErrForeign) && cluster.Temporary(e.SendErr)
+	mayBeTorn := errors.Is(e.Tail.StopCause, observe.ErrForeignRecords) && cluster.IsTemporary(e.SendErr)
 	switch {
 	case e.ReadErr != nil:
 		return c.resend(now, e.ReadErr)
-	case e.Tail.Copied != nil: // a pending batch is there; store that even if a Problem stops the copy
-		c.stopped = e.Tail.Problem
-		return c.copied(e.Tail.Copied)
-	case e.Tail.Problem != nil && !mayBeTorn:
-		return c.stop(e.Tail.Problem)
-	case cluster.Temporary(e.SendErr): // the batch is missing or torn
+	case e.Tail.FoundBatch != nil: // a pending batch is there; store that even if the copy has to stop
+		c.stopErr = e.Tail.StopCause
+		return c.copied(e.Tail.FoundBatch)
+	case e.Tail.StopCause != nil && !mayBeTorn:
+		return c.stop(e.Tail.StopCause)
+	case cluster.IsTemporary(e.SendErr): // the batch is missing or torn
 		return c.resend(now, e.SendErr)
 	}
 	// The response was a success, or has refused the sequence number. Either suggests that the target has a batch, but
@@ -172,14 +172,14 @@ func (e Resolved) apply(c *Copy, now time.Time) Actions {
 }
 
 // resend leaves the batch pending, so that the host builds and sends it again after the next fetch.
-func (c *Copy) resend(now time.Time, cause error) Actions {
+func (c *Machine) resend(now time.Time, cause error) Actions {
 	c.target.resending = true
 	return c.tolerate(now, ofTarget(cause))
 }
 
 // copied returns the actions that store a batch as copied, which moves the position beyond it.
-func (c *Copy) copied(entry *state.Copied) Actions {
+func (c *Machine) copied(entry *state.Copied) Actions {
 	c.target.resending = false
 	c.endOutage()
-	return Actions{Store: []state.Entry{entry}, Copied: entry.Batch.Count()}
+	return Actions{Entries: []state.Entry{entry}, CopiedCount: entry.Batch.Count()}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
 	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/partition"
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
-	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
 // Guard decides whether changes that were read from the source may be made on the target. It uses the workers' clients
@@ -48,18 +47,18 @@ func (g *Guard) Watch(jobs []*copier.Job) { g.jobs = jobs }
 // may be made. If it finds a lost tail, that is stored in the state topic, and Allows returns false until an operator
 // has dealt with the loss.
 func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
-	if tailLost(s) {
+	if s.State.HasLostTail() {
 		return false, nil
 	}
-	// Same is true if the target keeps the source's offsets. The guard protects only such a target, which has mirrors.
-	if !s.Same {
+	// The guard protects only a target with mirrors.
+	if !s.SameOffsets {
 		return true, nil
 	}
 	// A job that has found a lost tail is Abandoned for good. There is no note of a loss at this point, so an operator
 	// has accepted those losses. Leave such jobs out, or the source would never count as intact again.
 	jobs := slices.DeleteFunc(slices.Clone(g.jobs), func(j *copier.Job) bool { return j.State() == partition.Abandoned })
 	intact, err := g.pool.CheckTails(ctx, jobs) // intact: every job was checked, and none has a loss
-	if err != nil || tailLost(s) {
+	if err != nil || s.State.HasLostTail() {    // s.State is not frozen, so it shows a loss that the check has just stored
 		return false, err
 	}
 	if intact && !slices.ContainsFunc(s.Topics, hasUnknownMirror) {
@@ -74,12 +73,8 @@ func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
 	return now.Sub(g.unsureSince) >= g.timeout, nil
 }
 
-// tailLost reports whether the state topic has a note of a lost tail. s.State points to the current state, and is not
-// frozen with the snapshot, so it also shows a note that CheckTails has just stored.
-func tailLost(s *observe.Snapshot) bool { return s.State.Notes[state.LostTail] != "" }
-
 // hasUnknownMirror reports whether a mirrored topic has a partition that could not be read on one side. Such a
 // partition has no job, so CheckTails does not cover it.
 func hasUnknownMirror(t *observe.Topic) bool {
-	return t.Mirrored() && slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.Source.Known() || !p.Target.Known() })
+	return t.IsLiveMirror() && slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.SourceBounds.Known() || !p.TargetBounds.Known() })
 }
