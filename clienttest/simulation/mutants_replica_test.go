@@ -27,7 +27,7 @@ var replicaMutants = []mutant{
 	},
 	{
 		"replica: a hidden topic counts as deleted", "readTopics",
-		"LookUpOmitted(ctx, s.SourceMetadata, expected)", "LookUpOmitted(ctx, s.SourceMetadata, expected[:0])",
+		"LookUpOmitted(ctx, source, expected)", "LookUpOmitted(ctx, source, expected[:0])",
 		always, "false signal: ",
 	},
 	{
@@ -37,7 +37,7 @@ var replicaMutants = []mutant{
 	},
 	{
 		frozenCommits, "committedByRun",
-		"o.At <= highest", "highest < -1",
+		"commit.At <= highest", "highest < -1",
 		always, "stuck: .*(lacks the commit|active on the target)|false signal: .* the commit",
 	},
 	{

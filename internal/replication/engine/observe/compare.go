@@ -36,7 +36,7 @@ type ItemPair[T Item] struct {
 }
 
 // Either returns the source's item, or else the target's.
-func (s ItemPair[T]) Either() T { return *cmp.Or(s.Source, s.Target) }
+func (p ItemPair[T]) Either() T { return *cmp.Or(p.Source, p.Target) }
 
 // Comparison is all pairs of one kind.
 type Comparison[T Item] struct {
@@ -46,26 +46,29 @@ type Comparison[T Item] struct {
 	SourceListed bool
 }
 
-// Compare pairs the items of the two sides by their keys. listed becomes Comparison.SourceListed, and equal compares
-// two items with the same key.
-func Compare[T Item](source, target []T, listed bool, equal func(a, b T) bool) Comparison[T] {
-	c := Comparison[T]{SourceListed: listed}
-	index := map[string]int{} // of each key in c.Pairs
+// Compare pairs the items of the two sides by their keys. equal compares two items with the same key.
+func Compare[T Item](source, target []T, sourceListed bool, equal func(a, b T) bool) Comparison[T] {
+	var pairs []ItemPair[T]
+	indexByKey := map[string]int{}
 	for _, item := range source {
-		index[item.Key()] = len(c.Pairs)
-		c.Pairs = append(c.Pairs, ItemPair[T]{Source: &item})
+		indexByKey[item.Key()] = len(pairs)
+		pairs = append(pairs, ItemPair[T]{Source: &item})
 	}
 	for _, item := range target {
-		i, onSource := index[item.Key()]
+		i, onSource := indexByKey[item.Key()]
 		if !onSource {
-			c.Pairs = append(c.Pairs, ItemPair[T]{Target: &item})
+			pairs = append(pairs, ItemPair[T]{Target: &item})
 			continue
 		}
-		s := &c.Pairs[i]
-		s.Target = &item
-		s.Equal = equal(*s.Source, item)
+		pairs[i].Target = &item
+		pairs[i].Equal = equal(*pairs[i].Source, item)
 	}
-	return c
+	return Comparison[T]{Pairs: pairs, SourceListed: sourceListed}
+}
+
+// compareListed is Compare for a kind of item that every source can list.
+func compareListed[T Item](source, target []T, equal func(a, b T) bool) Comparison[T] {
+	return Compare(source, target, true, equal)
 }
 
 // Identical is the equality of items that can be compared with ==.

@@ -3,6 +3,7 @@ package observe
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -10,17 +11,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file defines what a snapshot knows of a group. groups.go fills these types in. A run uses them to decide which
-// offsets to commit on the target, and package assess to decide whether the group's consumers can move there.
+// This file defines what a snapshot knows of a group. A run uses it to decide which offsets to commit on the target, and
+// package assess to decide whether the group's consumers can move there.
 
 // Group is a consumer, streams or share group. If its Certainty is unknown, only its name can be relied on.
 type Group struct {
 	Name string
 	Certainty
-	// IsStreamsApp is true if the group is a Kafka Streams application.
-	IsStreamsApp bool
-	// Changelogs are the source's topics in which Kafka Streams keeps the group's state, whether they are selected or
-	// not.
+	IsStreamsApp bool // it is a Kafka Streams application
+	// Changelogs are the source's topics, selected or not, in which Kafka Streams keeps the group's state.
 	Changelogs []string
 	// Share is nil unless it is a share group. The Offsets of such a group are its share-partition start offsets.
 	Share *ShareGroup
@@ -46,10 +45,10 @@ type ShareGroup struct {
 	PartitionWithoutStart string
 }
 
-// Offset is a group's position in a partition.
+// Offset is a group's committed offset in a partition, on both sides.
 type Offset struct {
 	Partition      cluster.Partition
-	Source, Target kadm.Offset // At is -1 if there is none
+	Source, Target kadm.Offset // the field At is the offset, or -1 if there is none
 	// Translated is the target offset that corresponds to Source, or -1 if the copy has not come that far.
 	Translated        int64
 	BeyondSourceEnd   bool // the source's offset is beyond the end of the source's log
@@ -63,22 +62,10 @@ type Offset struct {
 	TargetAsOf time.Time
 }
 
-// GroupListing is what a snapshot knows of all groups, beyond the selected ones.
-type GroupListing struct {
-	// Names are the source's groups, selected or not.
-	Names []string
-	// ActiveConnectGroup names a selected group of Kafka Connect workers that has members on the source, or is empty.
-	ActiveConnectGroup string
-	// OffsetsTopicErr is the error that keeps __consumer_offsets from being read, or nil. Groups without members may
-	// then be missing from Names, because a gateway's ListGroups may omit them.
-	OffsetsTopicErr error
-}
-
 // InSync reports whether the group would read the same next record on both sides.
 func (o Offset) InSync() bool { return o.Translated >= 0 && o.Target.At == o.Translated }
 
-// NeedsNoCommit reports whether a run has nothing left to commit for this offset: either the topic is promoted, or a
-// run has committed here, and the target has the source's present offset and metadata.
+// NeedsNoCommit reports whether a run has nothing left to commit for this offset.
 func (o Offset) NeedsNoCommit() bool {
 	if o.TopicPromoted {
 		return true
@@ -86,13 +73,7 @@ func (o Offset) NeedsNoCommit() bool {
 	return o.InSync() && o.EverCopied && o.Source.Metadata == o.Target.Metadata
 }
 
-// FullyCopied reports whether the target is known to have all the group's offsets.
-func (g *Group) FullyCopied() bool {
-	return g.Known() && g.WhyNotCommittable() == "" && !slices.ContainsFunc(g.Offsets, func(o Offset) bool { return !o.NeedsNoCommit() })
-}
-
-// GroupSubjectPrefix begins the subject of a warning or an error about a group, which tells it from a topic of the same
-// name.
+// GroupSubjectPrefix tells a group from a topic of the same name in warnings and errors.
 const GroupSubjectPrefix = "group "
 
 // Subject names the group in warnings and errors.
@@ -106,27 +87,80 @@ func (g *Group) Reads(topic string) bool {
 	return slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Partition.Topic == topic })
 }
 
-// WhyNotCommittable explains why one of the group's offsets cannot be committed on the target yet. It returns "" if all
-// can.
+// WhyNotCommittable explains why one of the group's offsets cannot be committed on the target yet, or returns "".
 func (g *Group) WhyNotCommittable() string {
 	if g.Share != nil && g.Share.PartitionWithoutStart != "" {
-		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there", g.Share.PartitionWithoutStart)
+		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there",
+			g.Share.PartitionWithoutStart)
 	}
-	for _, o := range g.Offsets {
+	for _, offset := range g.Offsets {
 		switch {
-		case o.TopicPromoted:
+		case offset.TopicPromoted:
 			continue
-		case o.BeyondSourceEnd:
-			return fmt.Sprintf("its offset %d is beyond the end of %s on the source; reset it there", o.Source.At, o.Partition)
-		case o.Translated < 0:
-			return fmt.Sprintf("the copy of %s has not reached its offset %d", o.Partition, o.Source.At)
+		case offset.BeyondSourceEnd:
+			return fmt.Sprintf("its offset %d is beyond the end of %s on the source; reset it there",
+				offset.Source.At, offset.Partition)
+		case offset.Translated < 0:
+			return fmt.Sprintf("the copy of %s has not reached its offset %d", offset.Partition, offset.Source.At)
 		}
 	}
 	return ""
+}
+
+// FullyCopied reports whether the target is known to have all the group's offsets.
+func (g *Group) FullyCopied() bool {
+	needsCommit := func(o Offset) bool { return !o.NeedsNoCommit() }
+	return g.Known() && g.WhyNotCommittable() == "" && !slices.ContainsFunc(g.Offsets, needsCommit)
+}
+
+// GroupListing is what a snapshot knows of all groups, beyond the selected ones.
+type GroupListing struct {
+	// Names are the side's groups, selected or not.
+	Names []string
+	// ActiveConnectGroup names a selected group of Kafka Connect workers that has members on the source, or is empty.
+	ActiveConnectGroup string
+	// OffsetsTopicErr is the error that keeps __consumer_offsets from being read, or nil. Groups without members may
+	// then be missing from Names, because a gateway's ListGroups may omit them.
+	OffsetsTopicErr error
 }
 
 // GroupPartition identifies a committed offset.
 type GroupPartition struct {
 	Group     string
 	Partition cluster.Partition
+}
+
+// Commit is a group's offset in a mirror's partition, as an Item.
+type Commit struct {
+	GroupPartition
+	Offset int64
+	// CountsAsCopied is true if the group is not in use on the target, so that its offset there comes from a run.
+	CountsAsCopied bool
+	OfShareGroup   bool
+}
+
+// Key implements Item.
+func (c Commit) Key() string { return c.Partition.String() + " " + c.Group }
+
+// Content implements Item.
+func (c Commit) Content() string { return strconv.FormatInt(c.Offset, 10) }
+
+// String omits the partition, so that a group's differences in all partitions of a topic are reported only once.
+func (c Commit) String() string {
+	return fmt.Sprintf("the commit of the group %s for %s", c.Group, c.Partition.Topic)
+}
+
+// mirrorCommitsOf returns those of a group's offsets on one side that are for mirrors.
+func mirrorCommitsOf(snapshot *Snapshot, group *Group, offsets cluster.GroupOffsets) (all []Commit) {
+	for _, offset := range offsets.Sorted() {
+		if offset.At < 0 || !snapshot.Topic(offset.Topic).IsLiveMirror() {
+			continue
+		}
+		partition := cluster.Partition{Topic: offset.Topic, Index: offset.Partition}
+		all = append(all, Commit{
+			GroupPartition: GroupPartition{Group: group.Name, Partition: partition}, Offset: offset.At,
+			CountsAsCopied: !group.ActiveOnTarget(), OfShareGroup: group.Share != nil,
+		})
+	}
+	return all
 }

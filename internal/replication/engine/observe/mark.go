@@ -26,54 +26,52 @@ type Mark struct {
 
 // TakeMark reads the log end offsets of the topics that are being copied, or will be. It reads the source's metadata again,
 // so it also covers the topics that were created after the snapshot.
-func (o *Observer) TakeMark(ctx context.Context, s *Snapshot) (*Mark, error) {
-	k := &Mark{TakenAt: time.Now(), Ends: map[cluster.Partition]int64{}, TopicIDs: map[string]cluster.TopicID{}}
+func (o *Observer) TakeMark(ctx context.Context, snapshot *Snapshot) (*Mark, error) {
+	mark := &Mark{TakenAt: time.Now(), Ends: map[cluster.Partition]int64{}, TopicIDs: map[string]cluster.TopicID{}}
 	source, err := o.pair.Source.Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var expected []string
-	for _, t := range s.Topics {
-		expected = append(expected, t.Name)
+	for _, topic := range snapshot.Topics {
+		expected = append(expected, topic.Name)
 	}
-	// Metadata omits the topics that the client may not describe. LookUpOmitted asks for the omitted ones by name, and
-	// adds them to source.Topics, or to source.Unknown if it cannot tell whether they exist.
+	// Ask for the omitted topics by name. That adds them to source.Topics, or to source.Unknown if the source does not say.
 	if err := o.pair.Source.LookUpOmitted(ctx, source, expected); err != nil {
 		return nil, err
 	}
 	for name := range source.Unknown {
-		if s.willCopy(cluster.Topic{Name: name}) {
-			k.Unreadable = append(k.Unreadable, name)
+		if snapshot.willCopy(cluster.Topic{Name: name}) {
+			mark.Unreadable = append(mark.Unreadable, name)
 		}
 	}
 	var partitions []cluster.Partition
-	for name, t := range source.Topics {
-		if !s.willCopy(t) {
+	for name, topic := range source.Topics {
+		if !snapshot.willCopy(topic) {
 			continue
 		}
-		partitions = append(partitions, t.Partitions()...)
-		k.TopicIDs[name] = t.ID
-		if s.Topic(name) == nil { // it is newer than the snapshot
+		partitions = append(partitions, topic.Partitions()...)
+		mark.TopicIDs[name] = topic.ID
+		if snapshot.Topic(name) == nil { // it is newer than the snapshot
 			o.uncopied[name] = true // makes the next snapshot ask for it by name, even if the metadata omits it
 		}
 	}
 	bounds, failed, err := o.source.BoundsOrErrors(ctx, partitions)
-	for name, b := range bounds {
-		k.Ends[name] = b.End
+	for name, log := range bounds {
+		mark.Ends[name] = log.End
 	}
 	for name := range failed {
-		k.Unreadable = append(k.Unreadable, name.String())
+		mark.Unreadable = append(mark.Unreadable, name.String())
 	}
-	slices.Sort(k.Unreadable)
-	return k, err
+	slices.Sort(mark.Unreadable)
+	return mark, err
 }
 
-// willCopy reports whether a topic of the source is selected, and neither promoted nor recreated. It is recreated if
-// the source has deleted the copied topic, and created another of its name.
+// willCopy reports whether a run is going to copy more records of one of the source's topics.
 func (s *Snapshot) willCopy(topic cluster.Topic) bool {
 	if !s.Scope.CoversTopic(topic) {
 		return false
 	}
-	t := s.Topic(topic.Name)
-	return t == nil || (!t.Promoted() && !t.RecreatedOnSource())
+	seen := s.Topic(topic.Name)
+	return seen == nil || (!seen.Promoted() && !seen.RecreatedOnSource())
 }

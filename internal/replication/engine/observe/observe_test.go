@@ -48,10 +48,10 @@ func TestAgeOfAnUnknownFact(t *testing.T) {
 	require.Equal(t, []int64{1, 1, 0, 4}, []int64{round(1, true), round(2, true), round(3, false), round(4, true)})
 }
 
-func TestGapWalk(t *testing.T) {
+func TestPauseWalk(t *testing.T) {
 	longest := func(timestamps ...int64) int64 {
 		last := timestamps[len(timestamps)-1]
-		w := gapWalk{latest: last, earliest: last}
+		w := pauseWalk{latest: last, earliest: last}
 		for at := last; at >= 0; at -= 10 {
 			i, _ := slices.BinarySearch(timestamps, at)
 			w.add(at, timestamps[i])

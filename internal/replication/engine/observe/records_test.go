@@ -227,7 +227,7 @@ func TestWindowEndsWithinADamagedBatch(t *testing.T) {
 	target.before = func() error { return &cluster.BatchError{Next: 1000} }
 	w, err := c.readWindow(t.Context(), cluster.Ref{}, 0, 5)
 	require.NoError(t, err)
-	require.EqualValues(t, 5, w.to)
+	require.EqualValues(t, 5, w.end)
 }
 
 func TestEqualShardKeepsTheSourceStart(t *testing.T) {

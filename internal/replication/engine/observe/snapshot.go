@@ -11,7 +11,7 @@ import (
 )
 
 // This file defines Snapshot with its topics and partitions, which is what package assess judges, and what a run plans
-// its work from. It sends no requests: observer.go fills these types in.
+// its work from. An Observer fills these types in.
 
 // Snapshot is the selected topics and groups on both sides at about one moment. [Observer.Snapshot]
 // fills in the topics, and other methods add the facts that not every operation needs.
@@ -63,7 +63,8 @@ func (s *Snapshot) ConfigsAsOf() time.Time {
 
 // Topic returns a selected topic, or nil.
 func (s *Snapshot) Topic(name string) *Topic {
-	i, found := slices.BinarySearchFunc(s.Topics, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
+	byName := func(t *Topic, name string) int { return strings.Compare(t.Name, name) }
+	i, found := slices.BinarySearchFunc(s.Topics, name, byName)
 	if !found {
 		return nil
 	}
@@ -93,8 +94,7 @@ type Topic struct {
 	// Stored is nil if the target topic is not a copy.
 	Stored *state.Topic
 	// Partitions are the source's, in order.
-	Partitions []*Partition
-	// SourceConfigs are the source's.
+	Partitions    []*Partition
 	SourceConfigs Fact[cluster.Description]
 	// A mirror has the topic config mirror.source, which names the source's cluster and topic. MirrorSource is the
 	// value that a mirror of this topic must have. It is empty if offsets are translated.
@@ -161,7 +161,8 @@ func (t *Topic) ReachedSourceEnd() bool {
 
 // AddPartition adds the next partition, of which nothing is known yet.
 func (t *Topic) AddPartition() *Partition {
-	p := &Partition{Name: cluster.Partition{Topic: t.Name, Index: int32(len(t.Partitions))}, Topic: t} // #nosec G115 -- Kafka numbers partitions in 32 bits
+	index := int32(len(t.Partitions)) // #nosec G115 -- Kafka numbers partitions in 32 bits
+	p := &Partition{Name: cluster.Partition{Topic: t.Name, Index: index}, Topic: t}
 	t.Partitions = append(t.Partitions, p)
 	return p
 }
@@ -175,7 +176,7 @@ type Partition struct {
 	// source's present leader epoch. [Observer.CheckCopies] or the run sets it.
 	StopCause Fact[error]
 	// FirstRecordsLost is present if the source reports that it has lost the records before its log start offset, rather
-	// than deleted them. A mirror may delete its copies of those records only if FirstRecordsLost is absent; see starts.go.
+	// than deleted them. A mirror may delete its copies of those records only if FirstRecordsLost is absent.
 	FirstRecordsLost Certainty
 	// WaitsForTransaction is true if the run cannot copy further, because it has reached a transaction that stays open.
 	WaitsForTransaction bool
@@ -197,7 +198,7 @@ func (p *Partition) Stored() *state.Partition {
 	return p.Topic.Stored.Partitions[p.Name.Index]
 }
 
-// SourceRef names the partition in the source topic that was observed.
+// SourceRef names the partition together with its topic's ID on the source, so that a recreated topic is not taken for it.
 func (p *Partition) SourceRef() cluster.Ref {
 	return cluster.Ref{Partition: p.Name, ID: p.Topic.Source.Value.ID}
 }
@@ -209,8 +210,8 @@ func (p *Partition) TargetRef() cluster.Ref {
 
 // SourcePosition returns the first source offset that is still to be copied.
 func (p *Partition) SourcePosition() int64 {
-	if copied := p.Stored(); copied != nil {
-		return max(p.SourceBounds.Value.Start, copied.SourcePosition)
+	if stored := p.Stored(); stored != nil {
+		return max(p.SourceBounds.Value.Start, stored.SourcePosition)
 	}
 	return p.SourceBounds.Value.Start
 }

@@ -3,7 +3,6 @@ package observe
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
@@ -12,11 +11,11 @@ import (
 // source has deleted its first records on purpose, the mirror deletes them too. If the source has lost them, the mirror
 // may have the only copy, and must keep them.
 //
-// A source that is a gateway reports such a loss in a list of its partitions' problems. That list has no offsets, and
-// is read after the snapshot's bounds, so the two can disagree. Say that a gateway has lost a partition's first file,
-// and a snapshot reads the log start offset 1000 from it. The gateway is then restarted with that file restored. Its
-// list now has no problem, so the mirror would delete 1000 records. To prevent that, the bounds are read again after
-// the list. The records count as deleted only if the leader epoch is still the same, and the start has not moved back.
+// A source that is an Iggy Kafka Gateway reports such a loss in a list of its partitions' problems. That list has no
+// offsets, and is read after the snapshot's bounds, so the two can disagree. Say that the source has lost a partition's first
+// file, and a snapshot reads the log start offset 1000. The source is then restarted with that file restored. Its list
+// now has no problem, so the mirror would delete 1000 records. To prevent that, the bounds are read again after the
+// list. The records count as deleted only if the leader epoch is still the same, and the start has not moved back.
 
 // startSide is the methods of [cluster.Cluster] that tell why a start has moved.
 type startSide interface {
@@ -24,29 +23,28 @@ type startSide interface {
 	BoundsOrErrors(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, map[cluster.Partition]error, error)
 }
 
-// errStartChanged wraps ErrAgain, which marks an error as temporary.
 var errStartChanged = fmt.Errorf("the partition has just changed its leader or its start: %w", cluster.ErrAgain)
 
 // readFirstRecordsLost sets the FirstRecordsLost of every partition: present if the source has lost its first records,
 // unknown if it does not say, and otherwise absent. It sends no request unless a mirror has records to delete.
-func (o *Observer) readFirstRecordsLost(ctx context.Context, s *Snapshot) error {
+func (o *Observer) readFirstRecordsLost(ctx context.Context, snapshot *Snapshot) error {
 	var asked []*Partition
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			p.FirstRecordsLost = absent(s.BeganAt)
-			if p.startsBeforeSource() {
-				asked = append(asked, p)
+	for _, topic := range snapshot.Topics {
+		for _, partition := range topic.Partitions {
+			partition.FirstRecordsLost = absent(snapshot.BeganAt)
+			if partition.startsBeforeSource() {
+				asked = append(asked, partition)
 			}
 		}
 	}
 	reports, err := judgeStarts(ctx, o.source, asked)
 	for i, report := range reports {
-		p := asked[i]
+		partition := asked[i]
 		switch {
 		case report.Lost:
-			p.FirstRecordsLost.Presence = Present
+			partition.FirstRecordsLost.Presence = Present
 		case report.Err != nil:
-			p.FirstRecordsLost = o.unknownTimes.unknown("start "+p.Name.String(), report.Err)
+			partition.FirstRecordsLost = o.unknownTimes.unknown("start "+partition.Name.String(), report.Err)
 		}
 	}
 	return err
@@ -55,52 +53,50 @@ func (o *Observer) readFirstRecordsLost(ctx context.Context, s *Snapshot) error 
 // startsBeforeSource reports whether the partition is a mirror that begins before the source's log start offset. The
 // source has then removed records that the mirror either has, or has not copied yet.
 func (p *Partition) startsBeforeSource() bool {
-	if !p.Topic.ActualMirrorSource.Present() || p.Topic.RecreatedOnSource() || !p.SourceBounds.Present() || !p.TargetBounds.Present() {
+	isMirror := p.Topic.ActualMirrorSource.Present() && !p.Topic.RecreatedOnSource()
+	if !isMirror || !p.SourceBounds.Present() || !p.TargetBounds.Present() {
 		return false
 	}
-	first := p.TargetBounds.Value.Start
-	if copied := p.Stored(); copied != nil {
-		first = max(first, copied.FirstPossibleOffset()) // a mirror's first record can lie above its log start offset
-	} else if first == p.TargetBounds.Value.End { // the mirror is empty, and no run has begun to copy to it
+	mirrorStart := p.TargetBounds.Value.Start
+	if stored := p.Stored(); stored != nil {
+		mirrorStart = max(mirrorStart, stored.FirstPossibleOffset()) // its first record can lie above its log start offset
+	} else if mirrorStart == p.TargetBounds.Value.End { // the mirror is empty, and no run has begun to copy to it
 		return false
 	}
-	return first < p.SourceBounds.Value.Start
+	return mirrorStart < p.SourceBounds.Value.Start
 }
 
-// judgeStarts asks the source whether it has lost the records before each partition's log start offset. Where the
-// source reports no loss, it reads the bounds again, and puts an error into the report if the leader epoch has
-// changed, or the start has moved back, since the snapshot. The reports are in the order of partitions. It returns only
-// a fatal error.
+// judgeStarts asks the source whether it has lost the records before each partition's log start offset. The reports are
+// in the order of partitions. It returns only a fatal error.
 func judgeStarts(ctx context.Context, source startSide, partitions []*Partition) ([]cluster.StartReport, error) {
 	refs := make([]cluster.Ref, len(partitions))
-	for i, p := range partitions {
-		refs[i] = p.SourceRef()
+	for i, partition := range partitions {
+		refs[i] = partition.SourceRef()
 	}
 	reports := source.ReportStarts(ctx, refs)
-	// A partition is cleared if its leader's list of problems shows no loss, and only then are its bounds read again.
-	// Kafka has no such list, so its records always count as deleted.
-	cleared := func(r cluster.StartReport) bool { return r.TracksLosses && !r.Lost && r.Err == nil }
-	if !slices.ContainsFunc(reports, cleared) {
-		return reports, ctx.Err()
-	}
-	var names []cluster.Partition
-	for i, p := range partitions {
-		if cleared(reports[i]) {
-			names = append(names, p.Name)
+	// Only a gateway's report of no loss needs confirming. Kafka tracks no losses, so its records always count as deleted.
+	needsConfirming := func(r cluster.StartReport) bool { return r.TracksLosses && !r.Lost && r.Err == nil }
+	var toConfirm []cluster.Partition
+	for i, report := range reports {
+		if needsConfirming(report) {
+			toConfirm = append(toConfirm, partitions[i].Name)
 		}
 	}
-	bounds, failed, err := source.BoundsOrErrors(ctx, names)
+	if len(toConfirm) == 0 {
+		return reports, ctx.Err()
+	}
+	bounds, failed, err := source.BoundsOrErrors(ctx, toConfirm)
 	if err != nil {
 		return nil, err
 	}
-	for i, p := range partitions {
-		if !cleared(reports[i]) {
+	for i, partition := range partitions {
+		if !needsConfirming(reports[i]) {
 			continue
 		}
-		before, now := p.SourceBounds.Value, bounds[p.Name]
+		before, now := partition.SourceBounds.Value, bounds[partition.Name]
 		switch {
-		case failed[p.Name] != nil:
-			reports[i].Err = failed[p.Name]
+		case failed[partition.Name] != nil:
+			reports[i].Err = failed[partition.Name]
 		case now.LeaderEpoch != before.LeaderEpoch, now.Start < before.Start:
 			reports[i].Err = errStartChanged
 		}

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// This file is the decision within Comparer.CompareLastRecords (truncation.go), and does no I/O. That method takes the last
-// records that were copied, reads the source from the first of them on, and calls tailRules.judge for each record that it
-// gets. The aim is to find out whether the source has lost its tail. A fingerprint is a record's offset, hash and key.
+// This file judges, one record at a time, whether the source still has the tail of a copy: the last records that were
+// copied. The caller reads the source, and passes each record's fingerprint, which is its offset, hash and key.
 //
 // Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, it has lost
 // records. If it has none at 8, but its record at 9 has the same key, compaction may explain that. The caller deals
@@ -15,49 +14,52 @@ import (
 
 // tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
-	TailCheck
+	TailCheck // has the fields StopCause and Inconclusive
 	// missing are the copied records for which the source has shown neither the same record, nor a later one that may
 	// have replaced it in a compaction.
 	missing []fingerprint
-	// matched is the last offset at which both sides have the same record, or -1.
-	matched int64
+	// lastMatchOffset is the last offset at which both sides have the same record, or noOffset.
+	lastMatchOffset int64
 }
 
 // decided reports whether no further record can change the verdict.
 func (v tailVerdict) decided() bool { return v.StopCause != nil || v.Inconclusive }
 
+// lastMissingOffset returns the offset of the last missing record. There must be one.
+func (v tailVerdict) lastMissingOffset() int64 { return v.missing[len(v.missing)-1].offset }
+
 // tailRules say which differences compaction can explain.
 type tailRules struct {
-	// lastCopiedOffset is the offset of the last copied record, or -1.
+	// lastCopiedOffset is the offset of the last copied record, or noOffset.
 	lastCopiedOffset int64
 	// isMirror says that the copied records were read from the target, which compacts too.
 	isMirror bool
-	// compactedBelow is the offset below which either side may have compacted; see [Partition.CompactedBelow].
+	// compactedBelow is the offset below which either side may have compacted.
 	compactedBelow int64
 }
 
 // judge takes the verdict so far and the source's next record, and returns the new verdict. It neither modifies nor
 // retains its arguments.
-func (rules tailRules) judge(v tailVerdict, source fingerprint) tailVerdict {
-	i := slices.IndexFunc(v.missing, func(f fingerprint) bool { return f.offset == source.offset })
-	copied := i >= 0
+func (rules tailRules) judge(verdict tailVerdict, source fingerprint) tailVerdict {
+	i := slices.IndexFunc(verdict.missing, func(f fingerprint) bool { return f.offset == source.offset })
+	wasCopied := i >= 0
 	switch {
-	case copied && v.missing[i].hash == source.hash:
-		v.matched = source.offset
-	case !copied && rules.isMirror && source.offset < rules.compactedBelow:
+	case wasCopied && verdict.missing[i].hash == source.hash:
+		verdict.lastMatchOffset = source.offset
+	case !wasCopied && rules.isMirror && source.offset < rules.compactedBelow:
 		// The mirror lacks this record, but may have compacted it before the source did, so it is no loss. If it lies
 		// beyond the mirror's last record, no copied record is left to compare from here on, and the result is
 		// inconclusive.
-		v.Inconclusive = source.offset > rules.lastCopiedOffset
-	default:
-		v.StopCause = errRecordReplaced(source.offset) // the source has another record here than the copy, or one that the copy lacks
+		verdict.Inconclusive = source.offset > rules.lastCopiedOffset
+	default: // the source has another record here than the copy, or one that the copy lacks
+		verdict.StopCause = errRecordReplaced(source.offset)
 	}
 	// A copied record is no longer missing if it has just matched, or if the source's record may have replaced it.
-	explained := func(f fingerprint) bool { return f.offset == v.matched || rules.supersedes(source, f) }
-	if slices.ContainsFunc(v.missing, explained) {
-		v.missing = slices.DeleteFunc(slices.Clone(v.missing), explained)
+	explained := func(f fingerprint) bool { return f.offset == verdict.lastMatchOffset || rules.supersedes(source, f) }
+	if slices.ContainsFunc(verdict.missing, explained) {
+		verdict.missing = slices.DeleteFunc(slices.Clone(verdict.missing), explained)
 	}
-	return v
+	return verdict
 }
 
 // supersedes reports whether compaction may have removed a copied record because of a later one with its key.

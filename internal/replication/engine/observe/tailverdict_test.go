@@ -44,7 +44,7 @@ func TestTailVerdict(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			copied := fingerprintsOf(c.copied)
-			v := tailVerdict{missing: copied, matched: -1}
+			v := tailVerdict{missing: copied, lastMatchOffset: -1}
 			for _, source := range fingerprintsOf(c.source) {
 				require.False(t, v.decided())
 				v = c.rules.judge(v, source)
@@ -52,7 +52,7 @@ func TestTailVerdict(t *testing.T) {
 			require.Contains(t, describeMatch(v.TailCheck, nil), c.want)
 			require.Equal(t, c.want != "whole", v.decided())
 			require.True(t, slices.EqualFunc(v.missing, c.missing, func(f fingerprint, offset int64) bool { return f.offset == offset }), v.missing)
-			require.Equal(t, c.matched, v.matched)
+			require.Equal(t, c.matched, v.lastMatchOffset)
 			require.Equal(t, fingerprintsOf(c.copied), copied, "its argument is unchanged")
 		})
 	}

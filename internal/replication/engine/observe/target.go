@@ -2,69 +2,139 @@ package observe
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
-// This file takes a snapshot from the target and the state alone. The promote command uses it, because it must work
-// when the source is lost. Only mirrors can be promoted, so the snapshot's SameOffsets is always true.
+// This file reads the target and the state alone. The promote command takes its snapshot that way, because it must work
+// when the source is lost. Only mirrors can be promoted, so that snapshot's SameOffsets is always true.
 
 // TargetSnapshot is like [Observer.Snapshot], but sends no request to the source. The snapshot's topics are the copies
 // on the target. The caller then calls [Observer.AddTargetOffsets] to add their bounds and the groups.
 func (o *Observer) TargetSnapshot(ctx context.Context, target cluster.Metadata, scope pair.Scope) (*Snapshot, error) {
-	s := &Snapshot{Scope: scope, State: o.pair.State(), SameOffsets: true, TargetOnly: true, BeganAt: time.Now(), TargetMetadata: target}
-	// The round also dates the facts that topicOn and mirrorSourceOf return.
-	o.unknownTimes.beginRound(s.BeganAt)
-	names, err := o.copiedTopicNames(ctx, target) // those that the state lists, unless the target has deleted them
+	snapshot := &Snapshot{
+		Scope: scope, State: o.pair.State(), SameOffsets: true, TargetOnly: true, BeganAt: time.Now(), TargetMetadata: target,
+	}
+	o.unknownTimes.beginRound(snapshot.BeganAt)
+	inState, err := o.copiedTopicNames(ctx, target)
 	if err != nil {
 		return nil, err
 	}
-	// The candidates also include every other topic of the target, because the state may lack a mirror; see below.
-	names = union(names, slices.Collect(maps.Keys(target.Topics)))
-	names = slices.DeleteFunc(names, func(name string) bool {
+	candidates := union(inState, slices.Collect(maps.Keys(target.Topics)))
+	candidates = slices.DeleteFunc(candidates, func(name string) bool {
 		return !scope.CoversTopic(cluster.Topic{Name: name, Internal: target.Topics[name].Internal})
 	})
-	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
-	for _, name := range names {
-		t := &Topic{Name: name, Target: o.topicOn(target, "target", name), ActualMirrorSource: o.mirrorSourceOf(name, described[name])}
-		// A topic that the state lacks still counts if its mirror.source begins with our source's cluster ID, because a
-		// run may have been killed after it created the mirror, and before it stored that in the state.
-		sourceClusterID := s.State.Claim.SourceClusterID
-		mirrorsSource := strings.HasPrefix(t.ActualMirrorSource.Value, sourceClusterID+"/")
-		notInState := t.Target.Known() && o.pair.StoredTopic(t.Target.Value) == nil
-		if notInState && !mirrorsSource {
+	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, candidates)
+	for _, name := range candidates {
+		topic := &Topic{Name: name}
+		topic.Target = o.topicOn(target, "target", name)
+		topic.ActualMirrorSource = o.mirrorSourceOf(name, described[name])
+		if !o.mayBeCopy(topic, snapshot.State.Claim.SourceClusterID) {
 			continue
 		}
-		// Without the source, the actual value stands in for the expected one.
-		t.MirrorSource = t.ActualMirrorSource.Value
-		if t.ActualMirrorSource.Present() { // a mirror's configs stand in for those of its source
-			t.SourceConfigs = PresentFact(described[name], s.BeganAt)
+		// Without the source, what the mirror has stands in for what it should have.
+		topic.MirrorSource = topic.ActualMirrorSource.Value
+		if topic.ActualMirrorSource.Present() {
+			topic.SourceConfigs = PresentFact(described[name], snapshot.BeganAt)
 		}
-		for range t.Target.Value.PartitionCount() {
-			t.AddPartition()
+		for range topic.Target.Value.PartitionCount() {
+			topic.AddPartition()
 		}
-		s.Topics = append(s.Topics, t)
+		snapshot.Topics = append(snapshot.Topics, topic)
 	}
-	return s, err
+	return snapshot, err
+}
+
+// mayBeCopy reports whether a target topic belongs to the migration, or may. A run can be killed after it has created a
+// mirror, and before it has stored that in the state. So a topic also counts if its config mirror.source names the source.
+func (o *Observer) mayBeCopy(topic *Topic, sourceClusterID string) bool {
+	mayBeInState := !topic.Target.Known() || o.pair.StoredTopic(topic.Target.Value) != nil
+	return mayBeInState || strings.HasPrefix(topic.ActualMirrorSource.Value, sourceClusterID+"/")
 }
 
 // AddTargetOffsets completes a snapshot of [Observer.TargetSnapshot]. It adds the bounds and the state of each mirror,
 // and the target's groups with their offsets.
-func (o *Observer) AddTargetOffsets(ctx context.Context, s *Snapshot) error {
-	if err := o.readTargetBounds(ctx, s); err != nil {
+func (o *Observer) AddTargetOffsets(ctx context.Context, snapshot *Snapshot) error {
+	if err := o.readTargetBounds(ctx, snapshot); err != nil {
 		return err
 	}
-	for _, t := range s.Topics {
-		t.Stored = o.pair.StoredTopic(t.Target.Value)
+	for _, topic := range snapshot.Topics {
+		topic.Stored = o.pair.StoredTopic(topic.Target.Value)
 	}
 	var err error
-	s.Groups, s.GroupListing, err = o.TargetGroups(ctx, s)
+	snapshot.Groups, snapshot.GroupListing, err = o.TargetGroups(ctx, snapshot)
 	return err
+}
+
+// TargetGroups returns all groups of the target, selected or not, with their offsets there.
+func (o *Observer) TargetGroups(ctx context.Context, snapshot *Snapshot) ([]*Group, Fact[GroupListing], error) {
+	if snapshot.TargetOnly { // otherwise AddGroups has begun this reading of the groups
+		o.groups.unknownTimes.beginRound(snapshot.BeganAt)
+	}
+	target := o.groups.target
+	expected := slices.Collect(maps.Keys(snapshot.State.CopiedGroups()))
+	listing, err := target.allGroups(ctx, snapshot.TargetMetadata, expected...)
+	if err != nil {
+		return nil, Fact[GroupListing]{}, err
+	}
+	offsets, err := target.offsets(ctx, listing.Names, target.listedGroups)
+	var groups []*Group
+	for _, name := range listing.Names {
+		group := targetGroup(snapshot, name, offsets[name])
+		group.HasTargetMembers = target.hasMembers(name)
+		groups = append(groups, group)
+	}
+	return groups, o.groups.listingFact(target, listing), err
+}
+
+// targetGroup builds a Group from its offsets on the target.
+func targetGroup(snapshot *Snapshot, name string, offsets cluster.GroupOffsets) *Group {
+	group := &Group{Name: name, Certainty: Certainty{Presence: Present, Since: snapshot.BeganAt}}
+	if offsets.Err != nil {
+		group.Certainty = Certainty{Since: snapshot.BeganAt, Err: fmt.Errorf("its offsets cannot be read: %w", offsets.Err)}
+	}
+	for _, commit := range offsets.Sorted() {
+		if commit.At < 0 {
+			continue
+		}
+		partition := cluster.Partition{Topic: commit.Topic, Index: commit.Partition}
+		stored := snapshot.State.Partition(partition)
+		group.Offsets = append(group.Offsets, offsetOnTarget(partition, name, commit.Offset, stored))
+		if stored != nil && !stored.IsCopiedCommit(name, commit.At) {
+			group.HasOwnTargetOffset = true
+		}
+	}
+	return group
+}
+
+// AbsentOnTarget returns those of the named groups that certainly have no offset on the target. It omits a group if a
+// request for it fails. It overwrites names.
+func (o *Observer) AbsentOnTarget(ctx context.Context, snapshot *Snapshot, names []string) ([]string, error) {
+	target := o.groups.target
+	if err := target.list(ctx, snapshot.TargetMetadata); err != nil {
+		return nil, err
+	}
+	offsets, err := target.offsets(ctx, names, target.listedGroups)
+	if err != nil {
+		return nil, err
+	}
+	mayHaveOffsets := func(name string) bool {
+		if offsets[name].Err != nil || len(offsets[name].OffsetResponses) > 0 {
+			return true
+		}
+		starts, err := target.StartOffsets(ctx, name) // it may be a share group that the target does not list
+		answered := err == nil || cluster.Unsupported(err) || errors.Is(err, kerr.GroupIDNotFound)
+		return len(starts) > 0 || !answered
+	}
+	return slices.DeleteFunc(names, mayHaveOffsets), nil
 }

@@ -115,19 +115,19 @@ func TestCommitsOfBothSides(t *testing.T) {
 	partly := at("t", 1)
 	partly.Err = errRead
 	read := groupOffsets{
-		from: map[string]cluster.GroupOffsets{"equal": at("t", 0), "new": at("t", 1), "moved": at("t", 1), "other": at("unselected", 1), "unknown": partly},
-		to: map[string]cluster.GroupOffsets{
+		source: map[string]cluster.GroupOffsets{"equal": at("t", 0), "new": at("t", 1), "moved": at("t", 1), "other": at("unselected", 1), "unknown": partly},
+		target: map[string]cluster.GroupOffsets{
 			"equal": at("t", 0), "new": at("t", -1), "moved": at("t", 2), "other": {}, "unknown": {}, "deleted": at("t", 1), "share": at("t", 1),
 		},
 	}
 	for _, same := range []bool{true, false} {
 		topic := mirrored("t")
 		s := &Snapshot{SameOffsets: same, Topics: []*Topic{topic}, GroupListing: PresentFact(GroupListing{}, time.Time{})}
-		r := &groupReader{pair: &pair.Pair{}, source: &lister{}, target: &lister{}, sourceGroups: slices.Sorted(maps.Keys(read.from))}
+		r := &groupReader{pair: &pair.Pair{}, source: &lister{}, target: &lister{}, sourceGroups: slices.Sorted(maps.Keys(read.source))}
 		r.target.listedGroups = kadm.ListedGroups{"share": {ProtocolType: "share"}}
 		r.unknownTimes.beginRound(time.Time{})
 		require.NoError(t, r.add(t.Context(), s, read))
-		require.Len(t, s.Groups, len(read.from))
+		require.Len(t, s.Groups, len(read.source))
 		require.True(t, s.CommitComparison.Present() && s.CommitComparison.Value.SourceListed)
 		if !same {
 			require.Empty(t, s.CommitComparison.Value.Pairs)
@@ -154,8 +154,8 @@ func TestWhichCommitsAreCopies(t *testing.T) {
 	o.groups.sourceGroups = []string{"g"}
 	add := func(ctx context.Context, target int64) error {
 		return o.groups.add(ctx, s, groupOffsets{
-			from: map[string]cluster.GroupOffsets{"g": committedAt("t", 5)},
-			to:   map[string]cluster.GroupOffsets{"g": committedAt("t", target), "empty": {}},
+			source: map[string]cluster.GroupOffsets{"g": committedAt("t", 5)},
+			target: map[string]cluster.GroupOffsets{"g": committedAt("t", target), "empty": {}},
 		})
 	}
 	require.NoError(t, add(t.Context(), 5))

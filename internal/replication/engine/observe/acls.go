@@ -1,0 +1,142 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+)
+
+// This file compares the ACLs of both sides. A run copies what the target lacks, and package assess reports the
+// differences that remain.
+
+// ACL is one access control entry with its resource.
+type ACL struct {
+	Resource        kmsg.ACLResourceType
+	Name            string
+	Pattern         kmsg.ACLResourcePatternType
+	Principal, Host string
+	Operation       kmsg.ACLOperation
+	Permission      kmsg.ACLPermissionType
+}
+
+func (a ACL) String() string {
+	return fmt.Sprintf("%v %s from %s to %v %v %v %s",
+		a.Permission, a.Principal, a.Host, a.Operation, a.Pattern, a.Resource, a.Name)
+}
+
+// Key implements Item.
+func (a ACL) Key() string {
+	return fmt.Sprintf("%s%d %d %q %q %q %d %d",
+		ACLKeyPrefix, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
+}
+
+// Content implements Item. It is empty, because all of an ACL is in its key.
+func (ACL) Content() string { return "" }
+
+// Denies reports whether it is a DENY ACL.
+func (a ACL) Denies() bool { return a.Permission == kmsg.ACLPermissionTypeDeny }
+
+// ACLDifference is how the selected ACLs of the two sides differ.
+type ACLDifference struct {
+	Comparison[ACL]               // has Pairs, in which Source or Target is nil if that side lacks the ACL
+	MissingOnTarget, OnlyOnTarget []ACL
+	// UnenforcedCount is the number of the source's ACLs that cannot be copied, because the target has no authorizer.
+	UnenforcedCount int
+}
+
+// DescribeOnlyOnTarget describes the ACLs that only the target has, in order.
+func (d ACLDifference) DescribeOnlyOnTarget() (names []string) {
+	for _, a := range d.OnlyOnTarget {
+		names = append(names, a.String())
+	}
+	slices.Sort(names)
+	return names
+}
+
+// CompareACLs compares the ACLs. The fact is absent if the operator has chosen not to copy them.
+func (o *Observer) CompareACLs(ctx context.Context, scope pair.Scope) (Fact[ACLDifference], error) {
+	if o.pair.Options.SkipACLs {
+		return Fact[ACLDifference]{Certainty: absent(time.Now())}, nil
+	}
+	difference, err := o.pairACLs(ctx, scope)
+	return factOrFatal(ctx, difference, cluster.WithPermissionHint(err, "DESCRIBE on the cluster"))
+}
+
+// pairACLs lists and pairs the selected ACLs of both sides. It is not an error if a side has no authorizer.
+func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifference, error) {
+	source, sourceErr := selectedACLs(ctx, o.checkingClusterID(o.pair.Source), scope)
+	sourceHasAuthorizer := !errors.Is(sourceErr, kerr.SecurityDisabled)
+	isReplica := o.pair.Options.InGateway()
+	switch {
+	case sourceHasAuthorizer && sourceErr != nil:
+		return ACLDifference{}, sourceErr
+	case !sourceHasAuthorizer && !isReplica: // a replica goes on, to report the ACLs that it has copied earlier
+		return ACLDifference{}, nil
+	case len(source) == 0 && !o.pair.SameOffsets(): // with mirrors, the ACLs that only the target has matter too
+		return ACLDifference{}, sourceErr
+	}
+	target, targetErr := selectedACLs(ctx, o.pair.Target, scope)
+	if errors.Is(targetErr, kerr.SecurityDisabled) {
+		return ACLDifference{UnenforcedCount: len(source)}, nil
+	}
+	difference := ACLDifference{Comparison: Compare(source, target, sourceHasAuthorizer, Identical)}
+	for _, acl := range difference.Pairs {
+		switch {
+		case acl.Target == nil:
+			difference.MissingOnTarget = append(difference.MissingOnTarget, *acl.Source)
+		case acl.Source == nil && sourceHasAuthorizer:
+			difference.OnlyOnTarget = append(difference.OnlyOnTarget, *acl.Target)
+		}
+	}
+	return difference, targetErr
+}
+
+// selectedACLs returns a side's ACLs within the scope. The error is SECURITY_DISABLED if the side has no authorizer, or
+// lacks the API.
+func selectedACLs(ctx context.Context, side *cluster.Cluster, scope pair.Scope) (all []ACL, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	err = side.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, side.AnyBroker())
+		if cluster.Unsupported(err) {
+			return kerr.SecurityDisabled
+		}
+		if err != nil {
+			return err
+		}
+		for _, resource := range resp.Resources {
+			for _, entry := range resource.ACLs {
+				all = append(all, ACL{
+					Resource: resource.ResourceType, Name: resource.ResourceName, Pattern: resource.ResourcePatternType,
+					Principal: entry.Principal, Host: entry.Host, Operation: entry.Operation, Permission: entry.PermissionType,
+				})
+			}
+		}
+		return cluster.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	})
+	return slices.DeleteFunc(all, func(a ACL) bool { return a.outOfScope(scope) }), err
+}
+
+// outOfScope reports whether the ACL is about a single topic or group that is not selected for copying. An ACL with a
+// prefix or a wildcard is always in scope.
+func (a ACL) outOfScope(scope pair.Scope) bool {
+	if a.Pattern != kmsg.ACLResourcePatternTypeLiteral || a.Name == "*" {
+		return false
+	}
+	switch a.Resource {
+	case kmsg.ACLResourceTypeTopic:
+		return !scope.CoversTopicName(a.Name)
+	case kmsg.ACLResourceTypeGroup:
+		return !scope.CoversGroup(a.Name)
+	}
+	return false
+}
