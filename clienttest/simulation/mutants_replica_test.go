@@ -16,8 +16,8 @@ var mutantFlags = map[string][]string{
 var replicaMutants = []mutant{
 	{
 		"replica: a new leader epoch is not checked if the log is long enough", "compareTails",
-		"found.StopCause = observe.CheckSourceEnd(source.End, c.Stored)",
-		"found.StopCause = observe.CheckSourceEnd(source.End, c.Stored); if c.CheckedEpoch() >= 0 && found.StopCause == nil { return found, nil }",
+		"loss, err := sides.CheckEpochEnd(",
+		"if job.CheckedEpoch() >= 0 { return observe.TailCheck{}, nil }; loss, err := sides.CheckEpochEnd(",
 		always, "false signal: .* the record",
 	},
 	{

@@ -11,14 +11,11 @@ import (
 )
 
 // This file builds the record batches of a translated copy. The target assigns new offsets, so the source's batches
-// cannot be sent as they are: their records are read, and packed into new batches under the run's producer ID. For each
-// produce request, the producer (producer.go) calls the method reset once, and the method next for each partition.
+// cannot be sent as they are: their records are read, and packed into new batches under the run's producer ID.
 
 const (
 	// MaxBatchBytes limits a translated batch. It is below the 1 MiB that brokers and consumers accept by default.
 	MaxBatchBytes = 1_000_000
-	// maxRoundBytes limits a worker's fetch responses and produce requests, which take most of a run's memory.
-	maxRoundBytes = 3 << 20
 	// maxSourceRanges limits the ranges of consecutive source offsets in one batch. For example, the offsets 5, 6, 7
 	// and 10 are two ranges. The state topic lists them for each batch, so this keeps its entries small.
 	maxSourceRanges = 16 << 10
@@ -26,12 +23,14 @@ const (
 	RequestOverhead = 1 << 10
 )
 
-// batch is an encoded record batch for the target, together with its description for the state topic.
+// batch is a record batch for the target.
 type batch struct {
-	state.Batch
-	bytes []byte // nil if there are no records
-	size  int    // before compression
+	description       state.Batch // for the state topic: the records' source offsets, and their hash
+	encoded           []byte
+	uncompressedBytes int
 }
+
+func (b batch) hasRecords() bool { return b.encoded != nil }
 
 // batcher builds the batches of one produce request at a time.
 type batcher struct {
@@ -41,92 +40,122 @@ type batcher struct {
 	// requestLimit is the size of the largest request that the target accepts.
 	requestLimit int
 
-	builder record.Builder
-	buffer  []byte // holds the encoded batches of this request, and is reused for the next
-	used    int    // the size of those batches before compression
-	blocked bool   // true once a record has not fit into this request
+	builder   record.Builder
+	buffer    []byte // the encoded batches of this request
+	usedBytes int    // the size of those batches before compression
+	outOfRoom bool   // a record has not fit into this request
 }
 
-// reset begins a new request. The batches of the previous request must not be used afterwards, because their memory is
-// reused.
-func (b *batcher) reset() {
+// beginRequest reuses the memory of the previous request, whose batches must not be used afterwards.
+func (b *batcher) beginRequest() {
 	b.buffer = b.buffer[:0]
-	b.used, b.blocked = 0, false
+	b.usedBytes, b.outOfRoom = 0, false
 }
 
-// full reports whether the request should get no more batches. That is so once a record has not fit, or once the room
-// that is left is less than batchBytes.
-func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
+func (b *batcher) requestIsFull() bool { return b.outOfRoom || b.usedBytes+b.batchBytes > b.roundBytes }
 
-// next takes records from a partition's chunk, and returns them as one batch, compressed with the codec of the first
-// record. The batch is empty if the chunk has no record to copy, or the request has no room. p is the partition's
-// state.
+// draft is a batch while records are added to it.
+type draft struct {
+	maxRecordCount int64
+	maxBytes       int
+
+	description   state.Batch
+	recordCount   int32
+	baseTimestamp int64
+}
+
+// takeBatch takes records from a partition's chunk, and returns them as one batch. The batch has no records if the
+// chunk has none to copy, or the request has no room.
 //
-// If the partition has a pending batch, the new one is its retry, and gets the same number of records. The two are then
-// equal, unless the source has changed. A retry of another length would be unsafe on a gateway that stores its logs in
-// Apache Iggy. If that sees two batches of which one is a part of the other, it assumes that a crash has cut off the
-// shorter one, and replaces it.
-func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Partition) (out batch, err error) {
+// If an earlier batch is pending, which means announced but not known to be on the target, the new one is its retry.
+// It gets the same number of records, because a retry of another length would be unsafe on a gateway that stores its
+// logs in Apache Iggy. If such a gateway sees two batches of which one is a part of the other, it assumes that a crash
+// has cut off the shorter one, and replaces it.
+func (b *batcher) takeBatch(ctx context.Context, chunk *cluster.Chunk, stored *state.Partition) (batch, error) {
 	if b.buffer == nil {
 		b.buffer = make([]byte, 0, b.roundBytes)
 	}
-	var (
-		base  int64 // the timestamp of the first record
-		count int32
-		free  = b.buffer[len(b.buffer):] // the unused capacity, in which the batch is built
-	)
-	each := chunk.Each // calls a function for each record, and removes the record from the chunk
-	maxCount, maxBytes := int64(math.MaxInt32), b.batchBytes
-	if n := len(p.PendingBatches); n > 0 {
-		each = chunk.EachToEnd // it fetches more if the chunk has fewer records than the pending batch
-		// Repeat the latest pending batch. An earlier run may have built it under a higher limit than batchBytes.
-		maxCount, maxBytes = p.PendingBatches[n-1].Count(), MaxBatchBytes
+	d := &draft{maxRecordCount: math.MaxInt32, maxBytes: b.batchBytes}
+	takeRecordsWhile := chunk.Each
+	if pending := stored.PendingBatches; len(pending) > 0 {
+		d.maxRecordCount = pending[len(pending)-1].Count()
+		d.maxBytes = MaxBatchBytes         // an earlier run may have had a higher limit than batchBytes
+		takeRecordsWhile = chunk.EachToEnd // fetches more if the chunk has too few records
 	}
-	// add adds a record to the batch. If the record does not fit, add returns false, which ends the iteration and
-	// leaves the record in the chunk.
-	add := func(r *cluster.Record) bool {
-		if count == 0 {
-			// Begin a batch only if its first record fits into the request, or if the request is still empty.
-			b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes
-			if b.blocked {
-				return false
-			}
-			base = r.Timestamp
-			b.builder.Begin(free, record.Start{BaseTimestamp: base, Codec: r.Codec})
-		}
-		next := record.Record{OffsetDelta: count, TimestampDelta: r.Timestamp - base, Key: r.Key, Value: r.Value, Headers: r.Headers}
-		// After its first record, the batch ends at any of three limits: maxCount records, maxSourceRanges ranges of
-		// offsets, or maxBytes. AddWithin adds the record only if the batch then stays within maxBytes.
-		if count == 0 {
-			b.builder.Add(&next) // the first record is taken whatever its size
-		} else if int64(count) == maxCount || len(out.SourceRanges) == maxSourceRanges || !b.builder.AddWithin(&next, maxBytes) {
-			return false
-		}
-		count++
-		out.Add(r) // adds the record to the batch's description: its source offset and its hash
-		return true
-	}
-	if err := each(ctx, add); err != nil {
+	err := takeRecordsWhile(ctx, func(r *cluster.Record) bool { return b.tryAdd(d, r) })
+	if err != nil || d.recordCount == 0 {
 		return batch{}, err
 	}
-	if count == 0 {
-		return batch{}, nil
+	d.description.NextPosition = chunk.Next
+	return b.seal(d.description, stored)
+}
+
+// tryAdd adds a record to the draft, and reports whether it has fit.
+func (b *batcher) tryAdd(d *draft, r *cluster.Record) (added bool) {
+	if d.recordCount == 0 {
+		added = b.tryAddFirst(d, r)
+	} else {
+		added = b.tryAddAnother(d, r)
 	}
-	out.NextPosition, out.size = chunk.Next, b.builder.Size()
-	// The batch's sequence number is the count of the records that were copied before.
-	out.bytes, err = cluster.SealBatch(&b.builder, p.ProducerID, p.RecordCount)
+	if added {
+		d.recordCount++
+		d.description.Add(r)
+	}
+	return added
+}
+
+// tryAddFirst begins a batch, with the timestamp and the compression of its first record. That record may exceed the
+// limit of a batch. It must fit into the request, unless the request is still empty.
+func (b *batcher) tryAddFirst(d *draft, r *cluster.Record) bool {
+	b.outOfRoom = b.usedBytes > 0 && b.usedBytes+r.Size() > b.roundBytes
+	if b.outOfRoom {
+		return false
+	}
+	d.baseTimestamp = r.Timestamp
+	b.builder.Begin(b.freeBuffer(), record.Start{BaseTimestamp: d.baseTimestamp, Codec: r.Codec})
+	first := d.asNextRecord(r)
+	b.builder.Add(&first)
+	return true
+}
+
+func (b *batcher) tryAddAnother(d *draft, r *cluster.Record) bool {
+	if int64(d.recordCount) == d.maxRecordCount || len(d.description.SourceRanges) == maxSourceRanges {
+		return false
+	}
+	next := d.asNextRecord(r)
+	return b.builder.AddWithin(&next, d.maxBytes)
+}
+
+func (d *draft) asNextRecord(r *cluster.Record) record.Record {
+	return record.Record{
+		OffsetDelta:    d.recordCount,
+		TimestampDelta: r.Timestamp - d.baseTimestamp,
+		Key:            r.Key,
+		Value:          r.Value,
+		Headers:        r.Headers,
+	}
+}
+
+func (b *batcher) freeBuffer() []byte { return b.buffer[len(b.buffer):] }
+
+// seal encodes the records that the builder holds, and adds the batch to the request.
+func (b *batcher) seal(description state.Batch, stored *state.Partition) (batch, error) {
+	uncompressedBytes := b.builder.Size()
+	sequence := stored.RecordCount // the number of records that were copied before
+	encoded, err := cluster.SealBatch(&b.builder, stored.ProducerID, sequence)
 	if err != nil {
 		return batch{}, err
 	}
-	// The error names the batch's first record, because only that one is taken whatever its size.
-	if len(out.bytes) > b.requestLimit-RequestOverhead {
+	if len(encoded)+RequestOverhead > b.requestLimit {
+		firstOffset := description.SourceRanges[0].Offset // only the first record can make a batch too large
 		return batch{}, fmt.Errorf("the record at offset %d takes %d bytes, but the target's requests are limited to %d "+
-			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.SourceRanges[0].Offset, len(out.bytes), b.requestLimit)
+			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", firstOffset, len(encoded), b.requestLimit)
 	}
-	b.used += out.size
-	// If the batch lies in the buffer, keep the next one from overwriting it. A batch that did not fit lies elsewhere.
-	if len(out.bytes) <= cap(free) {
-		b.buffer = b.buffer[:len(b.buffer)+len(out.bytes)]
+	b.usedBytes += uncompressedBytes
+	// The builder has written the batch into the free buffer, unless that was too small. Keep the next batch from
+	// overwriting it.
+	if len(encoded) <= cap(b.freeBuffer()) {
+		b.buffer = b.buffer[:len(b.buffer)+len(encoded)]
 	}
-	return out, nil
+	return batch{description: description, encoded: encoded, uncompressedBytes: uncompressedBytes}, nil
 }

@@ -9,144 +9,142 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the last step of a worker's loop (worker.go) if offsets are translated. Each record must reach the
-// target exactly once, even if the run is killed. So a write has these steps: build the batches, announce them in the
-// state, produce them, and store their target offsets. A response may not show whether a batch was appended, as after a
-// timeout. The method resolve then reads the target's log to find out.
+// producer writes chunks to translated partitions. Each record must reach the target exactly once, even if the run is
+// killed. So the producer announces its batches in the state topic, produces them, and then stores their target
+// offsets. It is this last entry that moves a job's position.
 //
-// No code here sets a task's position. It moves when the machine's entries are appended to the state topic, because
-// Append also applies them to the task's Stored.
-
-// producer is the writer for translated partitions. It does not retry a failed batch, so that one failing partition
-// does not hold up the others. The next fetch brings the batch's records again.
+// The producer does not retry a failed batch, so that one failing partition does not hold up the others. The next fetch
+// brings the batch's records again.
 type producer struct {
-	*link
+	link    *link
 	batcher batcher
 }
 
 // send is one task's batch in a produce request.
 type send struct {
-	*task
-	batch batch
-	err   error // the error in the target's response, kept for resolve
+	task        *task
+	batch       batch
+	responseErr error
 }
 
 // write copies at most one batch of each task's chunk, in one produce request.
 func (w *producer) write(ctx context.Context, tasks []*task) error {
-	before := sumOfPositions(tasks)
-	sends, entries := w.build(ctx, tasks)
-	if err := w.throttleAndStore(ctx, w.batcher.used, entries); err != nil {
+	positionsBefore := sumOfPositions(tasks)
+	sends, announcements := w.buildBatches(ctx, tasks)
+	if err := w.link.throttleAndStore(ctx, w.batcher.usedBytes, announcements); err != nil {
 		return err
 	}
-	unresolved, err := w.produce(ctx, sends)
+	doubtful, err := w.produce(ctx, sends)
 	if err != nil {
 		return err
 	}
-	if err := w.resolve(ctx, unresolved); err != nil {
+	if err := w.resolve(ctx, doubtful); err != nil {
 		return err
 	}
 	for _, t := range tasks {
 		t.dropChunkUnlessUsable()
 	}
-	w.progress.Remaining.Add(before - sumOfPositions(tasks)) // subtracts the offsets that this write has dealt with
+	w.link.reduceRemaining(sumOfPositions(tasks) - positionsBefore)
 	return nil
 }
 
-// sumOfPositions adds up the positions of the tasks. A write raises the sum by the number of offsets that it has dealt
-// with.
 func sumOfPositions(tasks []*task) (sum int64) {
 	for _, t := range tasks {
-		sum += t.Stored.SourcePosition
+		sum += t.position()
 	}
 	return sum
 }
 
-// build takes one batch from each chunk until the request is full. It also returns the entries that announce the
-// batches, which must be stored before the request is sent.
-func (w *producer) build(ctx context.Context, tasks []*task) (sends []send, entries []state.Entry) {
-	w.batcher.reset()
+// buildBatches takes one batch from each chunk. Once the request is full, the other chunks wait for the next one. It
+// also returns the entries that the jobs need stored before the request is sent.
+func (w *producer) buildBatches(ctx context.Context, tasks []*task) (sends []send, entries []state.Entry) {
+	w.batcher.beginRequest()
 	for _, t := range tasks {
-		if t.chunk == nil || w.batcher.full() {
+		if !t.hasChunk() || w.batcher.requestIsFull() {
 			continue
 		}
-		var actions partition.Actions
-		// next takes records from the chunk, and moves chunk.Next past them. If no case below applies, the chunk's first
-		// record did not fit into this request, and the chunk waits for the next one.
-		b, err := w.batcher.next(ctx, t.chunk, t.Stored)
+		batch, err := w.batcher.takeBatch(ctx, t.chunk, t.job.Stored)
+		spansGap := t.chunk.PassedGap // compaction has removed records among the offsets taken
 		switch {
 		case err != nil:
-			t.drop(partition.SourceFailed{Err: err})
-		case b.bytes != nil: // there is a batch to send
-			actions = t.Handle(partition.Batched{Batch: b.Batch, SpansGap: t.chunk.PassedGap})
-			sends = append(sends, send{task: t, batch: b})
-		case t.chunk.Next > t.Stored.SourcePosition: // there were only transaction markers, aborted records or a gap
-			actions = t.Handle(partition.Passed{NextPosition: t.chunk.Next, SpansGap: t.chunk.PassedGap})
+			t.dropChunk(partition.SourceFailed{Err: err})
+		case batch.hasRecords():
+			actions := t.job.Handle(partition.Batched{Batch: batch.description, SpansGap: spansGap})
+			entries = append(entries, actions.Entries...)
+			sends = append(sends, send{task: t, batch: batch})
+		case t.chunk.Next > t.position(): // there were only transaction markers, aborted records or a gap
+			actions := t.job.Handle(partition.Passed{NextPosition: t.chunk.Next, SpansGap: spansGap})
+			entries = append(entries, actions.Entries...)
 		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
-			t.drop(partition.Stalled{})
+			t.dropChunk(partition.Stalled{})
 		}
-		entries = append(entries, actions.Entries...)
 	}
 	return sends, entries
 }
 
-// produce sends the batches, and stores which ones the target has appended. It returns the unresolved sends, whose
-// response leaves a doubt: the batch may or may not have been appended, or an earlier attempt may have been instead.
-func (w *producer) produce(ctx context.Context, sends []send) (unresolved []send, err error) {
+// produce sends the batches, and stores which ones the target has appended. It returns the sends whose response leaves
+// a doubt, as a timeout does: the target may have appended the batch, an earlier attempt, or nothing.
+func (w *producer) produce(ctx context.Context, sends []send) (doubtful []send, err error) {
 	if len(sends) == 0 {
 		return nil, nil
 	}
 	writes := make([]cluster.Write, len(sends))
 	for i, s := range sends {
-		writes[i] = cluster.Write{Ref: s.Target, Batch: s.batch.bytes}
+		writes[i] = cluster.Write{Ref: s.task.job.Target, Batch: s.batch.encoded}
 	}
-	results := w.target.Produce(ctx, writes)
+	responses := w.link.target.Produce(ctx, writes)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	var entries []state.Entry
 	for i, s := range sends {
-		actions := w.report(s, partition.Produced{Batch: s.batch.Batch, Written: results[i]})
+		actions := w.report(s, partition.Produced{Batch: s.batch.description, Response: responses[i]})
 		entries = append(entries, actions.Entries...)
-		if actions.NextStep == partition.ReadTargetTail { // only the target's log can tell what was appended
-			s.err = results[i].Err
-			unresolved = append(unresolved, s)
+		if actions.NextStep == partition.ReadTargetTail {
+			s.responseErr = responses[i].Err
+			doubtful = append(doubtful, s)
 		}
 	}
-	return unresolved, w.stateLog.Append(ctx, entries...)
+	return doubtful, w.link.stateLog.Append(ctx, entries...)
 }
 
-// resolve reads the end of the target's log for each of the unresolved sends. The machine then either counts the batch
-// as copied, leaves it pending for another attempt, or stops the partition.
-func (w *producer) resolve(ctx context.Context, sends []send) error {
-	if len(sends) == 0 {
+// report passes the outcome of a send to its job, and counts the records that the job now knows to be on the target.
+func (w *producer) report(s send, outcome partition.Event) partition.Actions {
+	actions := s.task.job.Handle(outcome)
+	if actions.CopiedCount > 0 {
+		w.link.countCopied(actions.CopiedCount, s.batch.uncompressedBytes)
+	}
+	return actions
+}
+
+// resolve reads the target's tail for each doubtful send, which is all that follows the last copied record. The job
+// then either counts the batch as copied, waits for another attempt, or stops.
+func (w *producer) resolve(ctx context.Context, doubtful []send) error {
+	if len(doubtful) == 0 {
 		return nil
 	}
-	bounds, failed, err := w.briefRetries.Target.BoundsOrErrors(ctx, namesOf(sends))
+	partitions := make([]cluster.Partition, len(doubtful))
+	for i, s := range doubtful {
+		partitions[i] = s.task.job.Name()
+	}
+	target := w.link.briefRetries.Target
+	bounds, listErrs, err := target.BoundsOrErrors(ctx, partitions)
 	if err != nil {
 		return err
 	}
 	var entries []state.Entry
-	for _, s := range sends {
-		outcome := partition.Resolved{SendErr: s.err, ReadErr: failed[s.Name()]}
-		if outcome.ReadErr == nil {
-			// The tail is what follows the last copied record: nothing, a pending batch, or another producer's records.
-			outcome.Tail, outcome.ReadErr = observe.ReadTargetTail(ctx, w.briefRetries.Target, s.Target, s.Stored, bounds[s.Name()].End)
+	for _, s := range doubtful {
+		job := s.task.job
+		var tail observe.TargetTail
+		readErr := listErrs[job.Name()]
+		if readErr == nil {
+			tail, readErr = observe.ReadTargetTail(ctx, target, job.Target, job.Stored, bounds[job.Name()].End)
 		}
-		if cluster.IsFatal(ctx, outcome.ReadErr) {
-			return outcome.ReadErr
+		if cluster.IsFatal(ctx, readErr) {
+			return readErr
 		}
-		actions := w.report(s, outcome)
+		actions := w.report(s, partition.Resolved{Tail: tail, SendErr: s.responseErr, ReadErr: readErr})
 		entries = append(entries, actions.Entries...)
 	}
-	return w.stateLog.Append(ctx, entries...)
-}
-
-// report passes the outcome of a send to the task's machine. If the machine concludes that records are now on the
-// target, report adds them to the progress counters.
-func (w *producer) report(s send, outcome partition.Event) partition.Actions {
-	actions := s.Handle(outcome)
-	if actions.CopiedCount > 0 {
-		w.count(actions.CopiedCount, s.batch.size)
-	}
-	return actions
+	return w.link.stateLog.Append(ctx, entries...)
 }

@@ -10,32 +10,45 @@ import (
 
 // This file has the loop of one worker. Pool.Copy runs it in a goroutine for each worker.
 
-// IdlePause is the time between fetches of partitions that are caught up or failing. It also
-// limits how fast the state topic grows while a run follows the source.
+// IdlePause is the time between fetches of partitions that are caught up or failing. It also limits how fast the state
+// topic grows while a run follows the source.
 const IdlePause = 500 * time.Millisecond
 
-// writer sends fetched records to the target. It is an importer for mirrors, and a producer for translated partitions.
+// worker copies partitions over its own connections. It holds one fetch response and one write at a time.
+type worker struct {
+	link      *link // the worker's clients, and what it shares with the other workers
+	fetcher   fetcher
+	writer    writer
+	following bool // the worker goes on after its tasks have caught up
+}
+
+// writer sends fetched records to the target.
 type writer interface {
-	// write sends as much of the tasks' chunks as one request holds. It sets a task's chunk to nil once that is used
-	// up, or after a failure.
+	// write sends as much of the tasks' chunks as one request holds. It drops a chunk that is used up, or has failed.
 	write(context.Context, []*task) error
 }
 
-// worker copies partitions over its own connections. It holds one fetch response and one write at a time. The
-// embedded link has those connections, and the rate limiter that all workers share, which is nil if there is no limit.
-type worker struct {
-	*link
-	fetcher   fetcher
-	writer    writer
-	following bool // true if the worker goes on beyond the aims of its tasks
+func newWorker(link *link, config Config) *worker {
+	roundBytes := config.roundBytes()
+	w := &worker{link: link, following: config.Following, fetcher: fetcher{link: link, roundBytes: roundBytes}}
+	if config.SameOffsets {
+		w.writer = &importer{link: link, roundBytes: roundBytes, requestLimit: config.RequestLimit}
+	} else {
+		w.writer = &producer{link: link, batcher: batcher{
+			batchBytes:   min(config.BatchBytes, roundBytes),
+			roundBytes:   roundBytes,
+			requestLimit: config.RequestLimit,
+		}}
+	}
+	return w
 }
 
-// copy repeats check, fetch and write until the deadline, or until no task is left. It returns only an error that ends
-// the whole run. An error of one partition goes to that partition's machine, which retries or stops.
+// copy repeats rounds until the deadline, or until no task is left. It returns only an error that ends the whole run.
+// An error of one partition goes to that partition's job, which retries or stops.
 func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) error {
-	idle := false // true if the last round has left nothing to fetch at once
+	idle := false
 	for {
-		tasks = slices.DeleteFunc(tasks, w.isOver)
+		tasks = slices.DeleteFunc(tasks, w.isDoneWith)
 		if len(tasks) == 0 {
 			return nil
 		}
@@ -44,14 +57,14 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 				return err
 			}
 		}
-		if err := check(ctx, w.link, tasks, deadline); err != nil { // looks for lost tails
+		if err := checkSources(ctx, w.link, tasks, deadline); err != nil {
 			return err
 		}
-		backlogs, err := w.fetcher.fetch(ctx, tasks) // gives each task its chunk
+		backlogs, err := w.fetcher.fetchChunks(ctx, tasks)
 		if err != nil {
 			return err
 		}
-		if err := w.drain(ctx, tasks, deadline); err != nil {
+		if err := w.writeChunks(ctx, tasks, deadline); err != nil {
 			return err
 		}
 		if !time.Now().Before(deadline) {
@@ -61,19 +74,22 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 	}
 }
 
-// isOver reports whether a task has stopped, or has reached its aim in a run that does not follow.
-func (w *worker) isOver(t *task) bool {
-	return t.StopErr() != nil || (!w.following && t.StoppedOrCaughtUp())
+func (w *worker) isDoneWith(t *task) bool {
+	if w.following {
+		return t.job.StopErr() != nil
+	}
+	return t.job.StoppedOrCaughtUp()
 }
 
-// drain writes until no task has a chunk left. Under a rate limit that can take long, so drain then stops at the
+// writeChunks writes until no task has a chunk left. Under a rate limit that can take long, so it then stops at the
 // deadline. The records that it has not written are fetched again later.
-func (w *worker) drain(ctx context.Context, tasks []*task, deadline time.Time) error {
-	for slices.ContainsFunc(tasks, func(t *task) bool { return t.chunk != nil }) {
+func (w *worker) writeChunks(ctx context.Context, tasks []*task, deadline time.Time) error {
+	rateLimited := w.link.limiter != nil
+	for slices.ContainsFunc(tasks, (*task).hasChunk) {
 		if err := w.writer.write(ctx, tasks); err != nil {
 			return err
 		}
-		if w.limiter != nil && time.Now().After(deadline) {
+		if rateLimited && time.Now().After(deadline) {
 			break
 		}
 	}

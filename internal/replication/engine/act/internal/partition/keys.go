@@ -7,101 +7,107 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the events of the search for missed tombstones. If compaction removes a tombstone before it is copied,
-// the target keeps a key that the source has deleted. So before the copy passes a gap that may have held one, it stores
-// that the partition's keys are unknown. Package keys later compares the keys of both sides, and reports the result
-// here. If any differ, the partition is stale. Machine.tombstones holds what this run knows of all that.
+// This file decides when the keys of both sides must be compared, and stores the result. If compaction removes a
+// tombstone before it is copied, the target keeps a key that the source has deleted. A machine that cannot rule this
+// out stores that its keys are unknown, and the run's status then does not call the partition safe. Package keys later
+// compares the latest value of each key in the background. If any differ, the keys are stale. Otherwise they are known
+// again.
+//
+// The copying goes on meanwhile. Say that a comparison covers the offsets below 100, and that the machine requests
+// another for a gap at 120 before the first has ended. The first is then outdated: equal keys say nothing of the second
+// gap. So the keys stay unknown, and another comparison follows.
 
-// CompactionNoted says that either side may have compacted the offsets below Below, under its present cleanup.policy or
-// an earlier one. Each review sends it.
-type CompactionNoted struct{ Below int64 }
-
-func (e CompactionNoted) apply(c *Machine, _ time.Time) Actions {
-	c.tombstones.noteCompaction(e.Below)
-	return Actions{}
+// keyComparison is what one run knows of its comparisons.
+type keyComparison struct {
+	// waitsForOffset is the source's last stable offset at the latest request, and so lies beyond the gap.
+	waitsForOffset int64
+	running        bool
+	outdated       bool // another comparison was requested while this one was running
+	completedOnce  bool
 }
 
-// CompactedBelow returns the offset of the last CompactionNoted.
-func (c *Machine) CompactedBelow() int64 { return c.tombstones.compactedBelow }
-
-// entriesBeforeMoving returns the entries that the host must store before the position moves on. gap is true if the
-// position is about to move over a gap. There are entries only if that gap may have held a tombstone.
-func (c *Machine) entriesBeforeMoving(now time.Time, gap bool) []state.Entry {
-	if gap && c.tombstones.mayHideTombstone(now, c.Stored) {
-		return c.suspectKeys(c.source.lastStable) // the end of the backlog, as far as the copy has seen it
+// requestKeyComparison asks for a comparison that covers the source's records below lastStable. It returns the entry
+// that marks the keys as unknown, unless they are unknown or stale already.
+func (m *Machine) requestKeyComparison(lastStable int64) []state.Entry {
+	m.keys.waitsForOffset = lastStable
+	if m.keys.running {
+		m.keys.outdated = true
 	}
-	return nil
-}
-
-// suspectKeys notes that the keys must be compared, for example because a tombstone may have been missed. below is the
-// source offset that a following run must reach first. suspectKeys returns the entry that marks the keys as unknown for
-// later runs. It returns none if they are unknown or stale already.
-func (c *Machine) suspectKeys(below int64) []state.Entry {
-	c.tombstones.suspect(below)
-	if c.Stored.HasStaleKeys || c.Stored.KeysUnknown() {
+	if m.Stored.HasStaleKeys || m.Stored.KeysUnknown() {
 		return nil
 	}
-	return c.entriesForUnknownKeys()
+	return []state.Entry{m.keysUnknownEntry()}
 }
 
-// entriesForUnknownKeys returns the entry that marks the partition's keys as unknown. The state topic uses one type of
-// entry, KeyStatus, in both directions: without a time it marks the keys as unknown, and with a time as known again.
-func (c *Machine) entriesForUnknownKeys() []state.Entry {
-	return []state.Entry{&state.KeyStatus{Partition: c.Name()}}
-}
+// keysUnknownEntry returns a KeyStatus without a time at which the keys were known.
+func (m *Machine) keysUnknownEntry() state.Entry { return &state.KeyStatus{Partition: m.Name()} }
 
-// KeyComparisonDue reports whether package keys should compare the keys now. That is so if all of these hold:
-//
-//   - The copy has not stopped, and its source is checked.
-//   - The copy has reached its readable aim, so that a single comparison covers all gaps in the backlog.
-//   - If the run follows the source, the copy has also reached the end of the backlog in which it last suspected a gap
-//     (suspectBelow). The aim is not enough there, because such a run may have passed it long ago.
-//   - No comparison is under way, and either the keys are unknown, or the partition is stale and this run has not
-//     compared it yet (needsComparison).
-func (c *Machine) KeyComparisonDue(following bool) bool {
-	if following && c.Stored.SourcePosition < c.tombstones.suspectBelow {
+// KeyComparisonDue reports whether a comparison should begin now. It waits until the machine has caught up, so that a
+// single one covers all gaps. following is true if the run goes on after it has caught up. Such a run may have done so
+// long before it met the gap, and so also waits for the offset of the request.
+func (m *Machine) KeyComparisonDue(following bool) bool {
+	if following && m.position() < m.keys.waitsForOffset {
 		return false
 	}
-	return c.CheckedAndRunning() && c.StoppedOrCaughtUp() && c.tombstones.needsComparison(c.Stored)
+	caughtUp := m.CheckedAndRunning() && m.position() >= m.ReadableAim()
+	if !caughtUp || m.keys.running {
+		return false
+	}
+	// Each run compares stale keys once. They may have been written again since, or an earlier release may have marked
+	// them as stale on a mere suspicion.
+	staleKeysNeedRecheck := m.Stored.HasStaleKeys && !m.keys.completedOnce
+	return m.Stored.KeysUnknown() || staleKeysNeedRecheck
 }
 
-// FollowsLogStart reports whether the target will also delete the records below the source's log start offset. A mirror
-// always does, and a translated copy does if the topic's cleanup.policy includes delete. If so, the comparison can
-// ignore a key that the target has only in those records, because it is about to disappear there too.
-func (c *Machine) FollowsLogStart() bool { return c.tombstones.cleanup.Deletes || c.IsMirror() }
-
-// ComparingKeys says that package keys has begun to compare the records that are copied so far. It reports the end with
-// KeysCompared or KeysNotCompared.
+// ComparingKeys says that a comparison of the records copied so far has begun. It ends with KeysCompared or
+// KeysNotCompared.
 type ComparingKeys struct{}
 
-func (ComparingKeys) apply(c *Machine, _ time.Time) Actions {
-	c.tombstones.beginComparison()
+func (ComparingKeys) apply(m *Machine, _ time.Time) Actions {
+	m.keys.running = true
+	m.keys.outdated = false
 	return Actions{}
 }
 
-// KeysCompared is the result of a comparison. DifferentCount counts the keys whose latest value differs, or that only
-// one side has. If there are none, the keys are known again, unless the copy has suspected another gap meanwhile.
+// KeysCompared is the result of a comparison. It counts the keys whose latest value differs, or that only one side has.
 type KeysCompared struct{ DifferentCount int64 }
 
-func (e KeysCompared) apply(c *Machine, now time.Time) Actions {
-	covered := c.tombstones.completeComparison() // false if another gap was suspected meanwhile
+func (e KeysCompared) apply(m *Machine, now time.Time) Actions {
+	var result state.Entry
 	switch {
 	case e.DifferentCount > 0:
-		return Actions{Entries: []state.Entry{&state.Stale{Partition: c.Name()}}}
-	case !covered:
-		return Actions{Entries: c.entriesForUnknownKeys()}
+		result = &state.Stale{Partition: m.Name()}
+	case m.keys.outdated:
+		result = m.keysUnknownEntry()
+	default:
+		result = &state.KeyStatus{Partition: m.Name(), KnownAtMs: now.UnixMilli()}
 	}
-	return Actions{Entries: []state.Entry{&state.KeyStatus{Partition: c.Name(), KnownAtMs: now.UnixMilli()}}}
+	m.keys.end()
+	m.keys.completedOnce = true
+	return Actions{Entries: []state.Entry{result}}
 }
 
 // KeysNotCompared says that a comparison has failed with Err. If Err is nil, the result was discarded because the
 // target has changed meanwhile. In both cases the keys still need a comparison.
 type KeysNotCompared struct{ Err error }
 
-func (e KeysNotCompared) apply(c *Machine, now time.Time) Actions {
-	c.tombstones.cancelComparison()
+func (e KeysNotCompared) apply(m *Machine, now time.Time) Actions {
+	m.keys.end()
 	if e.Err == nil {
 		return Actions{}
 	}
-	return c.tolerate(now, ofSource(fmt.Errorf("its keys cannot be compared: %w", e.Err)))
+	return m.tolerate(now, sourceFailure(fmt.Errorf("its keys cannot be compared: %w", e.Err)))
 }
+
+func (k *keyComparison) end() { k.running, k.outdated = false, false }
+
+// TargetStillHas reports whether the target still has the records below comparedEnd, which a background comparison has
+// read. It does not if its log has become shorter, or if the topic has been deleted and copied again.
+func (m *Machine) TargetStillHas(current *state.State, comparedEnd int64) bool {
+	sameCopy := current.Partition(m.Name()) == m.Stored // a new copy gets a new object in the state
+	return sameCopy && m.Stored.TargetEnd >= comparedEnd
+}
+
+// FollowsLogStart reports whether the target will also delete the records below the source's log start offset. If so,
+// a comparison can ignore a key that the target has only in those records.
+func (m *Machine) FollowsLogStart() bool { return m.cleanup.Deletes || m.IsMirror() }

@@ -11,77 +11,82 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the events of writing to a mirror. A mirror keeps the source's offsets, so its log end offset is also
-// the position.
-//
-// An import can arrive twice, or late. Say that a run imports the offsets 10 to 19 and is killed. The next run reads
-// the mirror's log end offset, 10, just before that import arrives. The target then refuses the new run's own import at
-// 10, and responds that the mirror ends at 20. The new run continues at 20. But it checks the source first, because it
-// has not read the records 10 to 19 itself, and the source may have lost them since.
+// This file has the events of writing to a mirror. A mirror keeps the source's offsets, so its log end offset,
+// Stored.TargetEnd, is also the position.
 
-// Packed says that the host has put fetched batches into an import, and is about to send it. SpansGap is true if
-// compaction has removed records within the offsets that the import covers. A tombstone may have been among them, so
-// the copy may first have to store that its keys need a comparison (tombstones.go).
+// Packed says that the host has put fetched batches into an import, and is about to send it.
 type Packed struct{ SpansGap bool }
 
-func (e Packed) apply(c *Machine, now time.Time) Actions {
-	return Actions{Entries: c.entriesBeforeMoving(now, e.SpansGap)}
+func (e Packed) apply(m *Machine, now time.Time) Actions {
+	if e.SpansGap {
+		return Actions{Entries: m.entriesBeforeGap(now)}
+	}
+	return Actions{}
 }
 
-// TooLarge says that the next batch has Bytes bytes, and does not fit into the target's Limit for a request. A mirror
-// cannot split a batch, so the copy stops.
-type TooLarge struct{ Bytes, Limit int }
+// TooLarge says that the next batch does not fit into a request to the target. A mirror cannot split a batch, so the
+// machine stops.
+type TooLarge struct{ BatchBytes, RequestLimit int }
 
-func (e TooLarge) apply(c *Machine, _ time.Time) Actions {
-	return c.stop(fmt.Errorf("the batch at offset %d takes %d bytes, but the target's max_frame_size is %d", c.Stored.TargetEnd, e.Bytes, e.Limit))
+func (e TooLarge) apply(m *Machine, _ time.Time) Actions {
+	return m.stop(fmt.Errorf("the batch at offset %d takes %d bytes, but the target's max_frame_size is %d",
+		m.Stored.TargetEnd, e.BatchBytes, e.RequestLimit))
 }
 
-// Imported is the target's response to an import. After a success, the copy tells the host to move the position to the
-// mirror's new log end offset. It does the same after OFFSET_OUT_OF_RANGE, which says that the mirror ends elsewhere
-// than expected, as in the example above.
+// Imported is the target's response to an import. After a success, the position moves to the mirror's new end.
+//
+// The position also moves there after OFFSET_OUT_OF_RANGE, which says that the mirror ends elsewhere than expected. Say
+// that a run imports the offsets 10 to 19 and is killed. The next run reads the mirror's end, 10, just before that
+// import arrives. The target then refuses the new run's own import at 10, and responds that the mirror ends at 20. The
+// new run continues at 20. But it checks the source first, which may have lost the records 10 to 19 since.
 type Imported struct{ Err error }
 
-func (e Imported) apply(c *Machine, now time.Time) Actions {
-	c.target.full = errors.Is(e.Err, kerr.KafkaStorageError) // a gateway's error for a full disk
+func (e Imported) apply(m *Machine, now time.Time) Actions {
+	m.targetFull = errors.Is(e.Err, kerr.KafkaStorageError) // a gateway's error for a full disk
 	switch {
 	case e.Err == nil:
 	case errors.Is(e.Err, kerr.OffsetOutOfRange):
-		c.source.checked = false // this run has not read the mirror's last records, so it must check them
+		m.sourceChecked = false
 	case cluster.IsTemporary(e.Err):
-		return c.tolerate(now, ofTarget(e.Err))
+		return m.tolerate(now, targetFailure(e.Err))
 	default:
 		cause := cluster.WithPermissionHint(e.Err, "ALTER on the cluster or WRITE on the topic")
-		return c.stop(fmt.Errorf("the target refuses the records from offset %d on: %w", c.Stored.TargetEnd, cause))
+		return m.stop(fmt.Errorf("the target refuses the records from offset %d on: %w", m.Stored.TargetEnd, cause))
 	}
-	c.endOutage()
+	m.endOutage()
 	return Actions{NextStep: MoveToMirrorEnd}
 }
 
-// TargetFull reports whether the target had no space for the last import.
-func (c *Machine) TargetFull() bool { return c.target.full }
+// TargetFull reports whether the target had no disk space for the last import.
+func (m *Machine) TargetFull() bool { return m.targetFull }
 
 // skipInMirror handles records that the source has deleted before they were copied. Say that the mirror ends at 10, and
-// start, the source's log start offset, is 25. The copy stores that 15 more offsets were deleted, and tells the host to
-// send an import that moves the mirror's end to 25.
-func (c *Machine) skipInMirror(start int64) Actions {
-	p := c.Stored
-	if start == p.SkippedBelow { // an earlier call has counted these offsets, but its import has failed
+// the source's log now starts at 25. The machine stores that 15 more offsets were deleted, and asks the host for an
+// import that moves the mirror's end to 25.
+func (m *Machine) skipInMirror(sourceStart int64) Actions {
+	alreadyCounted := sourceStart == m.Stored.SkippedBelow // by an earlier call, whose import has failed
+	if alreadyCounted {
 		return Actions{NextStep: ImportSkip}
 	}
-	// Count only the offsets that are neither in the mirror nor counted already.
-	skipped := max(0, start-max(p.TargetEnd, p.SkippedBelow))
-	c.source.unjudgedSkipCount += skipped
-	return Actions{Entries: []state.Entry{&state.Trimmed{Partition: c.Name(), SkippedBelow: start, DeletedBeforeCopy: p.DeletedBeforeCopy + skipped}}, NextStep: ImportSkip}
+	firstUncounted := max(m.Stored.TargetEnd, m.Stored.SkippedBelow)
+	skipCount := max(0, sourceStart-firstUncounted)
+	m.unjudgedSkipCount += skipCount
+	entry := &state.Trimmed{
+		Partition:         m.Name(),
+		SkippedBelow:      sourceStart,
+		DeletedBeforeCopy: m.Stored.DeletedBeforeCopy + skipCount,
+	}
+	return Actions{Entries: []state.Entry{entry}, NextStep: ImportSkip}
 }
 
-// UnjudgedSkipCount returns how many offsets the source has deleted before they were copied, since the last SkipsJudged.
-func (c *Machine) UnjudgedSkipCount() int64 { return c.source.unjudgedSkipCount }
+// UnjudgedSkipCount returns the number of skipped offsets that a review has yet to judge. They are a loss, unless they
+// were deleted on purpose after all groups had read them.
+func (m *Machine) UnjudgedSkipCount() int64 { return m.unjudgedSkipCount }
 
-// SkipsJudged says that a review has decided whether the offsets that UnjudgedSkipCount counts are a loss, or were
-// deleted on purpose after all groups had read them. The count starts again from zero.
+// SkipsJudged says that a review has judged the skipped offsets.
 type SkipsJudged struct{}
 
-func (SkipsJudged) apply(c *Machine, _ time.Time) Actions {
-	c.source.unjudgedSkipCount = 0
+func (SkipsJudged) apply(m *Machine, _ time.Time) Actions {
+	m.unjudgedSkipCount = 0
 	return Actions{}
 }
