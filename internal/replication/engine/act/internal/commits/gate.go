@@ -13,148 +13,148 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file decides which commits are due for mirrors. In each sync, Copier.due calls admit once, and then due for each
-// group. A commit is first held, and then passes the gate. Only a commit that has passed is copied.
-
-// gate holds commits back until every mirror has reached the mark of those commits. The mark is the log end offsets
-// that the source had just after the commits were read.
+// gate decides which commits are due for mirrors. Just after it has read the source's commits, it takes a mark: the log
+// end offsets of all source partitions. It holds the commits until every mirror has reached that mark, and then lets
+// them pass.
 //
 // Say that an application reads order 7, writes an invoice, and commits offset 8. The topic of orders is copied, that
 // of invoices lags, and the source is lost. If the commit had been copied, the application would continue with order 8
 // on the target, and the invoice would never be written. Nothing tells which topics a group writes to, so a commit
-// waits for all.
+// waits for all. Last stable offsets would not do as the mark, because a transaction's commit can be visible while its
+// records in another partition still wait for their transaction marker.
 //
-// The mark has log end offsets, and not last stable offsets. A transaction's commit can be visible while its records in
-// another partition still wait for their transaction marker, and those must be included.
+// Some applications, such as Kafka Connect, store how far they have come in records of a topic. These checkpoints wait
+// at the gate too: the job that copies such a partition gets no further than the gate has released.
 type gate struct {
-	// held has the commits that wait until the mirrors have reached mark. mark is nil if none wait.
-	held reading
-	mark *observe.Mark
-	// passed has the latest commits that have passed, and so may be copied.
-	passed reading
+	held   reading       // waits until the mirrors have reached mark
+	mark   *observe.Mark // nil if nothing waits
+	passed reading       // the latest reading that has passed, and so may be copied
 	// unreached has commits that have passed before their own mirror had the records.
 	unreached unreachedCommits
 }
 
-// reading is the commits that one sync has read from the source.
+// reading is the commits and checkpoints that one sync has read from the source.
 type reading struct {
-	offsets map[observe.GroupPartition]kadm.Offset
-	// checkpointEnds has the last stable offset of each partition that holds an application's checkpoints. Those
-	// records say how far the application has come, as commits do, so the ones below that offset wait at the gate too.
-	checkpointEnds map[*copier.Job]int64
-	// allGroupsKnown is true if every group could be read.
-	allGroupsKnown bool
-	// asOf says how recent the commits are. If all groups are known, it is when the snapshot began, because the reading
-	// lacks any topic that was created later. Any other reading keeps the asOf of the last one that has passed.
+	offsets        map[observe.GroupPartition]kadm.Offset
+	checkpointEnds map[*copier.Job]int64 // the last stable offset of each partition with checkpoints
+	allGroupsKnown bool                  // every group could be read
+	// asOf says how recent the reading is. It is when the snapshot began, because a topic that was created later is
+	// missing. If some group could not be read, it stays at the asOf of the reading that has passed.
 	asOf time.Time
 }
 
-// admit lets the held commits pass if it can, and then holds the commits of the snapshot s under a new mark. If the
-// earlier commits must still wait, admit ignores the new ones. Otherwise the mark would move on in every sync, and the
-// mirrors of a busy source would never reach it.
-func (c *gate) admit(ctx context.Context, observer *observe.Observer, s *observe.Snapshot, jobs []*copier.Job) (err error) {
-	if c.mark != nil && assess.MarkIsOutdated(s, c.mark) {
-		c.mark = nil // the mirrors may never reach it, as after a topic was recreated, so give up the held commits
+// admit lets the held reading pass if it can, and then holds that of the snapshot under a new mark. While the earlier
+// reading must wait, admit ignores new ones. Otherwise the mark would move on in every sync, and the mirrors of a busy
+// source would never reach it.
+func (g *gate) admit(ctx context.Context, observer *observe.Observer, snapshot *observe.Snapshot, jobs []*copier.Job) error {
+	if g.isHolding() && assess.MarkIsOutdated(snapshot, g.mark) {
+		g.mark = nil // the mirrors may never reach it, as after a topic was recreated, so give up the held reading
 	}
-	c.pass(s)
-	if c.mark != nil {
+	g.passIfMarkReached(snapshot)
+	if g.isHolding() {
 		return nil
 	}
-	c.held = c.read(s, jobs)
-	unchanged := maps.Equal(c.held.offsets, c.passed.offsets) && maps.Equal(c.held.checkpointEnds, c.passed.checkpointEnds)
-	if unchanged { // the same commits have passed before, so they need no new mark
-		c.passed = c.held
+	g.held = g.read(snapshot, jobs)
+	if g.held.hasSameOffsets(g.passed) { // they have passed before, and so need no new mark
+		g.passed = g.held
 		return nil
 	}
-	c.mark, err = observer.TakeMark(ctx, s)
-	if err == nil {
-		c.pass(s)
+	var err error
+	g.mark, err = observer.TakeMark(ctx, snapshot)
+	if err != nil {
+		return err
 	}
-	return err
+	g.passIfMarkReached(snapshot)
+	return nil
 }
 
-// read collects the source's commits and checkpoints from a snapshot.
-func (c *gate) read(s *observe.Snapshot, jobs []*copier.Job) reading {
-	r := reading{offsets: map[observe.GroupPartition]kadm.Offset{}, checkpointEnds: map[*copier.Job]int64{}, allGroupsKnown: s.AllGroupsKnown(), asOf: c.passed.asOf}
-	for _, j := range jobs {
-		// A job whose partition holds checkpoints may copy only below a limit, which pass raises.
-		if _, hasCheckpoints := j.CheckpointLimit(); hasCheckpoints {
-			r.checkpointEnds[j] = s.Partition(j.Name()).SourceBounds.Value.LastStable
-		}
+func (g *gate) isHolding() bool { return g.mark != nil }
+
+// passIfMarkReached lets the held reading pass once no mirror is behind the mark. Partitions with checkpoints do not
+// count as behind, because their records wait for this very step. Nor do mirrors that can never reach the mark.
+func (g *gate) passIfMarkReached(snapshot *observe.Snapshot) {
+	if !g.isHolding() || len(assess.BehindMark(snapshot, g.mark)) > 0 {
+		return
+	}
+	g.passed = g.held
+	g.mark = nil
+	g.unreached.keepOnly(g.passed.offsets)
+	for job, end := range g.passed.checkpointEnds {
+		job.Handle(partition.Released{Below: end})
+	}
+}
+
+func (g *gate) read(snapshot *observe.Snapshot, jobs []*copier.Job) reading {
+	r := reading{
+		offsets:        map[observe.GroupPartition]kadm.Offset{},
+		checkpointEnds: map[*copier.Job]int64{},
+		allGroupsKnown: snapshot.AllGroupsKnown(),
+		asOf:           g.passed.asOf,
 	}
 	if r.allGroupsKnown {
-		r.asOf = s.BeganAt
+		r.asOf = snapshot.BeganAt
 	}
-	for _, g := range s.Groups {
-		for _, o := range g.Offsets {
-			r.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}] = o.Source
+	for _, job := range jobs {
+		if _, hasCheckpoints := job.CheckpointLimit(); hasCheckpoints {
+			r.checkpointEnds[job] = snapshot.Partition(job.Name()).SourceBounds.Value.LastStable
+		}
+	}
+	for _, group := range snapshot.Groups {
+		for _, offset := range group.Offsets {
+			r.offsets[observe.GroupPartition{Group: group.Name, Partition: offset.Partition}] = offset.Source
 		}
 	}
 	return r
 }
 
-// pass lets the held commits pass if every mirror has reached the mark. It also tells the jobs of the partitions with
-// checkpoints how far they may now copy.
-func (c *gate) pass(s *observe.Snapshot) {
-	// Partitions with checkpoints do not count, because their records wait for this very step. Nor do copies that can
-	// never reach the mark, such as abandoned ones.
-	if c.mark != nil && len(assess.BehindMark(s, c.mark)) == 0 {
-		c.passed, c.mark = c.held, nil
-		c.unreached.keepOnly(c.passed.offsets)
-		for j, stable := range c.passed.checkpointEnds {
-			j.Handle(partition.Released{Below: stable})
-		}
-	}
+func (r reading) hasSameOffsets(other reading) bool {
+	return maps.Equal(r.offsets, other.offsets) && maps.Equal(r.checkpointEnds, other.checkpointEnds)
 }
 
-// extendAims raises each job's aim, the offset at which it has caught up, to the mark. A run that does not follow the
-// source aims at the log end offsets that it saw at its start. The first mark is read later, and may be higher, so
-// without this the run could end before any commit has passed.
-func (c *gate) extendAims(jobs []*copier.Job) {
-	if c.passed.offsets != nil || c.mark == nil { // some commits have passed already, or none wait
-		return
-	}
-	for _, j := range jobs {
-		j.Handle(partition.Aimed{End: max(j.Aim(), c.mark.Ends[j.Name()])})
-	}
-}
-
-// due returns the commits of a group that have passed, and that the target lacks. For those that the target has
-// already, it updates TargetAsOf in the snapshot.
-//
-// The source's present commit can be lower than the one that has passed, if the group has been reset since, or its
-// topic recreated. due then uses the present one.
-func (c *gate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset) {
-	for i, o := range g.Offsets {
-		key := observe.GroupPartition{Group: g.Name, Partition: o.Partition}
-		passed, hasPassed := c.passed.offsets[key]
-		if passed.At > o.Source.At {
-			passed = o.Source
-		}
-		// The target is as recent as the reading that has passed in two cases. Either it has that reading's commit, or the
-		// reading covers all groups and lacks this group and partition, which shows that the source had no commit then.
-		upToDate := o.Target.At == passed.At
+// due returns the commits of a group that have passed, and that the target lacks. Where the target agrees with the
+// reading that has passed, due notes in the snapshot that the target is as recent as that reading.
+func (g *gate) due(snapshot *observe.Snapshot, group *observe.Group) (due []observe.Offset) {
+	for i, present := range group.Offsets {
+		key := observe.GroupPartition{Group: group.Name, Partition: present.Partition}
+		passed, hasPassed := g.passed.offsets[key]
 		if !hasPassed {
-			upToDate = c.passed.allGroupsKnown
-		}
-		if upToDate {
-			g.Offsets[i].TargetAsOf = c.passed.asOf
-		}
-		if !hasPassed || o.TopicPromoted { // a promoted topic has been opened to producers, and gets no commits
+			if g.passed.allGroupsKnown { // the source had no commit then, so the target lacks nothing
+				group.Offsets[i].TargetAsOf = g.passed.asOf
+			}
 			continue
 		}
-		// A commit must not lie beyond the end of its own mirror, and a mirror with checkpoints can still lag. So
-		// reached returns this commit if the mirror has come that far, or else an earlier one, or none.
-		commit, ok := c.unreached.reached(key, s.Partition(o.Partition), datedOffset{passed, c.passed.asOf})
-		if !ok {
+		if passed.At > present.Source.At { // the group has been reset since, or its topic recreated
+			passed = present.Source
+		}
+		if present.Target.At == passed.At {
+			group.Offsets[i].TargetAsOf = g.passed.asOf
+		}
+		if present.TopicPromoted { // it has been opened to producers, and gets no more commits
 			continue
 		}
-		// o is a copy, so the snapshot keeps the source's present commit while o describes the one to make.
-		o.Source, o.Translated = commit.Offset, commit.At // a mirror keeps the offsets, so nothing is translated
-		o.TargetAsOf = commit.asOf
-		if !o.NeedsNoCommit() {
-			due = append(due, o)
+		// A commit must not lie beyond the end of its own mirror, and a mirror with checkpoints can still lag.
+		mirror := snapshot.Partition(present.Partition)
+		reached, found := g.unreached.newestReached(key, mirror, datedCommit{source: passed, asOf: g.passed.asOf})
+		if !found {
+			continue
+		}
+		commit := reached.toCommit(present, reached.source.At) // a mirror keeps the source's offsets
+		if !commit.NeedsNoCommit() {
+			due = append(due, commit)
 		}
 	}
 	return due
+}
+
+// extendAims keeps a run from ending before any commit has passed. A job has caught up at its aim, which at first is the
+// source's log end offset at the start of the run. The first mark is taken later and may be higher, so extendAims raises
+// each aim to the mark.
+func (g *gate) extendAims(jobs []*copier.Job) {
+	somePassed := g.passed.offsets != nil
+	if somePassed || !g.isHolding() {
+		return
+	}
+	for _, job := range jobs {
+		job.Handle(partition.Aimed{End: max(job.Aim(), g.mark.Ends[job.Name()])})
+	}
 }

@@ -2,78 +2,66 @@ package commits
 
 import (
 	"maps"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file makes sure that a mirror never gets a commit beyond its own log end offset. The gate (gate.go) lets a
-// commit pass once the mirrors of ordinary topics have reached its mark. That does not cover the mirrors with
-// checkpoints, so the gate then asks this file about each commit that has passed.
-
-// datedOffset is a commit, together with a time at which the source had it.
-type datedOffset struct {
-	kadm.Offset
-	asOf time.Time
-}
-
-// unreachedCommits remembers commits that have passed the gate before their own mirror had the records.
+// unreachedCommits makes sure that a mirror never gets a commit beyond its own log end offset.
 //
-// That is normal in a partition with checkpoints, because its records wait at the gate together with the commits. Say
-// that a group reads such a partition, and commits offset 5. The records below 5 may be copied only once that commit
-// has passed. By the next sync the mirror has them, but the latest commit to have passed is now 6. In a busy partition
-// the latest commit is thus always ahead of the mirror, so the second sync must copy the remembered commit 5.
+// A commit passes the gate (gate.go) once the ordinary mirrors have the records that it depends on. But a group may
+// also read a partition with an application's checkpoints, such as the offsets of Kafka Connect, and those records wait
+// at the gate together with the commits. Say that such a group commits offset 5. The records below 5 are copied only
+// after that commit has passed. By the next sync the mirror has them, but the latest commit to have passed is now 6. In
+// a busy partition the latest commit is thus always ahead of the mirror, so the second sync must copy the earlier 5.
 type unreachedCommits struct {
-	// oldest has, for each group and partition, the oldest commit that is waiting for its mirror.
-	oldest map[observe.GroupPartition]datedOffset
+	// waiting has, for each group and partition, the oldest commit that its mirror has not reached.
+	waiting map[observe.GroupPartition]datedCommit
 }
 
-// reached returns the commit to copy for one group and partition. latest is the newest commit that has passed the gate.
-// reached returns that if the mirror has reached it, or else the remembered commit if the mirror has reached that one.
-// Otherwise it returns false. It also decides which commit to remember for the next sync.
-func (u *unreachedCommits) reached(key observe.GroupPartition, mirror *observe.Partition, latest datedOffset) (datedOffset, bool) {
-	earlier, waits := u.oldest[key]
+// newestReached returns the commit to copy for one group and partition, if there is one. The first choice is the latest
+// commit that has passed the gate, and the second is the one that waits. It also decides which commit waits next.
+func (u *unreachedCommits) newestReached(
+	key observe.GroupPartition, mirror *observe.Partition, latest datedCommit,
+) (commit datedCommit, found bool) {
+	mirrorEnd, healthy := endOfHealthyMirror(mirror)
+	earlier, isWaiting := u.waiting[key]
 	switch {
-	case hasReached(mirror, latest.At):
-		delete(u.oldest, key)
+	case !healthy: // the mirror may be replaced, and the waiting commit would not fit the new one
+		delete(u.waiting, key)
+	case latest.source.At <= mirrorEnd:
+		delete(u.waiting, key)
 		return latest, true
-	case !hasReached(mirror, 0):
-		// Every healthy mirror has reached offset 0, so this one is missing or failing. It may be replaced, and the
-		// remembered commit would not fit the new one.
-		delete(u.oldest, key)
-	case !waits || earlier.At > latest.At: // nothing is remembered, or the group has moved back
+	case !isWaiting, earlier.source.At > latest.source.At: // in the second case, the group has moved back
 		u.remember(key, latest)
-	case hasReached(mirror, earlier.At):
+	case earlier.source.At <= mirrorEnd:
 		u.remember(key, latest)
 		return earlier, true
 	}
-	return datedOffset{}, false
+	return datedCommit{}, false
 }
 
-func (u *unreachedCommits) remember(key observe.GroupPartition, commit datedOffset) {
-	if u.oldest == nil {
-		u.oldest = map[observe.GroupPartition]datedOffset{}
+// endOfHealthyMirror returns a mirror's log end offset. healthy is false if the mirror is missing or may be failing.
+func endOfHealthyMirror(mirror *observe.Partition) (end int64, healthy bool) {
+	stored := mirror.Stored() // nil if the copying has not begun
+	if stored == nil || !mirror.TargetBounds.Present() {
+		return 0, false
 	}
-	u.oldest[key] = commit
+	return stored.TargetEnd, mirror.StopCause.Absent()
 }
 
-// keepOnly forgets each remembered commit whose group and partition are not among offsets, because the source no longer
-// has it.
-func (u *unreachedCommits) keepOnly(offsets map[observe.GroupPartition]kadm.Offset) {
-	maps.DeleteFunc(u.oldest, func(key observe.GroupPartition, _ datedOffset) bool {
-		_, exists := offsets[key]
+func (u *unreachedCommits) remember(key observe.GroupPartition, commit datedCommit) {
+	if u.waiting == nil {
+		u.waiting = map[observe.GroupPartition]datedCommit{}
+	}
+	u.waiting[key] = commit
+}
+
+// keepOnly forgets each waiting commit whose group no longer has a commit in that partition on the source.
+func (u *unreachedCommits) keepOnly(onSource map[observe.GroupPartition]kadm.Offset) {
+	maps.DeleteFunc(u.waiting, func(key observe.GroupPartition, _ datedCommit) bool {
+		_, exists := onSource[key]
 		return !exists
 	})
-}
-
-// hasReached reports whether a mirror has all records below an offset, and is known to be healthy.
-func hasReached(p *observe.Partition, offset int64) bool {
-	progress := p.Stored() // nil if the copy has not begun
-	if progress == nil || !p.TargetBounds.Present() {
-		return false
-	}
-	healthy := p.StopCause.Absent()
-	return offset <= progress.TargetEnd && healthy
 }
