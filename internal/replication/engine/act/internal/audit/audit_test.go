@@ -54,7 +54,7 @@ func withAudits(t *testing.T, test func(*testing.T, *auditScene)) {
 func (s *auditScene) advance(_ context.Context, m observe.MirrorRange, pass state.Pass) (observe.PassStep, error) {
 	s.steps[m.Source.Index]++
 	if m.Source.Index == 0 && (s.err != nil || s.mismatch != "") {
-		time.Sleep(auditTurn)
+		time.Sleep(turnLength)
 		return observe.PassStep{Pass: pass, Mismatch: s.mismatch}, s.err
 	}
 	time.Sleep(time.Second)
@@ -113,7 +113,7 @@ func TestComparisonPausesUntilTheTargetRestarts(t *testing.T) {
 		s.topic.Partitions[1].TargetBounds.Value.LeaderEpoch++
 		s.turns(10)
 		require.Equal(t, [2]int{15, 30}, s.steps)
-		time.Sleep(auditPause)
+		time.Sleep(restAfterPass)
 		began := stamp()
 		s.topic.Partitions[0].SourceBounds.Value.Start = 5
 		s.jobs[1].Stored.TargetStart = 3
@@ -216,11 +216,11 @@ func TestChangeDuringATurnVoidsItsFindings(t *testing.T) {
 			all := s.auditor.progressOf(s.Snapshot, s.jobs)
 			whole := dueAudits(s.Snapshot, all)[0]
 			failed, different := whole, whole
-			failed.err, different.Mismatch = errors.New("unreadable"), "differs"
+			failed.err, different.step.Mismatch = errors.New("unreadable"), "differs"
 			change(whole.progress.job)
-			require.Empty(t, failed.outcome(time.Now(), s.State), name)
-			require.Empty(t, different.outcome(time.Now(), s.State), name)
-			require.Equal(t, name == "copy replaced" || name == "tail lost", len(whole.outcome(time.Now(), s.State)) == 0, name)
+			require.Empty(t, failed.conclude(time.Now(), s.State), name)
+			require.Empty(t, different.conclude(time.Now(), s.State), name)
+			require.Equal(t, name == "copy replaced" || name == "tail lost", len(whole.conclude(time.Now(), s.State)) == 0, name)
 			if !auditable(whole.progress.job) {
 				require.Len(t, dueAudits(s.Snapshot, all), 1, name)
 			}
