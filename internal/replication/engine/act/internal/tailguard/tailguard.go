@@ -23,21 +23,21 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// Guard decides whether changes that were read from the source may be made on the target. It uses the workers' clients
-// and jobs, so it may be asked only while no worker copies.
+// Guard decides whether changes that were read from the source may be made on the target. It borrows the clients and
+// the jobs of the workers that copy the records, so it may be asked only during a review.
 type Guard struct {
-	pool    *copier.Pool // the workers, which copy the records between reviews
-	timeout time.Duration
+	workers *copier.Pool
 	jobs    []*copier.Job
-	// unsureSince is the time since which some partition could not be checked. It is zero if the last check covered all
-	// partitions.
-	unsureSince time.Time
+	timeout time.Duration
+	// uncheckedSince is the time since which some partition could not be checked. It is zero if the last check covered
+	// all partitions.
+	uncheckedSince time.Time
 }
 
 // New returns a Guard. timeout is how long changes wait while a partition cannot be checked. After that they are
 // allowed, because the removal of a permission must not wait for ever for an offline partition.
-func New(pool *copier.Pool, timeout time.Duration) *Guard {
-	return &Guard{pool: pool, timeout: timeout}
+func New(workers *copier.Pool, timeout time.Duration) *Guard {
+	return &Guard{workers: workers, timeout: timeout}
 }
 
 // Watch sets the jobs whose partitions Allows checks. Each review calls it.
@@ -46,35 +46,38 @@ func (g *Guard) Watch(jobs []*copier.Job) { g.jobs = jobs }
 // Allows checks the source for lost tails, and reports whether the changes that the caller has read before this call
 // may be made. If it finds a lost tail, that is stored in the state topic, and Allows returns false until an operator
 // has dealt with the loss.
-func (g *Guard) Allows(ctx context.Context, s *observe.Snapshot) (bool, error) {
-	if s.State.HasLostTail() {
+func (g *Guard) Allows(ctx context.Context, snapshot *observe.Snapshot) (bool, error) {
+	stored := snapshot.State // always up to date with the state topic, unlike the rest of the snapshot
+	if stored.HasLostTail() {
 		return false, nil
 	}
-	// The guard protects only a target with mirrors.
-	if !s.SameOffsets {
+	if !snapshot.SameOffsets { // the guard protects only a target with mirrors
 		return true, nil
 	}
-	// A job that has found a lost tail is Abandoned for good. There is no note of a loss at this point, so an operator
-	// has accepted those losses. Leave such jobs out, or the source would never count as intact again.
-	jobs := slices.DeleteFunc(slices.Clone(g.jobs), func(j *copier.Job) bool { return j.State() == partition.Abandoned })
-	intact, err := g.pool.CheckTails(ctx, jobs) // intact: every job was checked, and none has a loss
-	if err != nil || s.State.HasLostTail() {    // s.State is not frozen, so it shows a loss that the check has just stored
+	// A job that has found a lost tail is abandoned for good. No loss is stored at this point, so an operator has
+	// accepted those losses. Leave such jobs out, or the source would never count as intact again.
+	jobs := slices.DeleteFunc(slices.Clone(g.jobs), isAbandoned)
+	allJobsIntact, err := g.workers.CheckTails(ctx, jobs)
+	if err != nil || stored.HasLostTail() {
 		return false, err
 	}
-	if intact && !slices.ContainsFunc(s.Topics, hasUnknownMirror) {
-		g.unsureSince = time.Time{}
+	if allJobsIntact && !slices.ContainsFunc(snapshot.Topics, hasUnreadableMirror) {
+		g.uncheckedSince = time.Time{}
 		return true, nil
 	}
-	now := time.Now()
 	// No loss was found, but some partition could not be checked. The changes wait until the timeout.
-	if g.unsureSince.IsZero() {
-		g.unsureSince = now
+	now := time.Now()
+	if g.uncheckedSince.IsZero() {
+		g.uncheckedSince = now
 	}
-	return now.Sub(g.unsureSince) >= g.timeout, nil
+	return now.Sub(g.uncheckedSince) >= g.timeout, nil
 }
 
-// hasUnknownMirror reports whether a mirrored topic has a partition that could not be read on one side. Such a
-// partition has no job, so CheckTails does not cover it.
-func hasUnknownMirror(t *observe.Topic) bool {
-	return t.IsLiveMirror() && slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.SourceBounds.Known() || !p.TargetBounds.Known() })
+func isAbandoned(job *copier.Job) bool { return job.State() == partition.Abandoned }
+
+// hasUnreadableMirror reports whether a mirrored topic has a partition that the review could not read on one side. Such
+// a partition has no job, so CheckTails does not cover it.
+func hasUnreadableMirror(topic *observe.Topic) bool {
+	unreadable := func(p *observe.Partition) bool { return !p.SourceBounds.Known() || !p.TargetBounds.Known() }
+	return topic.IsLiveMirror() && slices.ContainsFunc(topic.Partitions, unreadable)
 }
