@@ -39,7 +39,7 @@ func New(
 		stateLog:       clusters.StateLog,
 		observer:       observer,
 		findings:       findings,
-		sender:         newSender(clusters, observer),
+		sender:         sender{clusters: clusters, observer: observer, clients: []*cluster.Cluster{clusters.Target}},
 		translator:     translator{stateLog: clusters.StateLog},
 		guard:          guard,
 		removesCommits: removesCommits,
@@ -139,7 +139,7 @@ func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups [
 	if err != nil {
 		return err
 	}
-	someRefused := false
+	refusedCount := 0
 	for i, group := range groups {
 		switch err := errs[i]; {
 		case err == nil:
@@ -154,16 +154,12 @@ func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups [
 		case cluster.IsTemporary(err): // the next sync tries again
 			c.observer.MarkGroupUnknown(group, fmt.Errorf("its offsets cannot be committed: target: %w", err))
 		default:
-			someRefused = true
-			message := fmt.Sprintf("its offsets cannot be committed: target: %v", err)
-			c.findings.PutLabeled("commit", assess.Finding{Severity: assess.Error, Subject: group.Subject(), Message: message})
+			refusedCount++
+			text := fmt.Sprintf("its offsets cannot be committed: target: %v", err)
+			c.findings.PutLabeled("commit", assess.Finding{Severity: assess.Error, Subject: group.Subject(), Message: text})
 		}
 	}
-	if !someRefused && snapshot.AllGroupsKnown() {
-		c.translator.allGroupsSynced(snapshot.BeganAt)
-	} else {
-		c.translator.someGroupNotSynced()
-	}
+	c.translator.syncEnded(snapshot, refusedCount)
 	return c.stateLog.Append(ctx, confirmations...)
 }
 
@@ -208,15 +204,15 @@ type comparedCommit = observe.ItemPair[observe.Commit]
 // remove announces the removal of commits in the state topic, deletes them on the target, and drops them from the
 // snapshot. A commit that cannot be deleted stays in the snapshot, so the run's status reports it.
 func (c *Copier) remove(ctx context.Context, snapshot *observe.Snapshot, removals []comparedCommit) error {
-	// The announcements fit either outcome. If the deletion succeeds, the missing commit is not reported as lost. If it
+	// These entries fit either outcome. If the deletion succeeds, the missing commit is not reported as lost. If it
 	// fails, the remaining commit is not taken for the group's own.
-	var announcements []state.Entry
+	var entries []state.Entry
 	for _, removal := range removals {
 		commit := removal.Target
 		stored := snapshot.State.Partition(commit.Partition)
-		announcements = append(announcements, stored.EntriesToWithdrawCommit(commit.Partition, commit.Group, commit.Offset)...)
+		entries = append(entries, stored.EntriesToWithdrawCommit(commit.Partition, commit.Group, commit.Offset)...)
 	}
-	if err := c.stateLog.Append(ctx, announcements...); err != nil || len(removals) == 0 {
+	if err := c.stateLog.Append(ctx, entries...); err != nil || len(removals) == 0 {
 		return err
 	}
 	deleteCommit := func(ctx context.Context, target *cluster.Cluster, i int) error {

@@ -138,7 +138,8 @@ func (g *gate) due(snapshot *observe.Snapshot, group *observe.Group) (due []obse
 		if !found {
 			continue
 		}
-		commit := reached.toCommit(present, reached.source.At) // a mirror keeps the source's offsets
+		targetOffset := reached.source.At // a mirror keeps the source's offsets
+		commit := reached.toCommit(present, targetOffset)
 		if !commit.NeedsNoCommit() {
 			due = append(due, commit)
 		}

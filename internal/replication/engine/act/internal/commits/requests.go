@@ -25,10 +25,6 @@ type sender struct {
 	clients  []*cluster.Cluster // of the target
 }
 
-func newSender(clusters *pair.Pair, observer *observe.Observer) sender {
-	return sender{clusters: clusters, observer: observer, clients: []*cluster.Cluster{clusters.Target}}
-}
-
 // sendFunc sends the request with the index i.
 type sendFunc func(ctx context.Context, target *cluster.Cluster, i int) error
 
@@ -96,7 +92,8 @@ func sendCommits(
 // copyShareGroup sets the configs of a share group that the target lacks, and then its start offsets, which take the
 // place of commits. The target refuses the offsets while the group has members.
 func copyShareGroup(
-	ctx context.Context, target *cluster.Cluster, group *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror,
+	ctx context.Context, target *cluster.Cluster, group *observe.Group,
+	offsets kadm.Offsets, mirrors map[string]cluster.Mirror,
 ) error {
 	if missing := group.Share.MissingConfigs; len(missing) > 0 {
 		change := missing.ChangeToSet(kmsg.ConfigResourceTypeGroupConfig, group.Name)

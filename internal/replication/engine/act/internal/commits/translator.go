@@ -95,6 +95,10 @@ func (t *translator) newestReached(
 	return &commit, nil
 }
 
-// Each sync that has sent its commits calls either allGroupsSynced or someGroupNotSynced.
-func (t *translator) allGroupsSynced(beganAt time.Time) { t.lastSyncBeganAt = beganAt }
-func (t *translator) someGroupNotSynced()               { t.lastSyncBeganAt = time.Time{} }
+// syncEnded remembers when a sync began, if that has read every group and the target has refused none for good.
+func (t *translator) syncEnded(snapshot *observe.Snapshot, refusedCount int) {
+	t.lastSyncBeganAt = time.Time{}
+	if refusedCount == 0 && snapshot.AllGroupsKnown() {
+		t.lastSyncBeganAt = snapshot.BeganAt
+	}
+}

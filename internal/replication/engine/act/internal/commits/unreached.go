@@ -16,7 +16,7 @@ import (
 // after that commit has passed. By the next sync the mirror has them, but the latest commit to have passed is now 6. In
 // a busy partition the latest commit is thus always ahead of the mirror, so the second sync must copy the earlier 5.
 type unreachedCommits struct {
-	// waiting has, for each group and partition, the oldest commit that its mirror has not reached.
+	// waiting has, for each group and partition, the oldest commit that its mirror has not reached, and its date.
 	waiting map[observe.GroupPartition]datedCommit
 }
 

@@ -70,8 +70,8 @@ func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task) ([]backlog, er
 // receiveChunk reports a successful fetch to the job, and gives the task the chunk unless that is of no use.
 //
 // An application's checkpoints, such as the offsets of Kafka Connect, must wait until the target has the data that they
-// refer to. A job may need to see one record to know whether its partition holds checkpoints. If it does, receiveChunk
-// cuts off those that must wait.
+// refer to. So receiveChunk shows a record to a job that does not know yet whether its partition holds checkpoints,
+// and cuts off any checkpoints that must wait.
 func receiveChunk(ctx context.Context, t *task, chunk *cluster.Chunk, sentAt time.Time) {
 	t.job.Handle(partition.Fetched{SentAt: sentAt, LastStable: chunk.End})
 	if t.job.NeedsSample() {

@@ -8,8 +8,6 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// This file has the loop of one worker. Pool.Copy runs it in a goroutine for each worker.
-
 // IdlePause is the time between fetches of partitions that are caught up or failing. It also limits how fast the state
 // topic grows while a run follows the source.
 const IdlePause = 500 * time.Millisecond

@@ -16,7 +16,7 @@ import (
 const longTransaction = 3 * time.Second
 
 type aim struct {
-	end, readableEnd int64
+	end, readableEnd int64       // the aim, and the readable aim
 	oldestOpen       transaction // zero if no transaction is open
 }
 

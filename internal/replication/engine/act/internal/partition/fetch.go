@@ -39,8 +39,8 @@ type FoundNothing struct {
 }
 
 func (e FoundNothing) apply(m *Machine, now time.Time) Actions {
-	// The response may lack records that a review has already seen, so the machine must have reached both offsets.
-	caughtUp := m.position() >= e.LastStable && m.position() >= m.ReadableAim()
+	seenByReview := m.ReadableAim() // the source has had records below this offset, even if the response shows fewer
+	caughtUp := m.position() >= max(e.LastStable, seenByReview)
 	switch {
 	case caughtUp, m.State() == HeldBack:
 		m.endOutage()
@@ -92,7 +92,7 @@ func (e OutOfRange) apply(m *Machine, now time.Time) Actions {
 		return m.skipInMirror(logStart)
 	}
 	// Compaction can move the log start offset too, so the skipped offsets count as a gap.
-	entries := m.entriesBeforeGap(now)
+	entries := m.requestKeyComparisonForGap(now)
 	entries = append(entries, &state.Skip{Partition: m.Name(), NextPosition: logStart, Deleted: true})
 	return Actions{Entries: entries, NextStep: FetchAgain}
 }

@@ -22,7 +22,7 @@ type keyComparison struct {
 	// waitsForOffset is the source's last stable offset at the latest request, and so lies beyond the gap.
 	waitsForOffset int64
 	running        bool
-	outdated       bool // another comparison was requested while this one was running
+	outdated       bool // a new request has come since the latest comparison began
 	completedOnce  bool
 }
 
@@ -82,7 +82,7 @@ func (e KeysCompared) apply(m *Machine, now time.Time) Actions {
 	default:
 		result = &state.KeyStatus{Partition: m.Name(), KnownAtMs: now.UnixMilli()}
 	}
-	m.keys.end()
+	m.keys.running = false
 	m.keys.completedOnce = true
 	return Actions{Entries: []state.Entry{result}}
 }
@@ -92,14 +92,12 @@ func (e KeysCompared) apply(m *Machine, now time.Time) Actions {
 type KeysNotCompared struct{ Err error }
 
 func (e KeysNotCompared) apply(m *Machine, now time.Time) Actions {
-	m.keys.end()
+	m.keys.running = false
 	if e.Err == nil {
 		return Actions{}
 	}
 	return m.tolerate(now, sourceFailure(fmt.Errorf("its keys cannot be compared: %w", e.Err)))
 }
-
-func (k *keyComparison) end() { k.running, k.outdated = false, false }
 
 // TargetStillHas reports whether the target still has the records below comparedEnd, which a background comparison has
 // read. It does not if its log has become shorter, or if the topic has been deleted and copied again.

@@ -8,9 +8,6 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file declares the state machine, with its states and actions, and handles its errors. The other files have the
-// events, grouped by subject.
-
 // Config is what never changes in a machine.
 type Config struct {
 	Source, Target cluster.Ref // the partition on each side, with its topic ID
@@ -30,18 +27,18 @@ type Machine struct {
 	stopErr error          // why the machine has stopped, or nil
 
 	// The source.
-	sourceChecked     bool      // the last check still holds: no fetch has failed since, and the leader epoch is the same
-	checkedEpoch      int32     // the leader epoch at the last check, or noEpoch
-	highestLastStable int64     // the highest last stable offset that the source has shown since the last check
-	fetchedAt         time.Time // when a fetch last succeeded; without leader epochs, a check counts too
-	aim               aim       // how far to copy
-	checkpoints       checkpointHold
+	sourceChecked     bool           // the last check still holds: no fetch has failed, and the epoch is the same
+	checkedEpoch      int32          // the leader epoch at the last check, or noEpoch
+	highestLastStable int64          // the highest last stable offset that the source has shown since the last check
+	fetchedAt         time.Time      // when a fetch last succeeded; without leader epochs, a check counts too
+	aim               aim            // the offset at which the machine has caught up
+	checkpoints       checkpointHold // how far an application's checkpoints are released
 
 	// The search for tombstones that compaction has removed before they were copied.
-	cleanup        Cleanup
-	compactedBelow int64 // no gap can lie at or beyond this offset
-	backlog        backlogAge
-	keys           keyComparison
+	cleanup        Cleanup       // the topic's cleanup policy on the source
+	compactedBelow int64         // no gap can lie at or beyond this offset
+	backlog        backlogAge    // how old the records are that remain to be copied
+	keys           keyComparison // whether the keys of both sides are being compared
 
 	// The target, if it is a mirror.
 	targetFull        bool

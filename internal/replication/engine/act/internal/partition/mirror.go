@@ -19,7 +19,7 @@ type Packed struct{ SpansGap bool }
 
 func (e Packed) apply(m *Machine, now time.Time) Actions {
 	if e.SpansGap {
-		return Actions{Entries: m.entriesBeforeGap(now)}
+		return Actions{Entries: m.requestKeyComparisonForGap(now)}
 	}
 	return Actions{}
 }

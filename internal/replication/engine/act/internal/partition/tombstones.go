@@ -18,9 +18,9 @@ import (
 // delete.retention.ms, no tombstone among them can have expired. Otherwise the machine requests a comparison of the
 // keys on both sides (keys.go), which in the example finds that only the target has the key a.
 
-// entriesBeforeGap returns the entries that the host must store before the position moves over a gap. They request a
-// comparison, so that a run that is killed just afterwards leaves that to the next one. A harmless gap needs none.
-func (m *Machine) entriesBeforeGap(now time.Time) []state.Entry {
+// requestKeyComparisonForGap returns the entries that the host must store before the position moves over a gap. If the
+// run is killed just afterwards, they leave the comparison to the next run. A harmless gap needs none.
+func (m *Machine) requestKeyComparisonForGap(now time.Time) []state.Entry {
 	if !m.gapMayHideTombstone(now) {
 		return nil
 	}

@@ -33,7 +33,7 @@ func (e Batched) apply(m *Machine, now time.Time) Actions {
 	}
 	var entries []state.Entry
 	if e.SpansGap {
-		entries = m.entriesBeforeGap(now)
+		entries = m.requestKeyComparisonForGap(now)
 	}
 	announcement := &state.Intent{Partition: m.Name(), Batch: e.Batch}
 	return Actions{Entries: append(entries, announcement)}
@@ -50,7 +50,7 @@ func (e Passed) apply(m *Machine, now time.Time) Actions {
 	m.endOutage()
 	var entries []state.Entry
 	if e.SpansGap {
-		entries = m.entriesBeforeGap(now)
+		entries = m.requestKeyComparisonForGap(now)
 	}
 	skip := &state.Skip{Partition: m.Name(), NextPosition: e.NextPosition}
 	return Actions{Entries: append(entries, skip)}
