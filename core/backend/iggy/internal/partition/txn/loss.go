@@ -18,61 +18,58 @@ import (
 // to 19 and its abort marker at 25, and that an operator accepts the loss of offsets 20 to 29. An index that is rebuilt
 // from the log would find no marker, and would not know how the transaction ended.
 //
-// So recovery.LossHandler calls LossChanges when it accepts a loss. That stores the outcomes that the index knows at
-// the time, and the journal keeps them for as long as the log has earlier records. When an index reaches the lost
-// offsets, applyLostOutcomes applies those outcomes in place of the markers.
-
-// storedLosses returns the journal's accepted losses in the order of their first offsets (At).
-func (t *Index) storedLosses() (losses []txnindex.Loss) {
-	if b, ok := t.partition.Journal.Get(metastore.LostMarkersKey(t.partition.ID)); ok {
-		if err := json.Unmarshal(b, &losses); err != nil {
-			t.partition.Log.Error("ignoring the stored outcomes of transactions whose markers are lost", zap.Error(err))
-		}
-	}
-	return losses
-}
-
-// loadLosses sets t.pendingLosses to the stored losses that the index has not passed yet. The caller holds mu.
-func (t *Index) loadLosses() {
-	t.pendingLosses = slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < t.appliedEnd })
-}
+// So when a loss is accepted, the journal stores the outcomes that the index knows at the time. It keeps them for as long
+// as the log has earlier records. An index that reaches the lost offsets applies those outcomes in place of the markers.
 
 // LossChanges returns the journal changes that accept the loss of the offsets from lost.From up to lost.To. After their
-// commit, the caller must call ReloadLosses if the loss is a hole (lost.Unreadable), and TruncateLogAndIndex otherwise.
+// commit, the caller must call ReloadLosses if the loss is a hole, and TruncateLogAndIndex if it is a truncation.
 func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.saved.exists { // there is no checkpoint, so the partition has never had a transaction
 		return nil
 	}
-	truncated := !lost.Unreadable
+	isTruncation := !lost.Unreadable
 	logStart := t.bounds.Snapshot().Head.Offset
-	// An earlier loss is obsolete once retention has passed it, or a truncation has cut it off.
-	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool {
-		return l.At < logStart || (truncated && l.At > lost.From)
+	// An earlier loss is obsolete once retention has passed its first offset (At), or a truncation has cut it off.
+	losses := slices.DeleteFunc(t.storedLosses(), func(earlier txnindex.Loss) bool {
+		return earlier.At < logStart || (isTruncation && earlier.At > lost.From)
 	})
-	// Up to the offset abortsKnownUpTo, the index knows every abort, so a transaction that it has seen end otherwise
-	// has committed. That conclusion is unsafe below abortsForgottenBefore, where the index has forgotten the aborts
-	// whose records compaction has removed. For a loss that begins there, no commit is concluded.
-	abortsKnownUpTo := t.appliedEnd
-	if lost.From < t.abortsForgottenBefore {
-		abortsKnownUpTo = 0
-	}
-	// If the index has applied all lost batches, a transaction that it still has as open had no marker among them. For
-	// a hole, it is enough to have passed lost.To. But a truncation may have taken more than lost.To shows, because an
-	// earlier gateway may have written beyond the end that the journal knows. The index has seen those batches only if
-	// this gateway has written too (t.writerHasSent), because its writer first reads the log to its end.
-	sawAllLost := t.appliedEnd >= lost.To && (t.writerHasSent || !truncated)
-	// Loss lists the transactions that are open at lost.From, with what the index knows of their outcomes.
-	losses = append(losses, t.index.Loss(lost.From, abortsKnownUpTo, sawAllLost))
+	losses = append(losses, t.knownOutcomes(lost))
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.partition.ID), Value: value}}
-	if truncated {
-		changes = append(changes, t.emptyCheckpointChange())
-		t.saved.truncating = true // no checkpoint of the longer log may replace that
+	if isTruncation {
+		changes = append(changes, t.emptyCheckpointChange()) // makes a later gateway apply the whole log
+		t.saved.truncating = true                            // no checkpoint of the longer log may replace that
 	}
 	return changes
+}
+
+// storedLosses returns the journal's accepted losses, in the order of their offsets.
+func (t *Index) storedLosses() (losses []txnindex.Loss) {
+	if value, ok := t.partition.Journal.Get(metastore.LostMarkersKey(t.partition.ID)); ok {
+		if err := json.Unmarshal(value, &losses); err != nil {
+			t.partition.Log.Error("ignoring the stored outcomes of transactions whose markers are lost", zap.Error(err))
+		}
+	}
+	return losses
+}
+
+// knownOutcomes returns what the index knows of the transactions that were open where a loss begins. The caller holds mu.
+func (t *Index) knownOutcomes(lost backend.Loss) txnindex.Loss {
+	// The index lists only aborts, so a transaction that has ended and is not listed has committed. That conclusion is
+	// unsafe where the index has forgotten the aborts that compaction has removed.
+	inferCommitsBefore := t.appliedEnd
+	if lost.From < t.abortsForgottenBefore {
+		inferCommitsBefore = 0
+	}
+	// If the index has applied all lost batches, a transaction that is still open had no marker among them. But a
+	// truncation may have taken more than lost.To shows, because an earlier gateway may have written beyond the end that
+	// the journal knows. The index has seen those batches if this gateway has written, as it catches up first.
+	isHole := lost.Unreadable
+	appliedAllLost := t.appliedEnd >= lost.To && (isHole || t.writerHasSent)
+	return t.index.Loss(lost.From, inferCommitsBefore, appliedAllLost)
 }
 
 // ReloadLosses loads the outcomes that LossChanges has stored for a hole, so that the index applies them when it passes
@@ -81,6 +78,12 @@ func (t *Index) ReloadLosses() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.loadLosses()
+}
+
+// loadLosses sets t.pendingLosses to the stored losses that the index has not passed yet. The caller holds mu.
+func (t *Index) loadLosses() {
+	passed := func(loss txnindex.Loss) bool { return loss.At < t.appliedEnd }
+	t.pendingLosses = slices.DeleteFunc(t.storedLosses(), passed)
 }
 
 // applyLostOutcomes applies the stored outcomes of each loss that begins at or before offset. The caller holds mu.
@@ -97,11 +100,11 @@ func (t *Index) applyLostOutcomes(offset int64) {
 	}
 }
 
-// AbortIfInDoubt returns the marker that the writer should append when the transaction coordinator asks for m. That is m
-// itself, unless a loss has left the transaction's outcome in doubt. It is then an abort with the next producer epoch,
-// which fences the producer.
-func (t *Index) AbortIfInDoubt(m backend.Marker) backend.Marker {
+// AbortIfInDoubt returns the marker that the writer should append when the transaction coordinator asks for one. That is
+// the requested marker, unless a loss has left the transaction's outcome in doubt. It is then an abort with the next
+// producer epoch, which fences the producer.
+func (t *Index) AbortIfInDoubt(requested backend.Marker) backend.Marker {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.index.Resolve(m)
+	return t.index.Resolve(requested)
 }
