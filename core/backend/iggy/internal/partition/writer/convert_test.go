@@ -30,7 +30,7 @@ func TestConvertReusesMemory(t *testing.T) {
 		b := pendingBatch{batch: keyed(t, n, strings.Repeat("v", 100))}
 		return func() {
 			require.NoError(t, w.encode(t.Context(), &b, b.batch, 1<<30))
-			b.releaseRun()
+			b.releaseEncoded()
 		}
 	})
 }

@@ -7,64 +7,82 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// This file answers queries about a partition's producers. Only the writer's goroutine may read the
-// producer state, so a caller queues its query, and that goroutine answers it between two sends.
+// This file answers queries about a partition's producers. Only the writer's goroutine may read the table, so a caller
+// queues a function, and that goroutine runs it between two sends.
 
-// DescribeProducers implements backend.Logs. It waits for the send in flight, and
-// reads the part of the log's tail that no batch has needed yet.
-func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
-	return w.queueQuery(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
-		if err := w.state.recoverProducers(ctx, func() bool { return true }); err != nil {
-			return nil, err
-		}
-		return w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()), nil
-	})
+// query is a function that waits to run in the writer's goroutine.
+type query struct {
+	run  func(context.Context) error
+	done chan error // has capacity 1
 }
 
-// AllProducers returns copies of the producers that DescribeProducers describes.
-func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, error) {
-	var all []*producerstate.Producer
-	_, err := w.queueQuery(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
-		err := w.state.recoverProducers(ctx, func() bool { return true })
-		for _, described := range w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()) {
-			copied := *w.state.table.Get(described.ID)
-			all = append(all, &copied)
-		}
-		return nil, err
+// DescribeProducers implements backend.Logs. It waits for the send in flight.
+func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
+	var described []backend.ProducerState
+	err := w.runBetweenSends(ctx, func(ctx context.Context) (err error) {
+		described, err = w.describeWholeTable(ctx)
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return all, nil
+	return described, nil
 }
 
-// queueQuery runs the function answer in the writer's goroutine, where it may use w.state, and returns its result. The
-// function runs when the outcome of every earlier send is known.
-func (w *Writer) queueQuery(ctx context.Context, answer func(context.Context) ([]backend.ProducerState, error)) ([]backend.ProducerState, error) {
-	asked := &query{answer: answer, result: make(chan queryResult, 1)}
-	if err := w.queue.pushQuery(asked); err != nil {
+// AllProducers returns copies of the producers that DescribeProducers describes.
+func (w *Writer) AllProducers(ctx context.Context) ([]*producerstate.Producer, error) {
+	var copies []*producerstate.Producer
+	err := w.runBetweenSends(ctx, func(ctx context.Context) error {
+		described, err := w.describeWholeTable(ctx)
+		for _, producer := range described {
+			copied := *w.state.table.Get(producer.ID)
+			copies = append(copies, &copied)
+		}
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
+	return copies, nil
+}
+
+// describeWholeTable describes all producers. The table is rebuilt from the log only as far as batches need it, so
+// describeWholeTable finishes the rebuild first.
+func (w *Writer) describeWholeTable(ctx context.Context) ([]backend.ProducerState, error) {
+	always := func() bool { return true }
+	if err := w.state.rebuildWhile(ctx, always); err != nil {
+		return nil, err
+	}
+	return w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()), nil
+}
+
+// runBetweenSends has the writer's goroutine call run once the outcome of every earlier send is known, and returns its
+// error. If ctx ends first, run may still be running, so the caller may read what run writes only after a success.
+func (w *Writer) runBetweenSends(ctx context.Context, run func(context.Context) error) error {
+	asked := &query{run: run, done: make(chan error, 1)}
+	if err := w.queue.pushQuery(asked); err != nil {
+		return err
+	}
 	select {
-	case result := <-asked.result:
-		return result.producers, result.err
+	case err := <-asked.done:
+		return err
 	case <-ctx.Done():
 		w.queue.withdrawQuery(asked)
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 }
 
-// answerQueries brings the writer's state up to date, and then runs the queries that queueQuery has queued.
+// answerQueries runs in the writer's goroutine. It brings the writer's state up to date, and then runs the queries.
 func (w *Writer) answerQueries(ctx context.Context, queries []*query) {
 	if len(queries) == 0 {
 		return
 	}
 	err := w.prepare(ctx, nil)
 	for _, asked := range queries {
-		result := queryResult{err: err}
-		if err == nil {
-			result.producers, result.err = asked.answer(ctx)
+		if err != nil {
+			asked.done <- err
+		} else {
+			asked.done <- asked.run(ctx)
 		}
-		asked.result <- result
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -12,31 +11,21 @@ import (
 )
 
 // This file is the queue between the callers of Append and a partition's writer. A caller reserves memory for its batch
-// and calls push, which starts the writer's goroutine (Writer.writeLoop) unless that is running. The goroutine calls
-// take for each send, release for each finished batch, and gather before the next send. While the outcome of a send is
-// unknown, no batch may overtake it, so recovery.Sender calls Reject, and later Accept.
+// and pushes it, which starts the writer's goroutine unless that is running. The goroutine takes the batches of one send
+// at a time, and releases each when it is finished. The queue also carries queries, which are functions that have to
+// run in that goroutine because they read the table.
 
 const (
-	// MaxQueuedBytes limits the queues of all partitions together. The limit of a single queue is the data for
-	// queuedSends full sends.
+	// MaxQueuedBytes limits the queues of all partitions together.
 	MaxQueuedBytes = 256 << 20
-	queuedSends    = 4
-	// maxSendMessages and maxSendBatches limit one request, whatever its size.
+	// queuedSends limits a single queue to the data for this many full sends.
+	queuedSends = 4
+	// maxSendMessages and maxSendBatches limit one send, whatever its size in bytes.
 	maxSendMessages = 20_000
 	maxSendBatches  = 1_000
-	// These constants tune gather, which explains why the writer waits for more batches. It waits only after a send
-	// that took at least minSendTimeToGather, for at most maxGatherWait, and until maxGatherBytes are queued. Normally
-	// the wait is that send's duration divided by gatherDivisor. It is the whole duration if the producer seems to have
-	// a backlog, which is when the send had several batches, and one of at least largeBatchBytes.
-	minSendTimeToGather = time.Millisecond
-	gatherDivisor       = 4
-	maxGatherWait       = 10 * time.Millisecond
-	maxGatherBytes      = 256 << 10
-	largeBatchBytes     = 8 << 10
 )
 
-// queue is the work for a partition's writer. It starts the writer's goroutine when there
-// is work, and limits the memory of waiting batches.
+// queue is the work for a partition's writer.
 type queue struct {
 	startWriter           func() bool // returns false if the store is closed
 	maxSendBytes          int64
@@ -48,23 +37,9 @@ type queue struct {
 	queries    []*query
 	takenCount int64         // batches that take has returned so far; only tests read it
 	running    bool          // the writer's goroutine exists, and will call take again
-	pushed     chan struct{} // signals a new batch to gather; it has capacity 1
-	// rejectErr is set while the outcome of a request is unknown. Nothing can be decided
-	// about later batches until then.
-	rejectErr error
-	closed    bool // rejectErr stays set
-}
-
-// query is a function that needs the writer's state, such as that of DescribeProducers. Only the writer's goroutine may
-// use that state, so Writer.queueQuery queues the function, and the goroutine calls it between two sends.
-type query struct {
-	answer func(context.Context) ([]backend.ProducerState, error)
-	result chan queryResult // has capacity 1
-}
-
-type queryResult struct {
-	producers []backend.ProducerState
-	err       error
+	pushed     chan struct{} // wakes the writer if it is waiting for more batches; it has capacity 1
+	rejectErr  error         // set while the queue accepts no work
+	closed     bool          // rejectErr stays set
 }
 
 func newQueue(maxSendBytes int64, sharedLimit *semaphore.Weighted, startWriter func() bool) *queue {
@@ -75,46 +50,54 @@ func newQueue(maxSendBytes int64, sharedLimit *semaphore.Weighted, startWriter f
 	}
 }
 
-// tryReserve reserves n bytes for a batch, both in this queue and in the limit of all queues. It returns false if they
-// are not free now. A batch that is larger than a limit reserves the whole limit, so that it can still be sent.
-func (q *queue) tryReserve(b *pendingBatch, n int64) bool {
-	if !q.ownLimit.TryAcquire(min(n, q.capacity)) {
+// tryReserve reserves size bytes for a batch, both in this queue and in the limit of all queues. It returns false if they
+// are not free now.
+func (q *queue) tryReserve(b *pendingBatch, size int64) bool {
+	own, shared := q.charges(size)
+	if !q.ownLimit.TryAcquire(own) {
 		return false
 	}
-	if !q.sharedLimit.TryAcquire(min(n, MaxQueuedBytes)) {
-		q.ownLimit.Release(min(n, q.capacity))
+	if !q.sharedLimit.TryAcquire(shared) {
+		q.ownLimit.Release(own)
 		return false
 	}
-	b.reservedBytes = n
+	b.reservedBytes = size
 	return true
 }
 
-// reserve is tryReserve, but waits.
-func (q *queue) reserve(ctx context.Context, b *pendingBatch, n int64) error {
-	if err := q.ownLimit.Acquire(ctx, min(n, q.capacity)); err != nil {
+// reserve is like tryReserve, but waits until the bytes are free.
+func (q *queue) reserve(ctx context.Context, b *pendingBatch, size int64) error {
+	own, shared := q.charges(size)
+	if err := q.ownLimit.Acquire(ctx, own); err != nil {
 		return err
 	}
-	if err := q.sharedLimit.Acquire(ctx, min(n, MaxQueuedBytes)); err != nil {
-		q.ownLimit.Release(min(n, q.capacity))
+	if err := q.sharedLimit.Acquire(ctx, shared); err != nil {
+		q.ownLimit.Release(own)
 		return err
 	}
-	b.reservedBytes = n
+	b.reservedBytes = size
 	return nil
+}
+
+// charges returns what a batch takes of each limit. One that exceeds a limit takes all of it, so it can still be sent.
+func (q *queue) charges(size int64) (own, shared int64) {
+	return min(size, q.capacity), min(size, MaxQueuedBytes)
 }
 
 // release gives back the capacity that a finished batch has reserved, and frees its Iggy messages. Its Kafka
 // bytes are not freed here, because the readers' cache may still use them.
 func (q *queue) release(b *pendingBatch) {
 	if b.reservedBytes > 0 {
-		q.ownLimit.Release(min(b.reservedBytes, q.capacity))
-		q.sharedLimit.Release(min(b.reservedBytes, MaxQueuedBytes))
+		own, shared := q.charges(b.reservedBytes)
+		q.ownLimit.Release(own)
+		q.sharedLimit.Release(shared)
 	}
-	b.releaseRun()
+	b.releaseEncoded()
 	b.reservedBytes = 0
 	b.batch.Bytes = nil
 }
 
-// push adds a batch, and wakes gather. Its error matches backend.ErrUnavailable.
+// push adds a batch. Its error matches backend.ErrUnavailable.
 func (q *queue) push(b *pendingBatch) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -129,7 +112,7 @@ func (q *queue) push(b *pendingBatch) error {
 	return nil
 }
 
-// pushQuery adds a query, which the writer answers between two requests.
+// pushQuery adds a query, which the writer answers between two sends.
 func (q *queue) pushQuery(asked *query) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -155,6 +138,40 @@ func (q *queue) ensureWriterRuns() error {
 	return nil
 }
 
+// take removes and returns the batches of the next send, and all queries. If there are none of
+// either, the writer's goroutine must return, because the next push starts another.
+func (q *queue) take() (batches []*pendingBatch, queries []*query) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	queries = q.queries
+	q.queries = nil
+	count := q.countFittingOneSend()
+	if count == 0 {
+		q.running = len(queries) > 0 // with queries to answer, the goroutine will call take again
+		q.batches = nil
+		return nil, queries
+	}
+	batches = slices.Clone(q.batches[:count])
+	q.batches = slices.Delete(q.batches, 0, count)
+	q.takenCount += int64(count)
+	return batches, queries
+}
+
+// countFittingOneSend returns how many of the first batches fit in one send. The first always does. The caller holds mu.
+func (q *queue) countFittingOneSend() int {
+	var byteCount int64
+	var messageCount int
+	for i, b := range q.batches {
+		byteCount += int64(len(b.encoded.Bytes))
+		messageCount += len(b.encoded.Entries)
+		fits := byteCount <= q.maxSendBytes && messageCount <= maxSendMessages && i < maxSendBatches
+		if !fits && i > 0 {
+			return i
+		}
+	}
+	return len(q.batches)
+}
+
 // withdraw removes a batch. It returns false if the writer has taken it.
 func (q *queue) withdraw(b *pendingBatch) bool {
 	q.mu.Lock()
@@ -176,79 +193,8 @@ func (q *queue) withdrawQuery(asked *query) {
 	q.queries = slices.DeleteFunc(q.queries, func(other *query) bool { return other == asked })
 }
 
-// gather waits briefly for more batches before the next send. answered is the number of batches in the last send, and
-// sendTime is how long that took. backlog is true if it had several batches, and one of at least largeBatchBytes.
-//
-// A producer with several requests in flight sends a new one for each response, so as many batches as were answered are
-// probably about to arrive. If the next send left without them, they would wait for all of it, and each send would
-// carry only half of that producer's requests.
-func (q *queue) gather(answered int, backlog bool, sendTime time.Duration) {
-	queued, bytes := q.size()
-	expected := answered + queued // the length of the queue once the answered batches have successors
-	// A single batch suggests a producer with one request in flight, which a wait would only delay.
-	if expected < 2 || sendTime < minSendTimeToGather {
-		return
-	}
-	wait := sendTime
-	if !backlog {
-		wait /= gatherDivisor
-	}
-	timeout := time.After(min(wait, maxGatherWait))
-	for queued < expected && bytes < maxGatherBytes {
-		select {
-		case <-q.pushed:
-		case <-timeout:
-			return
-		}
-		queued, bytes = q.size()
-	}
-}
-
-func (q *queue) size() (batches, bytes int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for _, b := range q.batches {
-		bytes += len(b.run.Bytes)
-	}
-	return len(q.batches), bytes
-}
-
-// take removes and returns the batches of the next send, and all queries. If there are none of
-// either, the writer's goroutine must return, because the next push starts another.
-func (q *queue) take() (batches []*pendingBatch, queries []*query) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	queries = q.queries
-	q.queries = nil
-	n := q.nextSendLen()
-	if n == 0 {
-		q.running = len(queries) > 0 // with queries to answer, the goroutine will call take again
-		q.batches = nil
-		return nil, queries
-	}
-	batches = slices.Clone(q.batches[:n])
-	q.batches = slices.Delete(q.batches, 0, n)
-	q.takenCount += int64(n)
-	return batches, queries
-}
-
-// nextSendLen returns how many of the first batches fit in one send. The first always does. The
-// caller holds mu.
-func (q *queue) nextSendLen() int {
-	var bytes int64
-	var messages int
-	for i, b := range q.batches {
-		bytes += int64(len(b.run.Bytes))
-		messages += len(b.run.Entries)
-		full := bytes > q.maxSendBytes || messages > maxSendMessages || i == maxSendBatches
-		if full && i > 0 {
-			return i
-		}
-	}
-	return len(q.batches)
-}
-
-// Reject fails everything that is queued, and everything that arrives until Accept.
+// Reject fails everything that is queued, and everything that arrives until Accept. recovery.Sender calls it when the
+// outcome of a send is unknown, so that no batch overtakes that send.
 func (q *queue) Reject(cause error) {
 	q.mu.Lock()
 	batches, queries := q.batches, q.queries
@@ -258,7 +204,7 @@ func (q *queue) Reject(cause error) {
 	}
 	q.mu.Unlock()
 	for _, asked := range queries {
-		asked.result <- queryResult{err: cause}
+		asked.done <- cause
 	}
 	for _, b := range batches {
 		b.fail(cause)

@@ -1,0 +1,74 @@
+package writer
+
+import (
+	"slices"
+	"time"
+)
+
+// This file makes the writer wait briefly between two sends, so that a producer's requests share one send.
+//
+// A producer keeps up to five requests in flight, and sends another for each response. Say that a send has just
+// answered three of them, and the other two are queued. If the next send left at once, it would miss the three that are
+// about to arrive. The requests would go on taking turns in two sets, and each would wait for two round trips. So the
+// writer waits until five are queued. The producer's rate is then five batches in the time of one send and one reaction,
+// and only larger batches raise it.
+//
+// A producer of many partitions does not have a batch for each in every request, so most waits for it time out. They
+// still save sends. That is why the writer, unlike the embedded store's shared log, does not back off after a timeout.
+
+const (
+	// The writer does not wait after a send that was faster than minSendTimeToGather. Go's timers cannot end so short a
+	// wait, and the producer and Iggy would take turns where they now work at the same time.
+	minSendTimeToGather = time.Millisecond
+	// A wait ends after maxGatherWait, or once maxGatherBytes are queued.
+	maxGatherWait  = 10 * time.Millisecond
+	maxGatherBytes = 256 << 10
+	// A batch of largeBatchBytes or more suggests that its producer has more batches waiting.
+	largeBatchBytes = 8 << 10
+)
+
+// lastSend describes the send that the writer has just finished.
+type lastSend struct {
+	batchCount int
+	duration   time.Duration
+	hasBacklog bool // its producer seems to have more batches waiting
+}
+
+// suggestBacklog reports whether a send has several batches, of which at least one is large.
+func suggestBacklog(batches []*pendingBatch) bool {
+	isLarge := func(b *pendingBatch) bool { return len(b.encoded.Bytes) >= largeBatchBytes }
+	return len(batches) > 1 && slices.ContainsFunc(batches, isLarge)
+}
+
+// gather waits until each batch of the last send has a successor in the queue. It waits for a quarter of that send's
+// duration, or for all of it if the producer has a backlog.
+func (q *queue) gather(last lastSend) {
+	queuedCount, queuedBytes := q.size()
+	expectedCount := queuedCount + last.batchCount
+	// A single batch suggests a producer with one request in flight, which a wait would only delay.
+	if expectedCount < 2 || last.duration < minSendTimeToGather {
+		return
+	}
+	wait := last.duration / 4
+	if last.hasBacklog {
+		wait = last.duration
+	}
+	timeout := time.After(min(wait, maxGatherWait))
+	for queuedCount < expectedCount && queuedBytes < maxGatherBytes {
+		select {
+		case <-q.pushed:
+		case <-timeout:
+			return
+		}
+		queuedCount, queuedBytes = q.size()
+	}
+}
+
+func (q *queue) size() (batchCount, byteCount int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, b := range q.batches {
+		byteCount += len(b.encoded.Bytes)
+	}
+	return len(q.batches), byteCount
+}
