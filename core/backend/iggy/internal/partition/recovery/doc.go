@@ -1,43 +1,41 @@
-// Package recovery decides what a partition's log holds after a fault, and stores that decision.
+// Package recovery finds out what a partition's log holds after a fault, and stores the result in the journal, which is
+// the gateway's own metadata log in Iggy. A periodic checkpoint also stores each log's end there.
 //
-//   - [Sender] sends the writer's requests. Any send can lose its response, so the normal case is here
-//     too (send.go). The other outcomes are in resolve.go, and those of a killed server in verify.go.
-//   - [Suspension] stops a partition after a write that the server has failed to save (unsaved.go).
-//   - [LossHandler] handles records that the log had, and has lost (loss.go).
+// Iggy numbers messages by position, and Kafka numbers records by offset. The record format has a message for each
+// record, so the two are equal. The batch format has a message for each batch.
 //
-// They read the log through package stored, which also handles the faults that concern only readers.
+// # Sends
 //
-// # Terms
+// [Sender] sends the writer's batches and finds out where they were stored (send.go). That is not always where they were
+// planned, because a native client, which uses Iggy directly, may append at any time.
 //
-// Iggy numbers messages by position, Kafka numbers records by offset, and a mark is both. The head and the tail are the
-// marks at the log's start and end. The record format has one message for each record, and the batch format one for
-// each batch. The journal is the gateway's metadata log in Iggy, and a checkpoint is the periodic commit of each log's
-// end to it. A native client uses Iggy directly, and may append to a partition at any time.
+// A send that gets no response is unanswered, and the Sender waits until it is settled: the server has finished with it.
+// Where a late write cannot be ruled out, the Sender also stores a fence in the journal, which is a position from which
+// readers skip the messages of earlier sends. It then searches the log. If only a part of the send was stored, that part
+// is discarded: it stays in the log, but readers skip it.
 //
-// For sends:
+// Some servers have three more faults, after a crash or on a full disk:
 //
-//	run          the messages of one batch in Iggy's wire format, with an entry for each
-//	receipt      the server's response to a successful send, which may lack the position of the messages
-//	unanswered   a send without a response; it is settled once the server has executed it, or never will
-//	to count     a message counts unless readers skip it; in the batch format, only at its planned position
-//	fence        a position from which readers skip the messages of earlier sends; see package fence
-//	discarded    messages that stay in the log, but that readers skip, such as the first part of a batch
-//	unsaved      messages that the server returns from memory, although it has failed to write them
-//	torn         a message that the server has acknowledged, but cannot return
-//	misindexed   a partition whose messages the server looks for at the wrong places in a segment
+//	torn        a message that the server has acknowledged, but cannot return (verify.go)
+//	misindexed  a partition whose messages the server looks for in the wrong places (misindexed.go)
+//	unsaved     messages that the server returns from memory, although it has failed to write them (unsaved.go)
 //
-// For losses, which package loss diagnoses without I/O:
+// # Losses
 //
-//	truncation   the loss of a log's end; its shortfall is the lost positions
-//	hole         a range in the middle of a log that the server cannot read
-//	finding      one loss that nobody has accepted: its Cause, and the offsets From and To, if they are known yet
-//	to refuse    to fail all requests for a partition, until its records are back or their loss is accepted
-//	to accept    to give lost records up, with an operator's consent, and serve the partition again
-//	floor        a position that the log has certainly reached
-//	lineage      the journal's record of the messages that identify a log, and of its truncation, if it has one
-//	base, cut    the copy of a compacted partition's older records, and the offset at which the log takes over
-//	padding      messages that fill the positions which a truncated log has lost below the cut (padding.go)
-//	incarnation  the server's number for one life of a partition, which changes if that is recreated
+// [LossHandler] handles records that a partition once had, and has lost in one of three ways:
 //
-// part.TranslateUnsent turns an error from before a send into one for clients, and keeps nil as it is.
+//   - A truncation cuts the end off the log. Its shortfall is the lost positions (tail.go). The log's lineage, which
+//     the journal keeps, identifies the log by some of its messages, and says whether and where it is truncated.
+//   - A hole is a range in the middle of the log that the server cannot read.
+//   - A compacted partition keeps its older records in a copy, the base, and its log takes over at an offset called the
+//     cut. The base can be damaged, or no longer fit the log (bases.go).
+//
+// The LossHandler gathers facts, and package loss returns a verdict on them. If records are lost, the verdict has a
+// finding, with the cause and the lost offsets. The partition is then usually refused: its requests fail until the
+// records are back, or until an operator accepts the loss, and so gives them up (accept.go).
+//
+// # Shared parts
+//
+// Both types have Bounds, which is what the gateway knows of the log's start and end without a request, and Hidden, which
+// is all that readers skip. Errors pass through part.TranslateUnsent, which makes them fit for clients and keeps nil.
 package recovery

@@ -6,14 +6,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 )
 
-// This file has the lock between a partition's writer and the deletion of its topic.
-
 // Gate keeps a partition from sending while its topic is being deleted. Requests to Iggy name the topic, so a late send
 // would reach a new topic of the same name.
 //
-// A deletion (partition.Logs.Quiesce) normally just takes AttemptLock, and so waits for the writer. But the writer can
-// hold that lock for long, while it finds out what became of a send. The deletion then calls BlockSends instead, and
-// may proceed only if the server has finished with the last send.
+// A deletion normally just takes AttemptLock, and so waits for the writer. But the writer can hold that lock for long,
+// while it finds out what became of a send. The deletion then calls BlockSends instead, and may proceed only if the
+// server has finished with the last send.
 type Gate struct {
 	// AttemptLock is held by the writer while it plans and makes one send, and by a deletion until that has finished.
 	AttemptLock part.Mutex
@@ -23,9 +21,8 @@ type Gate struct {
 	deletionCount int  // deletions that did not get AttemptLock, and block sends instead
 }
 
-// beginSend records that a send is in flight. If the topic is being deleted, it returns false, and the Sender must not
-// send.
-func (g *Gate) beginSend() bool {
+// beginSend records that a send is in flight, unless a deletion blocks sends.
+func (g *Gate) beginSend() (allowed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.deletionCount > 0 {

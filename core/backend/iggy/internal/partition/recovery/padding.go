@@ -12,76 +12,93 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// This file pads a truncated log. Say that a base has the records below offset 100, and that a power failure cuts the
-// log back to 90. In the record format an offset is a position, so the next record would get offset 90, which the base
-// still has. Ten messages of padding make it get 100 instead. Package loss decides when a log needs that, and accept.go
-// and bases.go call pad.
+// This file pads a log with messages that readers skip. Padding has two uses, and both keep a log joined to its base.
+// Say that the base has the records below offset 100.
 //
-// Padding consists of abort markers that belong to no transaction. Every reader skips them, so a send of padding that
-// arrives late does no harm.
+//   - A power failure cuts the log back to 90. The next record would get offset 90, which the base still has. Ten messages
+//     of padding make it get 100 instead.
+//   - The log is empty, and ends at 100. After a crash, the server may skip positions, and put the next message at 120.
+//     If that were a record, the gap would look like deleted segments. A gap before padding is known to be harmless.
+//
+// Padding consists of abort markers that belong to no transaction, so a send of it that arrives late does no harm.
 
-// The size of a send of padding, and the producer ID by which padding is recognized.
 const (
-	paddingPerSend = 10_000
-	// paddingProducer is an ID that no producer gets.
+	maxPaddingPerSend = 10_000
+	// paddingProducer is the producer ID by which padding is recognized. No producer gets it.
 	paddingProducer = math.MaxInt64
 )
 
 func isPadding(m *message.Message) bool {
-	b, ok := message.Transactional(m)
-	return ok && b.ProducerID == paddingProducer
+	batch, ok := message.Transactional(m)
+	return ok && batch.ProducerID == paddingProducer
 }
 
-// canPad reports whether the log can need padding. The batch format does not, because its messages hold
-// their offsets.
+// canPad is false in the batch format, which needs no padding because its messages hold their offsets.
 func (l *LossHandler) canPad() bool { return !l.Format.IsBatchFormat() }
 
-// planPadding returns the position up to which a truncated log is padded when its loss is accepted, or 0.
-func (l *LossHandler) planPadding(ctx context.Context, found loss.Finding) (message.Position, error) {
-	if found.Cause != loss.Truncated || !l.canPad() {
+// paddingTarget returns the position up to which a truncated log is padded when its loss is accepted, or 0 for no padding.
+func (l *LossHandler) paddingTarget(ctx context.Context, finding loss.Finding) (message.Position, error) {
+	if finding.Cause != loss.Truncated || !l.canPad() {
 		return 0, nil
 	}
-	v, err := l.diagnose(ctx, found.Shortfall)
-	return v.PadTo, err
+	verdict, err := l.diagnose(ctx, finding.Shortfall)
+	return verdict.PadTo, err
 }
 
-// pad appends padding to a log that ends at s.LogEnd, until it reaches the target position, which is the parameter to.
-// It returns the part of the loss that remains, which begins at the target.
-//
-// After a crash, the server may skip positions before the next message, and that gap would later look like deleted
-// segments. So pad lets the gap arise before a message of padding, by two rules:
-//   - A log without any message since the loss (it ends at s.FirstLost) gets one, even if it has reached the target.
-//   - If the server puts a send beyond the target, the start of that send becomes the target. With the target 100 and
-//     a send that lands at 120, the remaining loss begins at 120.
-func (l *LossHandler) pad(ctx context.Context, s loss.Shortfall, to message.Position) (loss.Shortfall, error) {
-	server := l.IggyLog.Server
-	layout := server.Capabilities().Layout                        // this server's wire format
-	marker := record.Marker{ProducerID: paddingProducer}.Batch(0) // with the timestamp 0
-	unlimited := message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
-	encoded, _, err := driver.EncodeBatch(ctx, layout, marker, unlimited)
-	if err != nil {
-		return s, err
+// padEmptyLog appends one message of padding to an empty log, and then polls where the log starts.
+func (l *LossHandler) padEmptyLog(ctx context.Context, logEnd message.Position) error {
+	nothingLost := loss.Shortfall{FirstLost: logEnd, LogEnd: logEnd}
+	if _, err := l.pad(ctx, nothingLost, logEnd); err != nil {
+		return err
 	}
-	m := encoded.Messages()[0]
-	end := s.LogEnd
-	for end < to || end == s.FirstLost {
-		run := driver.NewRun(layout)
-		for range min(max(to-end, 1), paddingPerSend) {
-			m.Header.Id = message.RandomID()
-			run.Append(&m)
+	return l.pollHead(ctx)
+}
+
+// pad appends padding until the log reaches the target, and returns the shortfall that remains, which begins there.
+//
+// Two rules make sure that any skipped positions lie before padding, and not before a record:
+//   - A log that has got no message since its loss gets one, even if it is at the target already.
+//   - If the server puts a send beyond the target, the start of that send becomes the target. With the target 100 and
+//     a send that lands at 120, the remaining shortfall begins at 120.
+func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target message.Position) (loss.Shortfall, error) {
+	server := l.IggyLog.Server
+	wireFormat := server.Capabilities().Layout
+	padding, err := encodePadding(ctx, wireFormat)
+	if err != nil {
+		return shortfall, err
+	}
+	logEnd := shortfall.LogEnd
+	noMessageSinceLoss := func() bool { return logEnd == shortfall.FirstLost }
+	for logEnd < target || noMessageSinceLoss() {
+		count := min(max(target-logEnd, 1), maxPaddingPerSend)
+		messages := driver.NewRun(wireFormat)
+		for range count {
+			padding.Header.Id = message.RandomID()
+			messages.Append(&padding)
 		}
-		receipt, err := server.Send(ctx, l.Partition.IggyTopic, l.Partition.Index, run)
+		receipt, err := server.Send(ctx, l.Partition.IggyTopic, l.Partition.Index, messages)
 		if _, recreated := errors.AsType[*driver.Recreated](err); recreated {
-			return s, nil // the base belongs to the former log, so the new one needs no padding
+			return shortfall, nil // the base belongs to the partition's former log, so the new one needs no padding
 		}
 		if err != nil {
-			return s, part.TranslateUnsent(err)
+			return shortfall, part.TranslateUnsent(err)
 		}
-		// The send begins at end, unless the receipt shows that the server has skipped positions.
-		first := max(end, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
-		to = max(to, first)
-		end = first + message.Position(len(run.Entries))
+		// The send begins at logEnd, unless the server's response shows that it has skipped positions.
+		sendStart := max(logEnd, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
+		target = max(target, sendStart)
+		logEnd = sendStart + message.Position(len(messages.Entries))
 	}
-	s.FirstLost, s.LogEnd = to, end
-	return s, nil
+	shortfall.FirstLost, shortfall.LogEnd = target, logEnd
+	return shortfall, nil
+}
+
+func encodePadding(ctx context.Context, wireFormat driver.Layout) (message.Message, error) {
+	const timestamp = 0
+	marker := record.Marker{ProducerID: paddingProducer}.Batch(timestamp)
+	unlimited := message.Limits{MaxRecordBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
+	encoded, _, err := driver.EncodeBatch(ctx, wireFormat, marker, unlimited)
+	if err != nil {
+		return message.Message{}, err
+	}
+	return encoded.Messages()[0], nil
 }

@@ -9,77 +9,147 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file searches the log for the messages of a send, by their IDs. verify.go calls readBack after the first send on
-// a connection, to learn whether consumers can read it. resolve.go uses countStored and hasSameRecords.
+// This file reads a send back: it searches the log for the IDs of the sent messages, to learn whether consumers can read
+// them. A message counts as readable only if a poll for just its position returns it, because a consumer may begin there.
 //
 // Usually one poll finds the first message at the planned position. Otherwise a native client has written first, the
 // send was not executed, or the message is torn. A torn message cannot be read, so it is identified by what follows it:
 // if position 7 is unreadable, and 8 has the send's second message, then 7 has its first.
 
-// readBackResult is what can be read of the messages of one send.
+// readBackResult is what the log has of one send.
 type readBackResult struct {
-	first  message.Position // the position of the first message
-	count  int              // of the consecutive messages from first; 0 if the first is not readable
 	logEnd message.Position
-	// torn has the unreadable positions that the search has met. It is empty if the first message was found.
-	torn []tornRange
-	// pollOmittedMessages is true if the first message was not found, and the server has silently left messages out of
-	// a poll. That suggests a misindexed partition.
+
+	// If the send's first message is readable, these are its position, and how many of the messages are there in a row.
+	first         message.Position
+	readableCount int
+
+	// Otherwise, these are the torn messages that the search has met, and whether the server has silently left messages
+	// out of a poll, as it does in a misindexed partition.
+	torn                []tornRange
 	pollOmittedMessages bool
 }
 
-// tornRange is the position of an unreadable message. If the rest of the send follows it, the range includes that.
+// tornRange is the position of a torn message. If the rest of the send follows it, the range includes that.
 type tornRange struct {
 	gaps.Range
-	// Both are false if it is unknown whether the unreadable message is from the send.
-	certainlyOurs, certainlyNotOurs bool
+	origin origin
 }
 
-// storedRanges returns the ranges of the log that hold pieces of a send which is not readable as a whole, so that the
-// caller can discard them. acknowledged is true if the server has confirmed the send, and messages is its number of
-// messages.
-func (r readBackResult) storedRanges(acknowledged bool, messages int) (parts []gaps.Range) {
-	if r.count > 0 {
-		return []gaps.Range{{First: r.first, Next: r.first + message.Position(r.count)}}
-	}
-	for _, t := range r.torn {
-		// If a send of a single message is torn, no second message can identify it. But an acknowledged message must be
-		// somewhere, so a torn one is taken for it, unless that is known to be another's.
-		presumedOurs := acknowledged && messages == 1 && !t.certainlyNotOurs
-		if t.certainlyOurs || presumedOurs {
-			parts = append(parts, t.Range)
-		}
-	}
-	return parts
-}
+type origin int
 
-// readBack searches the log for the sent messages, starting at the given position. A message counts as found only if a
-// poll for just its position returns it, because a consumer may begin there.
-func (s *Sender) readBack(ctx context.Context, from message.Position, messages []message.Message) (r readBackResult, err error) {
-	first := messages[0].Header.Id
-	found, err := s.hasMessage(ctx, from, first)
+const (
+	unknownOrigin origin = iota
+	fromThisSend
+	fromAnotherSend
+)
+
+// readBack searches the log for the sent messages, from a position on.
+func (s *Sender) readBack(ctx context.Context, from message.Position, sent []message.Message) (readBackResult, error) {
+	search := logSearch{sender: s, firstID: sent[0].Header.Id}
+	found, err := search.findFirstMessage(ctx, from)
+	result := search.result
 	if err != nil {
-		return r, err
+		return result, err
 	}
-	r.first = from
 	if found {
-		r.logEnd = s.Bounds.Snapshot().End // as of that poll
-	} else {
-		found, err = s.searchFirst(ctx, &r, first)
-		if err != nil {
-			return r, err
+		result.readableCount, err = s.countStored(ctx, result.first, result.logEnd, sent)
+		return result, err
+	}
+	for i := range result.torn {
+		if err := s.findOrigin(ctx, &result.torn[i], result.logEnd, sent); err != nil {
+			return result, err
 		}
 	}
-	if !found {
-		err = s.attributeTorn(ctx, &r, messages)
-		return r, err
-	}
-	r.count, err = s.countStored(ctx, r.first, r.logEnd, messages)
-	return r, err
+	return result, nil
 }
 
-// hasMessage reports whether a poll for the single message at a position returns the one with the given ID.
-func (s *Sender) hasMessage(ctx context.Context, position message.Position, id message.ID) (bool, error) {
+// logSearch is a search for the first message of a send. Its methods note in result what they learn.
+type logSearch struct {
+	sender  *Sender
+	firstID message.ID
+	result  readBackResult
+}
+
+// findFirstMessage tries the position from, and then searches the rest of the log.
+func (l *logSearch) findFirstMessage(ctx context.Context, from message.Position) (found bool, err error) {
+	found, err = l.sender.isReadableAt(ctx, from, l.firstID)
+	if err != nil {
+		return false, err
+	}
+	if found {
+		l.result.first = from
+		l.result.logEnd = l.sender.Bounds.Snapshot().End // as of that poll
+		return true, nil
+	}
+	l.result.logEnd, err = l.sender.IggyLog.RefreshEnd(ctx)
+	if err != nil {
+		return false, err
+	}
+	return l.searchToLogEnd(ctx, from)
+}
+
+// searchToLogEnd polls the log in chunks. One torn message makes a whole poll fail. So after such a failure it polls half
+// as many messages, until it has isolated the torn one, which it notes and skips.
+func (l *logSearch) searchToLogEnd(ctx context.Context, from message.Position) (found bool, err error) {
+	chunkSize := l.sender.Scanner.Sizes.ChunkSize()
+	for from < l.result.logEnd {
+		pollSize := min(chunkSize, int64(l.result.logEnd-from))
+		polled, err := l.sender.IggyLog.PollAt(ctx, from, pollSize)
+		unreadable := driver.UnreadableOrTooLarge(err)
+		switch {
+		case unreadable && pollSize > 1:
+			chunkSize = pollSize / 2
+		case unreadable:
+			l.result.torn = append(l.result.torn, tornRange{Range: rangeOf(from, 1)})
+			from++
+			chunkSize = l.sender.Scanner.Sizes.ChunkSize()
+		case err != nil:
+			return false, err
+		default:
+			from, found, err = l.searchResponse(ctx, from, polled)
+			if found || err != nil {
+				return found, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// searchResponse searches the response to a poll that began at from. If the message is not there, it returns the position
+// at which the search continues.
+func (l *logSearch) searchResponse(
+	ctx context.Context, from message.Position, polled driver.Polled,
+) (next message.Position, found bool, err error) {
+	messages := stored.Between(polled.Messages, from, l.result.logEnd)
+	if len(messages) == 0 {
+		l.result.pollOmittedMessages = true
+		return from + 1, false, nil
+	}
+	if message.PositionOf(&messages[0]) > from {
+		l.result.pollOmittedMessages = true
+	}
+	for i := range messages {
+		if !l.sender.isLiveCopy(&messages[i], l.firstID) {
+			continue
+		}
+		// In a misindexed partition, the server returns the message only together with others. So poll it again alone.
+		position := message.PositionOf(&messages[i])
+		readable, err := l.sender.isReadableAt(ctx, position, l.firstID)
+		if err != nil {
+			return 0, false, err
+		}
+		if readable {
+			l.result = readBackResult{first: position, logEnd: l.result.logEnd}
+			return 0, true, nil
+		}
+		l.result.pollOmittedMessages = true
+	}
+	return message.PositionOf(&messages[len(messages)-1]) + 1, false, nil
+}
+
+// isReadableAt reports whether a poll for the single message at a position returns the one with the given ID.
+func (s *Sender) isReadableAt(ctx context.Context, position message.Position, id message.ID) (bool, error) {
 	polled, err := s.IggyLog.PollAt(ctx, position, 1)
 	if driver.UnreadableOrTooLarge(err) {
 		return false, nil
@@ -91,147 +161,78 @@ func (s *Sender) hasMessage(ctx context.Context, position message.Position, id m
 	return message.PositionOf(m) == position && s.isLiveCopy(m, id), nil
 }
 
-// isLiveCopy reports whether m has the given ID, and is not skipped by readers. The ID alone would not do: an earlier
-// send of the same batch may have arrived late, after a fence.
+// isLiveCopy reports whether m has the given ID, and no fence hides it. The ID alone would not do, because an earlier
+// send of the same batch may have arrived late.
 func (s *Sender) isLiveCopy(m *message.Message, id message.ID) bool {
 	return m.Header.Id == id && !s.Hidden.FenceList().IsLateWrite(m)
 }
 
-// searchFirst searches the log from r.first to its end for the message with the given ID. It sets every field of r but
-// count. One torn message makes a whole poll fail. So after such a failure it polls half as many messages, until it has
-// isolated the torn one, which it adds to r.torn and skips.
-func (s *Sender) searchFirst(ctx context.Context, r *readBackResult, id message.ID) (found bool, err error) {
-	r.logEnd, err = s.IggyLog.RefreshEnd(ctx)
-	if err != nil {
-		return false, err
+// countStored returns how many of the sent messages the log has in a row, given that it has the first at the position
+// first. A send is stored whole unless the server was killed during the write, so one poll for its last message usually
+// decides.
+func (s *Sender) countStored(ctx context.Context, first, logEnd message.Position, sent []message.Message) (int, error) {
+	if len(sent) == 1 {
+		return 1, nil
 	}
-	from := r.first
-	chunk := s.Scanner.Sizes.ChunkSize() // the usual number of messages in a poll
-	for from < r.logEnd {
-		n := min(chunk, int64(r.logEnd-from))
-		polled, err := s.IggyLog.PollAt(ctx, from, n)
-		switch {
-		case driver.UnreadableOrTooLarge(err) && n > 1:
-			chunk = n / 2
-		case driver.UnreadableOrTooLarge(err):
-			r.torn = append(r.torn, tornRange{Range: gaps.Range{First: from, Next: from + 1}})
-			from++
-			chunk = s.Scanner.Sizes.ChunkSize()
-		case err != nil:
-			return false, err
-		default:
-			from, found, err = s.searchResponse(ctx, r, from, polled, id)
-			if found || err != nil {
-				return found, err
-			}
+	last := first + message.Position(len(sent)-1)
+	if last < logEnd {
+		whole, err := s.isReadableAt(ctx, last, sent[len(sent)-1].Header.Id)
+		if whole || err != nil {
+			return len(sent), err
 		}
 	}
-	return false, nil
+	count := 0
+	err := s.Scanner.Scan(ctx, first, min(logEnd, last+1), func(m *message.Message) bool {
+		isNext := m.Header.Id == sent[count].Header.Id && message.PositionOf(m) == first+message.Position(count)
+		if isNext {
+			count++
+		}
+		return isNext
+	})
+	return count, err
 }
 
-// searchResponse looks for the ID in polled, which is the response to a poll at the position from. If the message is
-// there, it sets r.first. Otherwise it returns the position at which the search continues.
-func (s *Sender) searchResponse(ctx context.Context, r *readBackResult, from message.Position, polled driver.Polled, id message.ID) (next message.Position, found bool, err error) {
-	messages := stored.Between(polled.Messages, from, r.logEnd)
-	if len(messages) == 0 || message.PositionOf(&messages[0]) > from { // the message at from is missing
-		r.pollOmittedMessages = true
-	}
-	if len(messages) == 0 {
-		return from + 1, false, nil
-	}
-	for i := range messages {
-		if !s.isLiveCopy(&messages[i], id) {
-			continue
-		}
-		// A misindexed server returns the message only together with others, so it is polled again alone.
-		position := message.PositionOf(&messages[i])
-		found, err = s.hasMessage(ctx, position, id)
-		if err != nil {
-			return 0, false, err
-		}
-		if found {
-			r.first = position
-			r.torn, r.pollOmittedMessages = nil, false
-			return 0, true, nil
-		}
-		r.pollOmittedMessages = true
-	}
-	return message.PositionOf(&messages[len(messages)-1]) + 1, false, nil
-}
-
-// attributeTorn calls attribute for each range in r.torn.
-func (s *Sender) attributeTorn(ctx context.Context, r *readBackResult, messages []message.Message) error {
-	for i := range r.torn {
-		if err := s.attribute(ctx, &r.torn[i], r.logEnd, messages); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// attribute finds out whether the torn message at t.First is the first message of the send. It is if the send's second
-// message follows it, and t is then extended over the rest of the send. Otherwise the torn message's own ID decides, if
-// Salvage can still get that message from the server.
-func (s *Sender) attribute(ctx context.Context, t *tornRange, end message.Position, messages []message.Message) error {
-	if len(messages) > 1 && t.Next < end {
-		secondFollows, err := s.hasMessage(ctx, t.Next, messages[1].Header.Id)
+// findOrigin finds out whether a torn message is the first of the sent ones, and notes that in torn. It is if the second
+// follows it. Otherwise the torn message's own ID decides, if the driver can still salvage that from the server.
+func (s *Sender) findOrigin(ctx context.Context, torn *tornRange, logEnd message.Position, sent []message.Message) error {
+	if len(sent) > 1 && torn.Next < logEnd {
+		secondFollows, err := s.isReadableAt(ctx, torn.Next, sent[1].Header.Id)
 		if err != nil {
 			return err
 		}
 		if secondFollows {
-			n, err := s.countStored(ctx, t.Next, end, messages[1:])
+			followingCount, err := s.countStored(ctx, torn.Next, logEnd, sent[1:])
 			if err != nil {
 				return err
 			}
-			t.Next += message.Position(n)
-			t.certainlyOurs = true
+			torn.Next += message.Position(followingCount)
+			torn.origin = fromThisSend
 			return nil
 		}
 	}
-	m, salvaged, err := s.Scanner.Damage.Salvage(ctx, t.First)
-	if err != nil {
+	tornMessage, salvaged, err := s.Scanner.Damage.Salvage(ctx, torn.First)
+	if err != nil || !salvaged {
 		return err
 	}
-	t.certainlyOurs = salvaged && s.isLiveCopy(&m, messages[0].Header.Id)
-	t.certainlyNotOurs = salvaged && !t.certainlyOurs
+	torn.origin = fromAnotherSend
+	if s.isLiveCopy(&tornMessage, sent[0].Header.Id) {
+		torn.origin = fromThisSend
+	}
 	return nil
 }
 
-// countStored returns how many of the messages the log has in a row, given that the first is at start. A send is stored
-// whole unless the server was killed during the write, so it first polls only for the last message.
-func (s *Sender) countStored(ctx context.Context, start, end message.Position, messages []message.Message) (int, error) {
-	last := len(messages) - 1
-	if last == 0 {
-		return 1, nil
+// storedParts returns the ranges of the log that hold parts of the send, whether they are readable or torn.
+func (r readBackResult) storedParts(sentCount int, acknowledged bool) (parts []gaps.Range) {
+	if r.readableCount > 0 {
+		return []gaps.Range{rangeOf(r.first, r.readableCount)}
 	}
-	lastAt := start + message.Position(last)
-	if lastAt < end {
-		whole, err := s.hasMessage(ctx, lastAt, messages[last].Header.Id)
-		if whole || err != nil {
-			return len(messages), err
+	// A send of one message has no second one to identify it. But if it was acknowledged, it must be somewhere, so a torn
+	// message of unknown origin is taken for it.
+	claimsUnknown := acknowledged && sentCount == 1
+	for _, torn := range r.torn {
+		if torn.origin == fromThisSend || torn.origin == unknownOrigin && claimsUnknown {
+			parts = append(parts, torn.Range)
 		}
 	}
-	n := 0
-	err := s.Scanner.Scan(ctx, start, min(end, lastAt+1), func(m *message.Message) bool {
-		if m.Header.Id != messages[n].Header.Id || message.PositionOf(m) != start+message.Position(n) {
-			return false
-		}
-		n++
-		return true
-	})
-	return n, err
-}
-
-// hasSameRecords reports whether the log has these messages from the position start on. It compares their content. IDs
-// would not do: they are made of the producer's sequence numbers, which it may have used for other records.
-func (s *Sender) hasSameRecords(ctx context.Context, start message.Position, messages []message.Message) (bool, error) {
-	n := 0
-	err := s.Scanner.Scan(ctx, start, start+message.Position(len(messages)), func(m *message.Message) bool {
-		if !message.SameRecord(m, &messages[message.PositionOf(m)-start]) {
-			return false
-		}
-		n++
-		return true
-	})
-	return n > 0 && n == len(messages), err
+	return parts
 }

@@ -2,215 +2,177 @@ package recovery
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// This file handles a log that has lost its end, as after a power failure of the server. Package stored calls Examine
-// when a poll does not fit what the gateway knows, for example if the log ends at 90 although it had reached 100. A
-// Sender calls it when a send gets a position that was already used.
+// This file handles a log that has lost its end, as after a power failure of the server. Examine is called when a response
+// does not fit what the gateway knows, for example if the log ends at 90 although it had reached 100.
 //
-// If package loss confirms the truncation, it is handled in three steps: recordShortfall, findLostOffsets and
-// continueOrRefuse. accept.go uses the same steps when the loss is given up. If the records come back, endRefusal
-// serves the partition again.
+// A truncation is handled in three steps: recordShortfall, findLostOffsets and continueOrRefuse. The error
+// stored.ErrTruncatedMeanwhile always means that the response is outdated, and that the caller has to poll again.
 
-// Examine handles a response that may show a truncated log. If many responses show the same loss, it acts only once.
-// Unless iggy.accept_truncation is set, it refuses the partition and returns a loss.Refusal. Throughout this file, the
-// error stored.ErrTruncatedMeanwhile means that the response is outdated, and that the caller has to poll again.
-func (l *LossHandler) Examine(ctx context.Context, seen loss.Facts) error {
-	v, err := l.diagnose(ctx, seen)
+// Examine handles a response that may show a truncated log. If it does, Examine refuses the partition and returns a
+// loss.Refusal, unless iggy.accept_truncation is set. If many responses show the same loss, it acts only once.
+func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
+	verdict, err := l.diagnose(ctx, response)
 	switch {
-	case err != nil || v.Step == loss.NothingLost:
+	case err != nil || verdict.Step == loss.NothingLost:
 		return err
-	case v.Step == loss.EndRefusal: // the records of an earlier loss are back
-		return l.endRefusal(ctx, v.Shortfall.BeforeRequest)
+	case verdict.Step == loss.EndRefusal:
+		return l.endRefusal(ctx, verdict.Shortfall.BeforeRequest.Lineage)
 	case !l.AcceptTruncation:
-		return l.refuse(ctx, v.Finding)
+		return l.refuse(ctx, verdict.Finding)
 	}
-	accepted, err := l.Accept(ctx, v.Finding, settingAsPrincipal)
-	// If the log ends beyond the first lost position, it has got new messages since the loss.
-	if err == nil && accepted.Shortfall.FirstLost < accepted.Shortfall.LogEnd {
+	accepted, err := l.Accept(ctx, verdict.Finding, settingAsPrincipal)
+	if err == nil && hasGrownAgain(accepted.Shortfall) {
 		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
 	}
 	return err
 }
 
-// refuse stops serving a truncated log, and stores its loss in the journal.
-func (l *LossHandler) refuse(ctx context.Context, found loss.Finding) error {
+// hasGrownAgain reports whether a truncated log has new messages, as when it was cut back to 90 and now ends at 95.
+func hasGrownAgain(shortfall loss.Shortfall) bool { return shortfall.LogEnd > shortfall.FirstLost }
+
+// refuse stops serving a truncated log, and stores its loss in the journal. Only a log that turns out to have lost no
+// records continues, such as an empty one that was recreated.
+func (l *LossHandler) refuse(ctx context.Context, finding loss.Finding) error {
 	return l.withPartitionLocks(func() (err error) {
-		found.Shortfall, err = l.recordShortfall(found.Shortfall)
+		finding.Shortfall, err = l.recordShortfall(finding.Shortfall)
 		if err != nil {
 			return err
 		}
 		defer l.saveLoss(ctx)
-		found, err = l.findLostOffsets(ctx, found)
-		// A log that was recreated may have had nothing to lose, and then continues.
-		if err == nil && !found.Empty() {
-			err = found.Refusal(l.Partition)
+		finding, err = l.findLostOffsets(ctx, finding)
+		if err == nil && !finding.Empty() {
+			err = finding.Refusal(l.Partition)
 		}
-		return l.continueOrRefuse(ctx, found, err)
+		return l.continueOrRefuse(ctx, finding, err)
 	})
 }
 
-// recordShortfall notes a shortfall in the log's lineage, so that the loss is remembered even if the log grows again.
-// It returns the shortfall, extended by any earlier loss. It fails with stored.ErrTruncatedMeanwhile if the log has
-// been truncated or restored since the request that showed the shortfall. The caller holds l.truncationLock.
-func (l *LossHandler) recordShortfall(s loss.Shortfall) (loss.Shortfall, error) {
-	then, now := s.BeforeRequest.Lineage, l.Bounds.Snapshot()
-	restored := then.Lost && !now.Lineage.Lost
-	if now.TruncationCount != s.BeforeRequest.TruncationCount || restored {
-		return s, stored.ErrTruncatedMeanwhile
+// recordShortfall notes a shortfall in the log's lineage, so that the loss is remembered even if the log grows again. It
+// returns the shortfall, extended by any earlier loss. The caller holds l.truncationLock.
+func (l *LossHandler) recordShortfall(shortfall loss.Shortfall) (loss.Shortfall, error) {
+	knownBefore := shortfall.BeforeRequest // what was known when the request began that has shown the shortfall
+	if l.truncatedOrRestoredSince(knownBefore) {
+		return shortfall, stored.ErrTruncatedMeanwhile
 	}
-	if err := l.Partition.CheckServed(); err != nil { // the poll may have reached a new topic of the same name
-		return s, err
+	if err := l.Partition.CheckServed(); err != nil { // the request may have reached a new topic of the same name
+		return shortfall, err
 	}
-	// The log had reached the floor. If its highest end is beyond s.FirstLost, it once had a message there. Otherwise
-	// nothing is known to be lost, and nothing is noted.
-	l.Bounds.ObserveDurable(s.BeforeRequest.Floor)
-	if s.FirstLost < l.Bounds.HighestEnd() {
-		if s.PartlyRestored { // an earlier loss began before s.FirstLost, and those records are back
-			l.Bounds.RestoreUpTo(then, s.FirstLost)
+	l.Bounds.ObserveDurable(knownBefore.Floor) // the floor is a position that the log had certainly reached
+	logWasLonger := l.Bounds.HighestEnd() > shortfall.FirstLost
+	if logWasLonger {
+		if shortfall.PartlyRestored { // an earlier loss began before FirstLost, and those records are back
+			l.Bounds.RestoreUpTo(knownBefore.Lineage, shortfall.FirstLost)
 		}
-		// RecordLoss returns where all losses so far begin.
-		s.FirstLost = l.Bounds.RecordLoss(s.FirstLost, s.NoticedAt)
+		firstOfAllLosses := l.Bounds.RecordLoss(shortfall.FirstLost, shortfall.NoticedAt)
+		shortfall.FirstLost = firstOfAllLosses
 	}
-	// From here on, s.BeforeRequest.Lineage is no longer the lineage before the request, but the one that includes this
-	// loss.
-	s.BeforeRequest.Lineage = l.Bounds.Snapshot().Lineage
-	s.Cut = l.Hidden.Base().Cut // planPadding needs it, to keep the base's records
-	return s, nil
+	return l.readyForAccept(shortfall), nil
+}
+
+// truncatedOrRestoredSince reports whether a truncation has been accepted since then, or lost records have come back.
+func (l *LossHandler) truncatedOrRestoredSince(then logend.PollStart) bool {
+	now := l.Bounds.Snapshot()
+	restored := then.Lineage.Lost && !now.Lineage.Lost
+	return now.TruncationCount != then.TruncationCount || restored
+}
+
+// readyForAccept adds to a recorded shortfall what Accept needs, which an operator may call much later.
+//
+// Accept records the shortfall again, and must notice then if the records have come back meanwhile. It can do so only by
+// comparing with a lineage that has the loss, so the present lineage replaces the one from before the request. Accept
+// also needs the cut, to keep the records of the base.
+func (l *LossHandler) readyForAccept(shortfall loss.Shortfall) loss.Shortfall {
+	shortfall.BeforeRequest.Lineage = l.Bounds.Snapshot().Lineage
+	shortfall.Cut = l.Hidden.Base().Cut
+	return shortfall
 }
 
 // findLostOffsets translates the positions that a truncated log has lost into Kafka offsets, and returns the finding
 // with them. If the log has all the records that the gateway knows of, the returned finding is Empty.
-func (l *LossHandler) findLostOffsets(ctx context.Context, found loss.Finding) (loss.Finding, error) {
-	survivingEnd, err := l.Format.SurvivingEnd(ctx, found.Shortfall.FirstLost)
+func (l *LossHandler) findLostOffsets(ctx context.Context, finding loss.Finding) (loss.Finding, error) {
+	survivingEnd, err := l.Format.SurvivingEnd(ctx, finding.Shortfall.FirstLost)
 	highestEnd, highestOffset := l.Bounds.HighestEndAndOffset()
-	if err != nil || survivingEnd.Position >= highestEnd {
-		return loss.Finding{Shortfall: found.Shortfall, SurvivingEnd: survivingEnd}, err
+	nothingLost := survivingEnd.Position >= highestEnd
+	if err != nil || nothingLost {
+		return loss.Finding{Shortfall: finding.Shortfall, SurvivingEnd: survivingEnd}, err
 	}
-	return found.ContinuedAt(survivingEnd, highestOffset), nil // the offsets between the two are lost
+	return finding.ContinuedAt(survivingEnd, highestOffset), nil // the offsets between the two are lost
 }
 
-// continueOrRefuse ends the handling of a truncated log. If err is nil, the log continues after its surviving
-// records. Otherwise the partition is refused with err.
-func (l *LossHandler) continueOrRefuse(ctx context.Context, found loss.Finding, err error) error {
-	// If the end known so far is beyond the first lost position, clients may have seen offsets that other records
-	// will get. A new leader epoch lets them detect that.
-	if err == nil && l.Bounds.Snapshot().End > found.Shortfall.FirstLost {
-		err = l.RaiseEpoch(ctx)
+// continueOrRefuse lets a truncated log continue if the earlier steps have ended without an error. Otherwise, or if the
+// log cannot continue, it refuses the partition with the error, and returns that.
+func (l *LossHandler) continueOrRefuse(ctx context.Context, finding loss.Finding, earlierErr error) error {
+	if earlierErr != nil {
+		return l.refuseWith(earlierErr)
 	}
-	if err == nil {
-		l.Txns.TruncateLogAndIndex(found.SurvivingEnd)
-	} else {
-		newlyRefused := l.Bounds.Refuse(err)
-		if !newlyRefused {
-			return err
+	// If clients have seen offsets that other records will get, a new leader epoch lets them detect that.
+	lostOffsetsWereVisible := l.Bounds.Snapshot().End > finding.Shortfall.FirstLost
+	if lostOffsetsWereVisible {
+		if err := l.RaiseEpoch(ctx); err != nil {
+			return l.refuseWith(err)
 		}
-		l.Partition.Log.Error("a partition is not served", zap.Error(err))
 	}
-	l.DropCachedRecords()
-	l.Partition.InvalidateTopic()
+	l.Txns.TruncateLogAndIndex(finding.SurvivingEnd)
+	l.dropCaches()
+	return nil
+}
+
+func (l *LossHandler) refuseWith(err error) error {
+	newlyRefused := l.Bounds.Refuse(err)
+	if newlyRefused {
+		l.Partition.Log.Error("a partition is not served", zap.Error(err))
+		l.dropCaches()
+	}
 	return err
 }
 
-// saveLoss stores the loss in the journal, unless that has it already, so that the next gateway refuses the partition
-// too. After an error, the next poll or checkpoint tries again. The caller holds l.truncationLock.
+func (l *LossHandler) dropCaches() {
+	l.DropCachedRecords()
+	l.Partition.InvalidateTopic()
+}
+
+// saveLoss stores the lineage, which now has the loss, so that the next gateway refuses the partition too. The highest end
+// that the log has reached is stored with it. After an error, the next poll or checkpoint tries again. The caller holds
+// l.truncationLock.
 func (l *LossHandler) saveLoss(ctx context.Context) {
-	// UnsavedLineage and UnsavedTail return the changes that the journal still lacks. The lineage includes the loss.
-	if l.Checkpoint.UnsavedLineage() == nil {
+	alreadySaved := l.Checkpoint.UnsavedLineage() == nil
+	if alreadySaved {
 		return
 	}
 	ctx, cancel := l.Partition.Journal.WithTimeout(ctx)
 	defer cancel()
 	_ = l.CheckpointLock.Exclusively(ctx, func() error {
-		end := l.Bounds.HighestEnd()
-		changes := slices.Concat(l.Checkpoint.UnsavedLineage(), l.Checkpoint.UnsavedTail(end))
-		changes = append(changes, l.Checkpoint.EndChange(end))
+		highestEnd := l.Bounds.HighestEnd()
+		lineage, offsetAtEnd := l.Checkpoint.UnsavedLineage(), l.Checkpoint.UnsavedTail(highestEnd)
+		changes := slices.Concat(lineage, offsetAtEnd)
+		changes = append(changes, l.Checkpoint.EndChange(highestEnd))
 		return l.Partition.Journal.Commit(ctx, changes)
 	})
 }
 
-// endRefusal ends the refusal of a log whose lost records are back. It returns
+// endRefusal serves a partition again whose lost records are back. Even if it succeeds, it returns
 // stored.ErrTruncatedMeanwhile, so that the caller polls again.
-func (l *LossHandler) endRefusal(ctx context.Context, before logend.PollStart) error {
+func (l *LossHandler) endRefusal(ctx context.Context, lineageBeforeRequest logend.Lineage) error {
 	return l.withAllLocks(ctx, func() error {
-		known := l.Bounds.Snapshot().Lineage
-		if known != before.Lineage { // the response is about an earlier state of the loss
+		lineage := l.Bounds.Snapshot().Lineage
+		if lineage != lineageBeforeRequest { // the response is about an earlier state of the loss
 			return stored.ErrTruncatedMeanwhile
 		}
-		if err := l.Partition.Journal.CommitInTime(ctx, l.Checkpoint.LineageChange(known.Restored())); err != nil {
+		if err := l.Partition.Journal.CommitInTime(ctx, l.Checkpoint.LineageChange(lineage.Restored())); err != nil {
 			return part.TranslateUnsent(err)
 		}
 		l.Bounds.Restore()
 		l.Partition.Log.Info("a partition is served again, because its records are back")
 		return stored.ErrTruncatedMeanwhile
 	})
-}
-
-// The rest of this file handles a recreated partition. A native client can remove a topic's last partitions and add
-// them again. The topic keeps its ID, and the new log may soon be longer than the old one, so its end reveals no loss.
-// But on a server with incarnations, the driver notices that the number has changed, and returns a driver.Recreated
-// error.
-
-// HandleRecreation treats a recreated partition as one that has lost all its records. If it returns
-// nil, the caller has to poll again.
-func (l *LossHandler) HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error {
-	l.recreationLock.Lock()
-	defer l.recreationLock.Unlock()
-	if l.Incarnations.Incarnation(l.Partition.IggyTopic, l.Partition.Index) == recreated.Incarnation {
-		return nil // another poll has handled it
-	}
-	err := l.Examine(ctx, loss.Recreation{BeforeRequest: before})
-	if errors.Is(err, stored.ErrTruncatedMeanwhile) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", recreated, err)
-	}
-	return l.switchIncarnation(ctx, recreated.Incarnation)
-}
-
-// switchIncarnation stores the partition's new incarnation in the journal, and only then tells the driver about it.
-// After an error, the next poll finds the partition recreated again. It holds the locks of withAllLocks, so that no
-// fence or checkpoint can store the former incarnation afterwards.
-func (l *LossHandler) switchIncarnation(ctx context.Context, incarnation uint64) error {
-	return l.withAllLocks(ctx, func() error {
-		if err := l.Partition.Journal.Commit(ctx, []journal.Change{l.incarnationChange(incarnation)}); err != nil {
-			return part.TranslateUnsent(err)
-		}
-		l.Incarnations.SetIncarnation(l.Partition.IggyTopic, l.Partition.Index, incarnation)
-		return nil
-	})
-}
-
-func (l *LossHandler) storedIncarnation() uint64 {
-	return uint64(l.Partition.StoredNumber(metastore.KeyIncarnation, "incarnation"))
-}
-
-func (l *LossHandler) incarnationChange(incarnation uint64) journal.Change {
-	return metastore.SetNumber(l.Partition.Key(metastore.KeyIncarnation), int64(incarnation))
-}
-
-// UnsavedIdentity returns the changes that store the log's lineage and incarnation, as far as the journal lacks them.
-// By those, the partition's later leaders recognize the log. Callers add the changes to their commit of a fence or a
-// log end offset. They must do so within BetweenTruncations or CheckpointLock.Exclusively.
-func (l *LossHandler) UnsavedIdentity() []journal.Change {
-	changes := l.Checkpoint.UnsavedLineage()
-	current := l.Incarnations.Incarnation(l.Partition.IggyTopic, l.Partition.Index)
-	if current != 0 && l.storedIncarnation() == 0 { // 0 stands for none
-		changes = append(changes, l.incarnationChange(current))
-	}
-	return changes
 }

@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -17,21 +16,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// This file suspends a partition after the server has failed to write it, usually because its disk is full.
-// Sender.checkSaved (resolve.go) finds the unsaved messages, and calls suspend. A background task then calls tryResume
-// until they are gone. The journal keeps the identity of the failed send, so that a gateway which takes the partition
-// over can continue the suspension with Restore.
+// This file suspends a partition after the server has failed to write it, usually because its disk is full. One kind of
+// server then keeps returning the unsaved messages from memory, and damages whatever is sent to that partition next. So a
+// suspended partition rejects writes, and hides the unsaved messages from readers. It resumes when the server has dropped
+// them, which takes a restart of the server.
+//
+// The server is asked about a driver.FailedSend, which identifies the failed send by the ID of its last message and by
+// the position after it. The journal keeps that, so that a gateway which takes over can continue the suspension.
 
-// Freezer is what a Suspension needs of a bounds.Tracker. While the log end offset is frozen, readers see no messages
-// beyond it.
-type Freezer interface {
-	FreezeEnd(frozen bool)
-	FreezeEndAt(message.Position)
-}
-
-// Suspension is for the kind of server that keeps serving the messages of a failed write from memory, and damages
-// whatever is sent to that partition next. So a suspended partition rejects writes, and hides the unsaved messages from
-// readers. It resumes when the server has dropped them, which takes a restart of the server.
+// Suspension suspends and resumes one partition.
 type Suspension struct {
 	Partition    *part.Identity
 	Bounds       Freezer
@@ -40,43 +33,63 @@ type Suspension struct {
 	Tasks        *tasks.Group
 }
 
-// unsavedResult returns the error for the producers of the send that has left unsaved messages. Unless it is certain
-// that nothing was written, the error also says that the outcome is unknown.
-func unsavedResult(unanswered *driver.Unanswered) error {
-	if unanswered.Write == driver.NothingWritten {
-		return diskguard.ErrUnsaved
-	}
-	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
+// Freezer is what a Suspension needs of a bounds.Tracker. While the log end offset is frozen, readers see no messages
+// beyond it.
+type Freezer interface {
+	FreezeEnd(frozen bool)
+	FreezeEndAt(message.Position)
 }
 
-// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin. failedSend has the ID
-// of that send's last message (Last), and the lowest position at which the log can end if it includes the send (End).
-func (s *Suspension) findUnsaved(ctx context.Context, failedSend driver.FailedSend) (from message.Position, unsaved bool, err error) {
+// suspendIfUnsaved suspends the partition and returns diskguard.ErrUnsaved if the log ends with unsaved messages.
+// Otherwise it unfreezes the log end offset, which an unanswered send leaves frozen. failedSend is zero if no particular
+// send is suspected.
+func (s *Sender) suspendIfUnsaved(ctx context.Context, failedSend driver.FailedSend) error {
+	firstUnsaved, unsaved, err := s.Suspension.findUnsaved(ctx, failedSend)
+	// An error response of the server is ignored here, because the caller's next poll reports it.
+	if err != nil && !isServerError(err) {
+		return err
+	}
+	if !unsaved {
+		s.Bounds.FreezeEnd(false)
+		return nil
+	}
+	s.writerState.ForgetEndAndProducers() // the producers' sequence numbers must not include the unsaved batches
+	s.verifiedConnection = noConnection
+	s.Suspension.storeFailedSend(ctx, failedSend)
+	s.Suspension.suspend(firstUnsaved, failedSend)
+	return diskguard.ErrUnsaved
+}
+
+// findUnsaved asks the server whether the log ends with unsaved messages, and where they begin.
+func (s *Suspension) findUnsaved(ctx context.Context, failedSend driver.FailedSend) (message.Position, bool, error) {
 	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.IggyTopic, s.Partition.Index, failedSend)
 	return message.Position(first), unsaved, err
 }
 
-// recordFailedSend stores the send's identity in the journal, so that the next gateway recognizes its
-// messages. It ignores an error, because tryResume calls it again. If the server cannot write the journal
-// either, the next gateway has to wait for the server's restart anyway.
-func (s *Suspension) recordFailedSend(ctx context.Context, failedSend driver.FailedSend) {
+// storeFailedSend stores the failed send in the journal, unless that has one. It ignores an error, because it is called
+// again for as long as the suspension lasts. If the server cannot write the journal either, the next gateway has to wait
+// for the server's restart anyway.
+func (s *Suspension) storeFailedSend(ctx context.Context, failedSend driver.FailedSend) {
 	key := s.Partition.Key(metastore.KeyFailedSend)
 	if _, ok := s.Partition.Journal.Get(key); !ok {
 		_ = s.Partition.Journal.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(failedSend)})
 	}
 }
 
-// suspend rejects writes to the partition, and hides its messages from the given position on, until the server has
-// dropped the unsaved ones.
-func (s *Suspension) suspend(from message.Position, failedSend driver.FailedSend) {
+func (s *Suspension) deleteFailedSend(ctx context.Context) error {
+	return s.Partition.Journal.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil)
+}
+
+// suspend rejects writes, hides the unsaved messages, and starts a task that resumes the partition when they are gone.
+func (s *Suspension) suspend(firstUnsaved message.Position, failedSend driver.FailedSend) {
 	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
-		zap.Int64("offset", int64(from)))
-	s.Bounds.FreezeEndAt(from)
+		zap.Int64("offset", int64(firstUnsaved)))
+	s.Bounds.FreezeEndAt(firstUnsaved)
 	s.DiskGuard.Suspend(s.Partition.ID)
-	// When a partition is deleted, or this gateway gives it up, the code that closes it removes it from the
-	// DiskGuard. If that has happened just before Suspend above, the new entry would stay for ever, so it is removed
-	// here.
-	if s.Partition.Deleted() || s.Partition.WhyReleased() != nil {
+	// Closing a partition removes it from the DiskGuard. If it was closed just before Suspend, nobody else would remove
+	// the new entry.
+	closed := s.Partition.Deleted() || s.Partition.WhyReleased() != nil
+	if closed {
 		s.DiskGuard.Resume(s.Partition.ID)
 	}
 	s.Tasks.Go(func(ctx context.Context) {
@@ -91,17 +104,18 @@ func (s *Suspension) suspend(from message.Position, failedSend driver.FailedSend
 }
 
 // tryResume ends the suspension if the unsaved messages are gone.
-func (s *Suspension) tryResume(ctx context.Context, failedSend driver.FailedSend) bool {
+func (s *Suspension) tryResume(ctx context.Context, failedSend driver.FailedSend) (resumed bool) {
 	_, unsaved, err := s.findUnsaved(ctx, failedSend)
 	if unsaved {
-		s.recordFailedSend(ctx, failedSend)
-	}
-	if unsaved || err != nil {
+		s.storeFailedSend(ctx, failedSend)
 		return false
 	}
-	// The journal must forget the send before writes resume. A retry of the batch has the same message
-	// IDs, so the next gateway would take its messages for the unsaved ones.
-	if err := s.Partition.Journal.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil); err != nil { // nil deletes
+	if err != nil {
+		return false
+	}
+	// The journal must forget the send before writes resume. A retry of the batch has the same message IDs, so the next
+	// gateway would take its messages for the unsaved ones.
+	if err := s.deleteFailedSend(ctx); err != nil {
 		return false
 	}
 	s.Bounds.FreezeEnd(false)
@@ -113,17 +127,16 @@ func (s *Suspension) tryResume(ctx context.Context, failedSend driver.FailedSend
 // Restore continues a suspension that the previous gateway has left in the journal. If the unsaved messages are gone by
 // now, it deletes that entry instead.
 func (s *Suspension) Restore(ctx context.Context) error {
-	key := s.Partition.Key(metastore.KeyFailedSend)
-	value, ok := s.Partition.Journal.Get(key)
+	encoded, ok := s.Partition.Journal.Get(s.Partition.Key(metastore.KeyFailedSend))
 	if !ok || s.DiskGuard.Suspended(s.Partition.ID) {
 		return nil
 	}
-	failedSend := decodeFailedSend(value)
-	from, unsaved, err := s.findUnsaved(ctx, failedSend)
+	failedSend := decodeFailedSend(encoded)
+	firstUnsaved, unsaved, err := s.findUnsaved(ctx, failedSend)
 	if unsaved {
-		s.suspend(from, failedSend)
+		s.suspend(firstUnsaved, failedSend)
 	} else if err == nil {
-		err = s.Partition.Journal.Set(ctx, key, nil)
+		err = s.deleteFailedSend(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.Partition.Index, s.Partition.IggyTopic.Name, err)
@@ -131,16 +144,16 @@ func (s *Suspension) Restore(ctx context.Context) error {
 	return nil
 }
 
-// encodeFailedSend returns the message ID (16 bytes), followed by the end position (8 bytes, big-endian).
-func encodeFailedSend(f driver.FailedSend) []byte {
-	return binary.BigEndian.AppendUint64(f.Last[:], f.End)
+// encodeFailedSend returns the last message's ID (16 bytes), followed by the end position (8 bytes, big-endian).
+func encodeFailedSend(send driver.FailedSend) []byte {
+	return binary.BigEndian.AppendUint64(send.Last[:], send.End)
 }
 
 // decodeFailedSend returns the zero value for bytes that it does not recognize.
-func decodeFailedSend(b []byte) (f driver.FailedSend) {
-	if len(b) == len(f.Last)+8 {
-		n := copy(f.Last[:], b)
-		f.End = binary.BigEndian.Uint64(b[n:])
+func decodeFailedSend(encoded []byte) (send driver.FailedSend) {
+	if len(encoded) == len(send.Last)+8 {
+		idLength := copy(send.Last[:], encoded)
+		send.End = binary.BigEndian.Uint64(encoded[idLength:])
 	}
-	return f
+	return send
 }

@@ -10,209 +10,167 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file has the way of sending (Method) for a kind of server that tears messages. After it was killed during a
-// write, such a server can acknowledge the next message and never be able to return it. Nothing shows that beforehand,
-// and any new connection may lead to a restarted server. So the first batch on a connection is sent alone, and its
-// first message is read back (readback.go) before the batch is acknowledged or visible.
+// This file sends to a kind of server that tears messages. After it was killed during a write, such a server can
+// acknowledge the next message and never be able to return it. Nothing shows that beforehand, and any new connection may
+// lead to a restarted server. So the first batch on a connection is sent alone, and is read back before its producer gets
+// a response or consumers can see it.
 //
-// If that message is unreadable, the stored part of the batch is discarded, and the whole batch is sent again. Sending
-// only the torn message again would put the records out of order. If the message is readable, the connection is
-// verified, and later batches on it need no such check. Connections have numbers, and Sender.verifiedConnection is that
-// of the verified one, or 0.
+// If the batch is readable, the connection is verified, and later batches on it need no such check. If it is not, its
+// stored part is discarded, and the whole batch is sent again. Sending only the torn message again would put the records
+// out of order.
 
-const (
-	// A miss is a poll that succeeds, but lacks a message that the server has stored. A slow server can cause a few.
-	// After MissTries misses over at least MissDuration, the partition counts as misindexed.
-	MissTries    = 5
-	MissDuration = 2 * time.Second
-	// maxMissInterval is the longest time between two misses that count as consecutive. It is longer than a producer's
-	// retry backoff, so that the count continues across the producer's retries.
-	maxMissInterval = 10 * time.Second
-	// lastMessagePolls is how often one call of CheckLastMessage polls.
-	lastMessagePolls = 3
-)
-
-var missLimit = gaps.Limit{Tries: MissTries, During: MissDuration, Apart: maxMissInterval}
-
-// errMisindexed is for a partition whose messages the server looks for in the wrong places,
-// because it was killed while it wrote the first message of a segment.
-var errMisindexed = fmt.Errorf("%w: the Iggy server does not find messages at the offsets that it assigns", backend.ErrStorage)
-
-// verifyingMethod is the Method that reads the first send on each connection back.
+// verifyingMethod is the Sender's way of sending to such a server.
 type verifyingMethod struct {
-	sender *Sender
-	server driver.TornWrites
-	// misindexed is set if the server would not find anything that is written.
-	misindexed error
-	lastMisses gaps.Misses // polls that did not find the last message
+	sender        *Sender
+	server        driver.TornWrites
+	misindexedErr error       // set once the partition has turned out to be misindexed
+	lastMisses    gaps.Misses // the polls of CheckLastMessage that did not find the log's last message
 }
 
-func (t *verifyingMethod) MustVerify() bool  { return t.sender.verifiedConnection == 0 }
-func (t *verifyingMethod) Misindexed() error { return t.misindexed }
+func (v *verifyingMethod) MustVerify() bool  { return v.sender.verifiedConnection == noConnection }
+func (v *verifyingMethod) Misindexed() error { return v.misindexedErr }
 
-func (t *verifyingMethod) Store(ctx context.Context, r *Request) (Placement, error) {
-	if t.MustVerify() {
-		return t.sendVerified(ctx, r)
+func (v *verifyingMethod) Store(ctx context.Context, request *Request) (Placement, error) {
+	if v.MustVerify() {
+		return v.storeVerified(ctx, request)
 	}
 	// SendOn sends nothing and fails if the verified connection has been replaced. This kind of server reports no
 	// position, so the receipt is empty.
-	return t.sender.storeUnverified(ctx, r, func() (none driver.Receipt, err error) {
-		_, err = t.server.SendOn(ctx, t.sender.verifiedConnection, t.sender.Partition.IggyTopic, t.sender.Partition.Index, r.Runs...)
-		return none, err
+	partition := v.sender.Partition
+	return v.sender.storeUnverified(ctx, request, func() (driver.Receipt, error) {
+		_, err := v.server.SendOn(ctx, v.sender.verifiedConnection, partition.IggyTopic, partition.Index, request.Runs...)
+		return driver.Receipt{}, err
 	})
 }
 
-// CheckLastMessage makes sure that the server finds the log's last message at its position. After a few misses it
-// returns a retriable error, because the server may only be slow. The next call continues to count the misses, until
-// the partition counts as misindexed.
-func (t *verifyingMethod) CheckLastMessage(ctx context.Context, last message.Position) error {
-	for polls := range part.Backoff.Attempts(ctx) { // counts from 1, with a pause between rounds
-		found, err := t.findsLastMessage(ctx, last)
-		if found || err != nil {
-			t.lastMisses = gaps.Misses{}
-			return part.TranslateUnsent(err)
-		}
-		limitReached := t.lastMisses.Add(time.Now(), missLimit)
-		if limitReached {
-			return t.markMisindexed(last)
-		}
-		if polls == lastMessagePolls {
-			return fmt.Errorf("%w: a message cannot be read yet", backend.ErrUnavailable)
-		}
-	}
-	return part.TranslateUnsent(ctx.Err())
+// verification is the state of storeVerified, which may send several copies of one batch.
+type verification struct {
+	*verifyingMethod
+	messages       []message.Message
+	lowestFirst    message.Position // the lowest position at which the latest copy can begin
+	tornConnection uint64           // the connection of the last copy that was discarded
 }
 
-// findsLastMessage returns false for a miss of the last message. It is no miss if the server returns the message,
-// reports it as unreadable, or has deleted it.
-func (t *verifyingMethod) findsLastMessage(ctx context.Context, last message.Position) (bool, error) {
-	polled, err := t.sender.IggyLog.PollAt(ctx, last, 1)
-	switch {
-	case driver.UnreadableOrTooLarge(err):
-		return true, nil
-	case err != nil:
-		return false, err
-	case len(polled.Messages) > 0:
-		return true, nil
-	}
-	log, err := t.sender.IggyLog.PollStartAndEnd(ctx)
-	return err == nil && log.Start > last, err
+// sentCopy is one send of the batch.
+type sentCopy struct {
+	unanswered *driver.Unanswered
+	connection uint64 // its number, or noConnection if the send is unanswered and so verifies none
 }
 
-// markMisindexed rejects all further writes, because nobody could read them.
-func (t *verifyingMethod) markMisindexed(position message.Position) error {
-	t.misindexed = errMisindexed
-	t.sender.Partition.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
-		"the partition rejects writes; repair the segment as docs/troubleshooting/recovery.md describes, or copy the readable records and recreate the topic",
-		zap.Int64("offset", int64(position)))
-	return errMisindexed
-}
+func (c sentCopy) acknowledged() bool { return c.unanswered == nil }
 
-// sendVerified sends a request with one batch, and reads it back. If the batch is not readable as a whole, it discards
-// what was stored and sends the batch again, for as long as its producer waits. Readers see nothing new meanwhile. Its
-// errors are meant for the producer, and never ask the writer to resend.
-func (t *verifyingMethod) sendVerified(ctx context.Context, r *Request) (Placement, error) {
-	s := t.sender
-	v := verifiedSend{verifyingMethod: t, messages: r.messages(), lowestPosition: r.PlannedFirst}
-	s.Bounds.HideNewMessages()
-	defer s.Bounds.ShowNewMessages()
+// storeVerified sends a request with one batch until a copy is readable as a whole, or its producer no longer waits.
+func (v *verifyingMethod) storeVerified(ctx context.Context, request *Request) (Placement, error) {
+	batch := verification{verifyingMethod: v, messages: request.messages(), lowestFirst: request.PlannedFirst}
+	v.sender.Bounds.HideNewMessages()
+	defer v.sender.Bounds.ShowNewMessages()
 	for {
-		var connection uint64
-		_, err := s.sendOnce(r, v.lowestPosition, func() (none driver.Receipt, err error) {
-			const anyConnection = 0
-			connection, err = t.server.SendOn(ctx, anyConnection, s.Partition.IggyTopic, s.Partition.Index, r.Runs...)
-			return none, err
-		})
-		unanswered := driver.AsUnanswered(err)
-		if unanswered != nil {
-			connection = 0 // the server may have restarted, so this send verifies no connection
-		} else if err != nil {
-			return Placement{}, s.translateSendError(err)
-		}
-		found, err := v.check(ctx, unanswered)
+		sent, err := batch.sendCopy(ctx, request)
 		if err != nil {
 			return Placement{}, err
 		}
-		if found.count == len(v.messages) { // all are readable
-			s.verifiedConnection = connection
-			s.denialLogged = false // a later denial of writes is logged again
-			return Placement{found.first, found.logEnd}, nil
-		}
-		acknowledged := unanswered == nil
-		if err := v.discardCopy(ctx, found, connection, acknowledged); err != nil {
+		inLog, err := batch.readCopyBack(ctx, sent)
+		if err != nil {
 			return Placement{}, err
 		}
-		if !r.ProducerWaits() {
+		if inLog.readableCount == len(batch.messages) {
+			v.sender.verifiedConnection = sent.connection
+			v.sender.denialLogged = false // a later denial of writes is logged again
+			return Placement{First: inLog.first, LogEnd: inLog.logEnd}, nil
+		}
+		if err := batch.discardCopy(ctx, sent, inLog); err != nil {
+			return Placement{}, err
+		}
+		if !request.ProducerWaits() {
 			return Placement{}, backend.ErrUnavailable
 		}
 	}
 }
 
-// verifiedSend is the state of sendVerified.
-type verifiedSend struct {
-	*verifyingMethod
-	messages       []message.Message
-	lowestPosition message.Position
-	tornConnection uint64 // the connection on which the batch was last stored unreadably
-}
-
-// check reads the batch back, and returns what the log has of it. unanswered is nil if the server has acknowledged the
-// send. Sender.retryUntilResolved repeats the search for as long as it fails with a temporary error.
-func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered) (found readBackResult, err error) {
-	var misses gaps.Misses
-	ctx = driver.WithCause(ctx, driver.CauseReadBack) // labels the polls in the metrics
-	err = v.sender.retryUntilResolved(ctx, unanswered, func() (err error) {
-		found, err = v.sender.readBack(ctx, v.lowestPosition, v.messages)
-		if err != nil || !found.pollOmittedMessages || unanswered != nil {
-			return err
-		}
-		// The server has acknowledged the batch, but its responses leave messages out.
-		log, err := v.sender.IggyLog.PollStartAndEnd(ctx)
-		if err != nil {
-			return err
-		}
-		if log.Start > v.lowestPosition { // retention has already deleted the batch
-			found.first, found.count = v.lowestPosition, len(v.messages) // so it counts as stored whole
-			return nil
-		}
-		limitReached := misses.Add(time.Now(), missLimit)
-		if !limitReached { // the server may only be slow, so the search is repeated
-			return fmt.Errorf("%w: a message cannot be read back yet", backend.ErrUnavailable)
-		}
-		return nil // discardCopy finds the partition misindexed
+// sendCopy sends the batch on any connection. An unanswered send is no error here, because the log will tell its outcome.
+func (v *verification) sendCopy(ctx context.Context, request *Request) (sentCopy, error) {
+	const anyConnection = 0
+	partition := v.sender.Partition
+	var connection uint64
+	_, err := v.sender.sendOnce(request, v.lowestFirst, func() (_ driver.Receipt, err error) {
+		connection, err = v.server.SendOn(ctx, anyConnection, partition.IggyTopic, partition.Index, request.Runs...)
+		return driver.Receipt{}, err
 	})
-	return found, err
+	if unanswered := driver.AsUnanswered(err); unanswered != nil {
+		return sentCopy{unanswered: unanswered, connection: noConnection}, nil
+	}
+	if err != nil {
+		return sentCopy{}, v.sender.translateSendError(err)
+	}
+	return sentCopy{connection: connection}, nil
 }
 
-// discardCopy discards what the log has of a batch that is not readable as a whole, so that it can be sent again. It
-// returns an error if another send would not help. connection is the one that the batch was sent on, or 0 if the send
-// was unanswered.
-func (v *verifiedSend) discardCopy(ctx context.Context, found readBackResult, connection uint64, acknowledged bool) error {
-	s := v.sender
-	parts := found.storedRanges(acknowledged, len(v.messages))
+// readCopyBack returns what the log has of a copy. It repeats the search after a temporary error.
+func (v *verification) readCopyBack(ctx context.Context, sent sentCopy) (inLog readBackResult, err error) {
+	ctx = driver.WithCause(ctx, driver.CauseReadBack) // labels the polls in the metrics
+	var misses gaps.Misses
+	search := func() (err error) {
+		inLog, err = v.sender.readBack(ctx, v.lowestFirst, v.messages)
+		if err == nil && sent.acknowledged() && inLog.pollOmittedMessages {
+			inLog, err = v.explainOmission(ctx, inLog, &misses)
+		}
+		return err
+	}
+	if sent.acknowledged() {
+		err = v.sender.retryUntilResolved(ctx, search)
+	} else {
+		err = v.sender.settleAndRetry(ctx, sent.unanswered, search)
+	}
+	return inLog, err
+}
+
+// explainOmission handles an acknowledged copy that the server leaves out of its responses to polls. If retention has
+// already deleted the copy, it counts as stored whole. Otherwise the server may only be slow, so explainOmission returns a
+// temporary error, until there have been too many such misses. The omission then stands.
+func (v *verification) explainOmission(ctx context.Context, inLog readBackResult, misses *gaps.Misses) (readBackResult, error) {
+	extent, err := v.sender.IggyLog.PollStartAndEnd(ctx)
+	if err != nil {
+		return inLog, err
+	}
+	deletedByRetention := extent.Start > v.lowestFirst
+	if deletedByRetention {
+		inLog.first, inLog.readableCount = v.lowestFirst, len(v.messages)
+		return inLog, nil
+	}
+	limitReached := misses.Add(time.Now(), missLimit)
+	if !limitReached {
+		return inLog, fmt.Errorf("%w: a message cannot be read back yet", backend.ErrUnavailable)
+	}
+	return inLog, nil
+}
+
+// discardCopy discards what the log has of a copy that is not readable as a whole, so that the batch can be sent again.
+// It returns an error if another send would not help.
+func (v *verification) discardCopy(ctx context.Context, sent sentCopy, inLog readBackResult) error {
+	parts := inLog.storedParts(len(v.messages), sent.acknowledged())
 	if len(parts) == 0 {
 		switch {
-		case !acknowledged:
-			return nil // the send was never executed
-		case found.pollOmittedMessages:
-			return v.markMisindexed(v.lowestPosition)
-		default: // the batch was acknowledged, but the log has no trace of it
-			return s.reportVanished()
+		case !sent.acknowledged():
+			return nil // the server never executed the send
+		case inLog.pollOmittedMessages:
+			return v.markMisindexed(v.lowestFirst)
+		default: // the send was acknowledged, but the log has no trace of it
+			return v.sender.reportVanished()
 		}
 	}
-	// Only the first write after a restart can be torn, and a restart ends the connection. So if the batch is
-	// unreadable twice on one connection, the partition must be misindexed.
-	if acknowledged && connection == v.tornConnection {
-		return v.markMisindexed(v.lowestPosition)
+	// Only the first write after a restart can be torn, and a restart ends the connection. So if two copies on one
+	// connection are unreadable, the partition must be misindexed.
+	if sent.acknowledged() && sent.connection == v.tornConnection {
+		return v.markMisindexed(v.lowestFirst)
 	}
-	v.tornConnection = connection
-	v.lowestPosition = parts[len(parts)-1].Next // the next copy will follow the discarded one
-	s.TornResendCount.Add(1)
-	s.Partition.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
-		zap.Int64("first", int64(parts[0].First)), zap.Int64("last", int64(v.lowestPosition-1)))
-	return s.Discard(ctx, parts...)
+	copyFirst, copyEnd := parts[0].First, parts[len(parts)-1].Next
+	v.tornConnection = sent.connection
+	v.lowestFirst = copyEnd // the next copy will follow this one
+	v.sender.TornResendCount.Add(1)
+	v.sender.Partition.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
+		zap.Int64("first", int64(copyFirst)), zap.Int64("last", int64(copyEnd-1)))
+	return v.sender.Discard(ctx, parts...)
 }

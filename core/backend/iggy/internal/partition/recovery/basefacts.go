@@ -1,0 +1,117 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// This file gathers the facts from which package loss decides whether a base and its log together have all offsets. The
+// head and the tail are the log's start and end, each as a position with its offset. A base with the cut 100 fits a log
+// whose head is at offset 100 or below. With the head at 120, twenty offsets are missing, unless they were deleted on
+// purpose.
+
+// baseKnownSound reports whether the facts in memory already show that the base is fine, so that no request is needed.
+func (l *LossHandler) baseKnownSound() bool {
+	snapshot := l.Bounds.Snapshot()
+	if l.baseRefused() || !snapshot.KnowsHead() {
+		return false
+	}
+	facts, _ := l.baseFactsInMemory(snapshot)
+	if !facts.BasesListed || !facts.NoOffsetsMissing() {
+		return false
+	}
+	return !facts.Base.Exists() || l.Bases.IsOpen(facts.Base.Name)
+}
+
+func (l *LossHandler) baseRefused() bool { return l.baseCheck.refusal.Load() != nil }
+
+// baseFactsInMemory returns the facts that need no request, and the compaction state that they are from.
+//
+// Compaction first commits a new base, and then deletes the segments that it replaces. So the compaction state is read
+// after the snapshot was taken. In the other order, an old base and a new head would look like a loss.
+func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFacts, *cleaner.State) {
+	compaction := l.Hidden.Compaction.Load()
+	trimmedStart := l.Hidden.TrimmedStart.Load() // the log start offset that DeleteRecords or retention has set
+	topic := l.Partition.Topic()
+	return loss.BaseFacts{
+		Base:         compaction.Base(),
+		Positions:    bounds.Extent{Start: snapshot.Start, End: snapshot.End},
+		HeadOffset:   snapshot.Head.Offset,
+		TailOffset:   snapshot.Tail.Offset,
+		VisibleStart: compaction.LogStart(trimmedStart, snapshot.Head.Offset),
+		// The offsets below DeletedBefore were deleted on purpose.
+		DeletedBefore: max(trimmedStart, compaction.Start()),
+		// Compaction has seen the log reach this offset, so a log that ends before it has lost records.
+		CompactionReached:  compaction.ReachedOffset(),
+		BasesListed:        l.baseCheck.basesListed.Load(),
+		NoBaseNeededBefore: l.baseCheck.noBaseNeededBefore.Load(),
+		CanPad:             l.canPad(),
+		IggyMayDelete:      topic != nil && !catalog.Unlimited(topic.Retention),
+	}, compaction
+}
+
+// gatherBaseFacts is like baseFactsInMemory, but polls the log if necessary, and tries to open the base. A refused
+// partition is always polled, because its records may be back.
+func (l *LossHandler) gatherBaseFacts(ctx context.Context) (loss.BaseFacts, *cleaner.State, error) {
+	snapshot := l.Bounds.Snapshot()
+	headAndTailKnown := snapshot.KnowsHead() && snapshot.OffsetsKnown()
+	if !headAndTailKnown || l.baseRefused() {
+		if err := l.pollHead(ctx); err != nil {
+			return loss.BaseFacts{}, nil, err
+		}
+	}
+	facts, compaction := l.baseFactsInMemory(l.Bounds.Snapshot())
+	facts.StartsAfterHole = l.hasAcceptedHoleBefore(facts.Positions.Start)
+	if !facts.Base.Exists() {
+		return facts, compaction, nil
+	}
+	if facts.StartsAfterHole {
+		offsetAfterHole, err := l.Format.OffsetAt(ctx, facts.Positions.Start)
+		if err != nil {
+			return facts, compaction, err
+		}
+		facts.HeadOffset = max(facts.HeadOffset, offsetAfterHole)
+	}
+	_, err := l.Bases.View(ctx, compaction) // opens the base
+	if errors.Is(err, base.ErrUnusable) {
+		facts.UnusableErr = err
+		return facts, compaction, nil
+	}
+	return facts, compaction, err
+}
+
+// hasAcceptedHoleBefore recognizes a log that has lost all its messages, and continues after a gap.
+//
+// Say that the gateway last knew the log to end at position 100, and finds it starting at 120. It then notes the positions
+// between as an accepted hole. The head in memory can still have the offset from before that hole, which would hide the
+// gap from the diagnosis. So gatherBaseFacts looks up the offset at position 120.
+func (l *LossHandler) hasAcceptedHoleBefore(logStart message.Position) bool {
+	_, found := l.Hidden.Holes.First(func(hole bounds.Hole) bool { return hole.Accepted && hole.First < logStart })
+	return found
+}
+
+// pollHead is PollBounds for a caller that needs only the head. It ignores the error of a hole that hides only the tail.
+func (l *LossHandler) pollHead(ctx context.Context) error {
+	err := l.PollBounds(ctx)
+	if stored.IsHoleError(err) && l.Bounds.Snapshot().KnowsHead() {
+		return nil
+	}
+	return err
+}
+
+// PollBounds asks the server where the log starts and ends, and finds the Kafka offsets of those positions. Either step
+// can discover a truncation.
+func (l *LossHandler) PollBounds(ctx context.Context) error {
+	if _, err := l.IggyLog.PollStartAndEnd(ctx); err != nil {
+		return err
+	}
+	return l.Format.Refresh(ctx)
+}

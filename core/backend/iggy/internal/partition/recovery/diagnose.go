@@ -1,0 +1,72 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/base"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
+)
+
+// This file sends requests on behalf of package loss, which does no I/O. When that needs to know more, such as the log's
+// first message, it asks a question. If it can do without the answer, it marks the question as optional.
+
+// diagnose returns the verdict of package loss on some facts, and answers its questions on the way. It changes no record,
+// and nothing that is known about the log's bounds.
+func (l *LossHandler) diagnose(ctx context.Context, facts loss.Facts) (loss.Verdict, error) {
+	return loss.Inquire(facts, func(question loss.Question) (loss.Answer, error) { return l.answer(ctx, question) })
+}
+
+func (l *LossHandler) answer(ctx context.Context, question loss.Question) (loss.Answer, error) {
+	switch question.About {
+	case loss.FirstMessage:
+		return l.pollOne(ctx, question, iggcon.FirstPollingStrategy())
+	case loss.MessageFrom:
+		from := iggcon.OffsetPollingStrategy(uint64(question.Position)) // #nosec G115 -- a wrong position only finds nothing
+		return l.pollOne(ctx, question, from)
+	case loss.ServerTime: // a time that the server's clock had passed when the gateway's showed question.Time
+		return loss.Answer{Time: l.IggyLog.Clock.ServerTimeBefore(ctx, question.Time)}, nil
+	case loss.CachedBaseNames:
+		return l.listBases(ctx, question, l.baseCheck.openedAt)
+	case loss.FreshBaseNames:
+		return l.listBases(ctx, question, time.Now())
+	case loss.BaseDescription:
+		described, err := l.Bases.Describe(ctx, question.Name)
+		if errors.Is(err, base.ErrUnusable) {
+			return loss.Answer{Base: described, UnusableErr: err}, nil
+		}
+		return loss.Answer{Base: described}, err
+	}
+	return loss.Answer{}, nil
+}
+
+// pollOne answers with the landmark of a message, which is its position, ID and time. For an optional question, an
+// unreadable message counts as none.
+func (l *LossHandler) pollOne(ctx context.Context, question loss.Question, at iggcon.PollingStrategy) (loss.Answer, error) {
+	polled, err := l.IggyLog.Peek(ctx, at, 1)
+	defer polled.Release()
+	if len(polled.Messages) > 0 {
+		m := &polled.Messages[0]
+		return loss.Answer{Message: logend.LandmarkOf(m), IsPadding: isPadding(m)}, nil
+	}
+	if question.Optional && driver.Unreadable(err) {
+		return loss.Answer{}, nil
+	}
+	return loss.Answer{}, err
+}
+
+// listBases answers with the partition's bases in Iggy, from any list that was made after a given time. For an optional
+// question, a list that the server denies counts as empty.
+func (l *LossHandler) listBases(ctx context.Context, question loss.Question, listedAfter time.Time) (loss.Answer, error) {
+	names, err := l.Bases.ListAfter(ctx, listedAfter)
+	if question.Optional && errors.Is(err, backend.ErrStorage) {
+		return loss.Answer{Names: names}, nil
+	}
+	return loss.Answer{Names: names}, err
+}

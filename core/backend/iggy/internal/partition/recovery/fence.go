@@ -1,0 +1,60 @@
+package recovery
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// This file decides when a Sender stores a fence. A gateway stores one before its first send to a partition, against
+// the late sends of earlier gateways. It stores another whenever Sender.fenceDue is set, as after an unanswered send.
+
+// storeFenceIfDue makes sure that no earlier send can still add messages that readers would get.
+func (s *Sender) storeFenceIfDue(ctx context.Context) error {
+	err := s.EnsureFence(ctx, s.fenceDue)
+	if err == nil {
+		s.fenceDue = false
+	}
+	return err
+}
+
+// FinishFence repeats the failed commit of a fence, however long that takes. The writer calls it after its sends.
+// Readers see no new records until that fence is stored, and the next send, which would store it too, may never come.
+func (s *Sender) FinishFence(ctx context.Context) {
+	commitUnfinished := s.fenceDue && s.Bounds.Snapshot().Fencing
+	if !commitUnfinished {
+		return
+	}
+	// If the retries end with an error, the next batch tries again and reports it.
+	_ = s.retryUntilResolved(ctx, func() error {
+		if s.Partition.Deleted() {
+			return backend.ErrUnknownTopic
+		}
+		return s.storeFenceIfDue(ctx)
+	})
+}
+
+// FenceFirstRecords stores a fence after the first records of a log, to prove that the log is not empty. The writer calls
+// it before it acknowledges any send.
+//
+// The proof is for the next gateway, which stores its own fence at the log's end. A server that has not loaded the
+// partition, or fails to read it, describes the log as empty. A gateway that believed this would put its fence at
+// position 0, and so hide every record. A checkpoint is a proof too, but comes seconds later.
+func (s *Sender) FenceFirstRecords(ctx context.Context, logEnd message.Position) error {
+	if !s.StampsEpoch || s.latestFenceProvesRecords(logEnd) {
+		return nil
+	}
+	s.Bounds.ConfirmEnd(logEnd)
+	s.fenceDue = true
+	return s.retryUntilResolved(ctx, func() error { return s.storeFenceIfDue(ctx) })
+}
+
+// latestFenceProvesRecords reports whether another fence would add nothing to the proof that the log is not empty.
+//
+// Iggy reports the position of a log's last message, which is 0 both for no message and for one. So only a fence at
+// position 2 or beyond contradicts such a report for good. While the log is shorter, a fence at its end has to do.
+func (s *Sender) latestFenceProvesRecords(logEnd message.Position) bool {
+	const shortestProvenLength = 2
+	return s.Hidden.FenceList().Latest().Position >= min(logEnd, shortestProvenLength)
+}
