@@ -24,10 +24,10 @@ func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 }
 
 // MaxDiscarded is the number of discarded ranges at which DiscardPartial adds no more. Producers could otherwise cause
-// any number, and each is kept until the log start passes it.
+// any number, and each is kept until the log start passes it. Discard itself has no limit.
 const MaxDiscarded = 1_000
 
-// DiscardPartial is for a batch that a producer sends again after only its first messages were stored. If the log has
+// DiscardPartial is for a batch that a producer sends again after only some of its messages were stored. If the log has
 // those messages from the position start on, DiscardPartial discards them. It reports whether it did.
 func (s *Sender) DiscardPartial(ctx context.Context, start message.Position, messages []message.Message) (bool, error) {
 	same, err := s.logHasSameRecords(ctx, start, messages)

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// This file decides when a Sender stores a fence. A gateway stores one before its first send to a partition, against
-// the late sends of earlier gateways. It stores another whenever Sender.fenceDue is set, as after an unanswered send.
+// This file decides when a Sender stores a fence. If an earlier gateway's send can still arrive, it stores one before
+// its first send to a partition. It stores another whenever Sender.fenceDue is set, as after an unanswered send.
 
 // storeFenceIfDue makes sure that no earlier send can still add messages that readers would get.
 func (s *Sender) storeFenceIfDue(ctx context.Context) error {

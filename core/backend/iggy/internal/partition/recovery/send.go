@@ -195,8 +195,8 @@ func (s *Sender) storeUnverified(ctx context.Context, request *Request, transmit
 // request's first message can get.
 //
 // During the send, the gate holds a deletion of the topic back. If the server can return unsaved messages, the log end
-// offset is also frozen, so that readers do not see them. After an unanswered send both stay that way, until the caller
-// has waited for the send to settle.
+// offset is also frozen, so that readers do not see them. After an unanswered send, the gate stays shut until the send
+// has settled, and the end stays frozen until the log is known to have no unsaved messages.
 func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transmit transmitFunc) (driver.Receipt, error) {
 	if !s.Gate.beginSend() {
 		return driver.Receipt{}, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.IggyTopic.Name)
@@ -215,7 +215,7 @@ func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transm
 	}
 	receipt, err := transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
-		s.fenceDue = s.StampsEpoch // the send may still arrive
+		s.fenceDue = s.StampsEpoch // the send may still arrive, and a fence can stop it only by its stamps
 		s.failedSend = unanswered.FailedSend(request.lastID(), uint64(request.endFrom(lowestFirst)))
 		return receipt, err
 	}

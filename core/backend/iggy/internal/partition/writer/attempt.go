@@ -95,7 +95,7 @@ func countSendableTogether(batches []*pendingBatch) int {
 // transaction index suffice to check the batches. Before a query about the producers, it is called without batches.
 //
 // The list of Iggy's topics may be a second old. If a native client has recreated the topic since then, the records go
-// to the new topic. The unexpected end of that log reveals this, and the producer gets an error.
+// to the new topic, and stay there. The unexpected end of that log reveals this, and the producer gets an error.
 func (w *Writer) prepare(ctx context.Context, batches []*pendingBatch) error {
 	if err := w.Partition.CheckServed(); err != nil {
 		return err

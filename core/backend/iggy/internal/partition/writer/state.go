@@ -37,6 +37,7 @@ type appendState struct {
 	unsaved         unsavedProducers // the producers that may have to be saved in the journal
 	lastExpiryAt    time.Time        // when idle producers were last removed
 	// logPredatesIssuedIDs is true while the log cannot have a batch with a producer ID that this gateway has issued.
+	// It is true at first only if the gateway had issued no ID when it created the writer.
 	logPredatesIssuedIDs bool
 }
 

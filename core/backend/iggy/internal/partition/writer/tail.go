@@ -191,7 +191,7 @@ func (t *tailReader) noteLastHole(ctx context.Context, log *stored.Scanner, hole
 	t.lastHole = &datedHole{Hole: hole, writtenBeforeMs: serverNow.UnixMilli()}
 	following, err := log.FirstMessage(ctx, hole.Next, log.IggyLog.Bounds.Positions().End)
 	if following != nil {
-		t.lastHole.writtenBeforeMs = max(int64(following.Header.Timestamp/1000), 1) // the header has microseconds
+		t.lastHole.writtenBeforeMs = int64(following.Header.Timestamp / 1000) // the header has microseconds
 	}
 	return err
 }

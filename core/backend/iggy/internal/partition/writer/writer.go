@@ -35,7 +35,7 @@ type Writer struct {
 	Appends clock.Appends
 	// SendFailed and ResendCount show whether the partition has an outage.
 	SendFailed  atomic.Bool  // the latest send has failed
-	ResendCount atomic.Int64 // the sends that had to be repeated since the last success
+	ResendCount atomic.Int64 // the sends that have ended in recovery.ErrResend since the last success
 
 	queue  *queue
 	state  *appendState
