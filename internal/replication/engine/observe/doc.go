@@ -25,7 +25,7 @@
 //  3. A failure that concerns one topic, partition, group or broker makes only the facts unknown that depend on it.
 //     An error is fatal, and ends the operation, only if a whole side or the state is unavailable. An error that
 //     wraps cluster.ErrAgain is temporary.
-//  4. A snapshot reads the target's bounds first, then the state, and then the source's bounds. So the state is at
-//     least as new as the target's bounds, and a copy's position can be beyond the source's log end offset only if the
-//     source has lost records.
+//  4. A snapshot reads the target's bounds first, then the state, and then the source's bounds. So the state accounts
+//     for every record that a run has written within the target's bounds. And a copy's position can be beyond the
+//     source's log end offset only if the source has lost records.
 package observe

@@ -120,8 +120,8 @@ func (c Comparer) commonStart(ctx context.Context, name cluster.Partition) (star
 
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
-// checkStillUncompacted returns an error if the source has just turned compaction on. That may have caused the
-// difference, so the window's result must be discarded.
+// checkStillUncompacted returns an error if the source has just turned compaction on. The window's result must then be
+// discarded: while compaction is on, it also removes the records without a key that were written before.
 func (c Comparer) checkStillUncompacted(ctx context.Context, topic string) error {
 	configs, err := c.Source.DescribeTopic(ctx, topic)
 	if err == nil && configs.Effective.Compacts() {

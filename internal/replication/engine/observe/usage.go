@@ -78,7 +78,7 @@ func mayHaveExpired(snapshot *Snapshot, partition *Partition) bool {
 }
 
 // copyBeganAtMs returns when the partition's copy began. For a compacted partition it can be too late or too early,
-// because a run reuses that field of the state for a time at which the copy had missed no tombstone.
+// because a run reuses that field of the state for a time at which the copy had missed no tombstone, or for 0.
 func (p *Partition) copyBeganAtMs() int64 { return p.Stored().KeysKnownAtMs }
 
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.

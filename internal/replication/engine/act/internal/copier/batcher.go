@@ -147,7 +147,7 @@ func (b *batcher) seal(description state.Batch, stored *state.Partition) (batch,
 		return batch{}, err
 	}
 	if len(encoded)+RequestOverhead > b.requestLimit {
-		firstOffset := description.SourceRanges[0].Offset // only the first record can make a batch too large
+		firstOffset := description.SourceRanges[0].Offset // a batch takes its first record whatever its size
 		return batch{}, fmt.Errorf("the record at offset %d takes %d bytes, but the target's requests are limited to %d "+
 			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", firstOffset, len(encoded), b.requestLimit)
 	}

@@ -11,7 +11,7 @@ import (
 
 // producer writes chunks to translated partitions. Each record must reach the target exactly once, even if the run is
 // killed. So the producer announces its batches in the state topic, produces them, and then stores their target
-// offsets. It is this last entry that moves a job's position.
+// offsets. Only this last entry moves a job's position past those records.
 //
 // The producer does not retry a failed batch, so that one failing partition does not hold up the others. The next fetch
 // brings the batch's records again.

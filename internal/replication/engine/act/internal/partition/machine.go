@@ -102,14 +102,21 @@ type Actions struct {
 // Action is a step that a machine asks its host to take. The zero value is none.
 type Action string
 
-// The actions.
+// The actions, each with the events by which the host reports its outcome.
 const (
-	CheckSource     Action = "check the source"
-	ListSource      Action = "list the source's bounds" // after a fetch got OFFSET_OUT_OF_RANGE
-	FetchAgain      Action = "fetch without a pause"
-	ReadTargetTail  Action = "read the target's tail"   // the records after the last one that is known to be copied
-	ImportSkip      Action = "import the skip"          // move a mirror's end past offsets that the source has deleted
-	MoveToMirrorEnd Action = "move to the mirror's end" // set the position to the mirror's log end offset
+	// CheckSource ends in Checked or SourceFailed.
+	CheckSource Action = "check the source"
+	// ListSource follows a fetch that got OFFSET_OUT_OF_RANGE, and ends in OutOfRange.
+	ListSource Action = "list the source's bounds"
+	// FetchAgain ends in Fetched or FetchFailed.
+	FetchAgain Action = "fetch without a pause"
+	// ReadTargetTail reads the records after the last one that is known to be copied. It ends in TailRead or
+	// TailUnreadable, or in Resolved if it follows a produce request.
+	ReadTargetTail Action = "read the target's tail"
+	// ImportSkip moves a mirror's end past offsets that the source has deleted, and ends in Imported.
+	ImportSkip Action = "import the skip"
+	// MoveToMirrorEnd sets the position to the mirror's log end offset, and needs no event.
+	MoveToMirrorEnd Action = "move to the mirror's end"
 )
 
 // State says what a machine can do next. A machine normally goes through the first three states in order, and returns

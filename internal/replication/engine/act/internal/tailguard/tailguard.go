@@ -24,7 +24,7 @@ import (
 )
 
 // Guard decides whether changes that were read from the source may be made on the target. It borrows the clients and
-// the jobs of the workers that copy the records, so it may be asked only during a review.
+// the jobs of the workers that copy the records, so it may be asked only while no worker copies.
 type Guard struct {
 	workers *copier.Pool
 	jobs    []*copier.Job
