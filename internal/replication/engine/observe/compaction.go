@@ -10,8 +10,8 @@ import (
 // This file tracks which offsets compaction may have touched. The two sides compact at different times, so a record
 // that only one side has at such an offset is no sign of a loss.
 //
-// The gaps that compaction leaves remain after cleanup.policy has changed to delete, so the state must remember it. It
-// has a named value for that in each topic, the compacted note, which is empty if the topic was never compacted. If
+// The gaps that compaction leaves remain after cleanup.policy has changed to delete, so the state must remember where
+// they can be. Each topic has a value for that, the compacted note, which is empty if the topic was never compacted. If
 // compaction is turned off when a log ends at 500, a run stores 500 in the note. From then on, only the records from 500
 // on must be identical on both sides.
 

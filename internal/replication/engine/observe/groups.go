@@ -17,13 +17,14 @@ import (
 type groupReader struct {
 	pair           *pair.Pair
 	source, target *lister
-	unknownTimes   unknownTimes
+	unknownTimes   unknownTimes // since when each unknown group has been unknown
 	// sourceGroups are the sorted names of the source's groups that have, or may have, offsets for a selected topic.
 	// fetch sets them.
 	sourceGroups []string
 	// translations caches the target offsets of the last reading, because most commits stay the same until the next.
 	translations map[sourceOffset]int64
-	// epochOfCopiedCommit lets buildGroup notice that the target has restarted. Its key is the group's name.
+	// epochOfCopiedCommit has, by group name, the target's leader epochs in which a run's commits were last seen there.
+	// If an offset has moved back and the epoch has changed, a restart may have lost the commit. Otherwise it was a reset.
 	epochOfCopiedCommit map[string]leaderEpochs
 }
 
@@ -33,7 +34,8 @@ type sourceOffset struct {
 	offset    int64
 }
 
-// AddGroups adds the selected groups to a snapshot. RunSlowRequests lets a run keep copying records during the fetch.
+// AddGroups adds the selected groups to a snapshot. Fetching their offsets can take long, so it happens inside the
+// hook RunSlowRequests, with which a run keeps copying records meanwhile.
 func (o *Observer) AddGroups(ctx context.Context, snapshot *Snapshot) error {
 	var offsets groupOffsets
 	err := o.RunSlowRequests(ctx, snapshot, func(ctx context.Context) (err error) {
@@ -56,7 +58,7 @@ func (r *groupReader) markUnknown(g *Group, reason error) {
 // add sets snapshot.Groups and snapshot.CommitComparison from the fetched offsets. A group that only the target has is
 // not added to Groups, but its commits are compared.
 func (r *groupReader) add(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) error {
-	// A run may have copied commits since the state was last read, and those would look like the group's own.
+	// A run may have copied commits since the state was last read, and those would seem to come from consumers on the target.
 	stateTopicExists := r.pair.StateLog != nil
 	if stateTopicExists && len(offsets.target) > 0 {
 		if err := r.pair.StateLog.Refresh(ctx); err != nil {
@@ -85,6 +87,7 @@ func (r *groupReader) add(ctx context.Context, snapshot *Snapshot, offsets group
 		} else if cluster.IsShare(r.target.listedGroups[name]) {
 			group.Share = &ShareGroup{} // buildGroup takes a group's type only from the source
 		}
+		// Only a mirror has the same offsets on both sides, so only its commits can be compared directly.
 		if snapshot.SameOffsets && group.Known() {
 			sourceCommits = append(sourceCommits, mirrorCommitsOf(snapshot, group, offsets.source[name])...)
 			targetCommits = append(targetCommits, mirrorCommitsOf(snapshot, group, offsets.target[name])...)
@@ -95,7 +98,8 @@ func (r *groupReader) add(ctx context.Context, snapshot *Snapshot, offsets group
 	return r.translate(ctx, snapshot)
 }
 
-// translate sets Translated in each offset that the copy has reached.
+// translate sets Translated in the groups' offsets to the target offset that corresponds to the source's commit. It skips
+// a commit if the partition has not been copied that far.
 func (r *groupReader) translate(ctx context.Context, snapshot *Snapshot) error {
 	nextCache := map[sourceOffset]int64{}
 	for _, group := range snapshot.Groups {

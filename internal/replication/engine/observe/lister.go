@@ -124,7 +124,7 @@ func groupOfCommit(recordKey []byte) (group string, ok bool) {
 	return key.Group, true
 }
 
-// union returns the names of all lists in order, each once.
+// union returns the names of all lists, sorted and each once.
 func union(lists ...[]string) []string {
 	names := slices.Concat(lists...)
 	slices.Sort(names)

@@ -30,9 +30,10 @@ func (l *LossHandler) answer(ctx context.Context, question loss.Question) (loss.
 	case loss.MessageFrom:
 		from := iggcon.OffsetPollingStrategy(uint64(question.Position)) // #nosec G115 -- a wrong position only finds nothing
 		return l.pollOne(ctx, question, from)
-	case loss.ServerTime: // a time that the server's clock had passed when the gateway's showed question.Time
+	case loss.ServerTime:
+		// Converts question.Time from the gateway's clock to the server's. The result may be too early, but never too late.
 		return loss.Answer{Time: l.IggyLog.Clock.ServerTimeBefore(ctx, question.Time)}, nil
-	case loss.CachedBaseNames:
+	case loss.CachedBaseNames: // any list will do that was made since this gateway opened the partition
 		return l.listBases(ctx, question, l.baseCheck.openedAt)
 	case loss.FreshBaseNames:
 		return l.listBases(ctx, question, time.Now())
@@ -46,8 +47,9 @@ func (l *LossHandler) answer(ctx context.Context, question loss.Question) (loss.
 	return loss.Answer{}, nil
 }
 
-// pollOne answers with the landmark of a message, which is its position, ID and time. For an optional question, an
-// unreadable message counts as none.
+// pollOne answers with the landmark of a message, which is its position, ID and time, and says whether it is padding: a
+// message without records that the gateway wrote to use up a position. For an optional question, an unreadable message
+// counts as none.
 func (l *LossHandler) pollOne(ctx context.Context, question loss.Question, at iggcon.PollingStrategy) (loss.Answer, error) {
 	polled, err := l.IggyLog.Peek(ctx, at, 1)
 	defer polled.Release()
@@ -62,11 +64,11 @@ func (l *LossHandler) pollOne(ctx context.Context, question loss.Question, at ig
 }
 
 // listBases answers with the partition's bases in Iggy, from any list that was made after a given time. For an optional
-// question, a list that the server denies counts as empty.
+// question, the answer is an empty list if the server rejects the request, which ListAfter reports as ErrStorage.
 func (l *LossHandler) listBases(ctx context.Context, question loss.Question, listedAfter time.Time) (loss.Answer, error) {
 	names, err := l.Bases.ListAfter(ctx, listedAfter)
 	if question.Optional && errors.Is(err, backend.ErrStorage) {
-		return loss.Answer{Names: names}, nil
+		return loss.Answer{}, nil
 	}
 	return loss.Answer{Names: names}, err
 }

@@ -13,7 +13,7 @@ import (
 // This file discards messages. Iggy cannot remove them, so the gateway keeps a list of the ranges that readers skip.
 
 // Discard makes readers skip ranges of positions for good. It notes them in memory at once, and then in the journal,
-// however long that takes.
+// however long that takes. It also forgets the earlier ranges that the log start has passed.
 func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 	s.Hidden.Gaps.Discard(s.Bounds.Snapshot().Start, ranges...)
 	s.Cache.DropRebuilt() // batches that were put together from polled messages may include the discarded ones
@@ -27,8 +27,8 @@ func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 // any number, and each is kept until the log start passes it. Discard itself has no limit.
 const MaxDiscarded = 1_000
 
-// DiscardPartial is for a batch that a producer sends again after only some of its messages were stored. If the log has
-// those messages from the position start on, DiscardPartial discards them. It reports whether it did.
+// DiscardPartial is for a batch that a producer sends again after only some of its messages were stored. messages is the
+// part that seems to be stored. If the log has it at start, DiscardPartial discards it. It reports whether it did.
 func (s *Sender) DiscardPartial(ctx context.Context, start message.Position, messages []message.Message) (bool, error) {
 	same, err := s.logHasSameRecords(ctx, start, messages)
 	if err != nil || !same {

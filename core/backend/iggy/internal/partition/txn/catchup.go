@@ -24,7 +24,8 @@ type unappliedRange struct {
 	truncationCount int
 }
 
-// unapplied returns an empty range if the partition is inactive, or while the writer has a request in flight.
+// unapplied returns an empty range if the partition is inactive, or while the writer has a request in flight, which the
+// writer will apply itself. Otherwise the range begins at appliedEnd, the offset before which the index has applied the log.
 func (t *Index) unapplied() unappliedRange {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -67,10 +68,10 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, logFormat form
 
 // readAndApply applies the messages in a range, and returns the offset up to which the log was readable.
 func (t *Index) readAndApply(ctx context.Context, log *stored.Scanner, logFormat format.Format, offsets unappliedRange) (int64, error) {
-	// Compaction may have copied the oldest records out of the log. That copy has only committed records, and the log
-	// may have lost the markers there, so that transactions would seem to be open.
-	copiedBefore := t.hidden.Base().Cut
-	from := max(offsets.from, copiedBefore)
+	// In a compacted partition, readers get the oldest offsets from a copy that has only committed records, so the index
+	// does not need them. Reading them from the log could do harm: if a marker is gone, its transaction would seem open.
+	compactedEnd := t.hidden.Base().Cut
+	from := max(offsets.from, compactedEnd)
 	positions, err := format.Span(ctx, logFormat, from, offsets.to) // Iggy's numbers for the messages with these offsets
 	if err != nil {
 		return 0, err
@@ -113,7 +114,8 @@ func (t *Index) advance(truncationCount int, end int64, found *transactionalBatc
 		return false
 	}
 	t.appliedEnd = end
-	// Where the log has lost markers on the way, the outcomes that the journal has for them end those transactions.
+	// An accepted loss may have included commit or abort markers. The journal has the outcomes of those transactions, and
+	// applyLostOutcomes applies them up to an offset. To keep the log's order, a loss before the batch is applied first.
 	if found != nil {
 		t.applyLostOutcomes(found.batch.BaseOffset)
 		t.index.Apply(&found.batch, found.storedAtMs)

@@ -10,15 +10,15 @@ import (
 // A producer keeps up to five requests in flight, and sends another for each response. Say that a send has just
 // answered three of them, and the other two are queued. If the next send left at once, it would miss the three that are
 // about to arrive. The requests would go on taking turns in two sets, and each would wait for two round trips. So the
-// writer waits until five are queued. The producer's rate is then five batches in the time of one send and one reaction,
-// and only larger batches raise it.
+// writer waits until five are queued. If a send takes 4 ms and the producer's next requests arrive 1 ms after it, the
+// producer then stores five batches every 5 ms. Only larger batches raise that rate.
 //
-// A producer of many partitions does not have a batch for each in every request, so most waits for it time out. They
-// still save sends. That is why the writer, unlike the embedded store's shared log, does not back off after a timeout.
+// A producer of many partitions does not have a batch for each in every request, so most waits for it time out. Even
+// such a wait collects some batches and saves sends, so a timeout does not stop the writer from waiting the next time.
 
 const (
 	// The writer does not wait after a send that was faster than minSendTimeToGather. Go's timers cannot end so short a
-	// wait, and the producer and Iggy would take turns where they now work at the same time.
+	// wait, and a longer one would leave Iggy idle while the producer works.
 	minSendTimeToGather = time.Millisecond
 	// A wait ends after maxGatherWait, or once maxGatherBytes are queued.
 	maxGatherWait  = 10 * time.Millisecond
@@ -40,8 +40,8 @@ func suggestBacklog(batches []*pendingBatch) bool {
 	return len(batches) > 1 && slices.ContainsFunc(batches, isLarge)
 }
 
-// gather waits until each batch of the last send has a successor in the queue. It waits for a quarter of that send's
-// duration, or for all of it if the producer has a backlog.
+// gather waits until each batch of the last send has a successor in the queue. It gives up after a quarter of that
+// send's duration, or after all of it if the producer has a backlog.
 func (q *queue) gather(last lastSend) {
 	queuedCount, queuedBytes := q.size()
 	expectedCount := queuedCount + last.batchCount

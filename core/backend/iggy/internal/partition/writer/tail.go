@@ -44,8 +44,8 @@ type tailReader struct {
 	reachedExpired          bool
 	done                    bool
 
-	// The reader only keeps these two for the rebuild, so that they are reset with it.
-	predatesIssuedIDs   bool // no message has a producer ID that this gateway has issued
+	// The reader does not use these two. They are notes of rebuild.go about this tail, and a new reader starts without them.
+	predatesIssuedIDs   bool // only earlier gateways wrote the tail, so it has no producer ID that this one has issued
 	savedProducersAdded bool // the table also has the producers that were saved outside the log
 }
 
@@ -58,21 +58,22 @@ type foundBatch struct {
 	mayHaveSuccessors bool // its producer may have later batches that cannot be read
 }
 
-// datedHole is a hole, and a time before which all its messages were written, by the server's clock.
+// datedHole is a hole, and a time before which all its messages were written, by the server's clock. The writer uses
+// the time to tell whether a new batch may be the retry of one in the hole.
 type datedHole struct {
 	bounds.Hole
 	writtenBeforeMs int64
 }
 
 // readNextChunk reads the messages before those that it has read so far, and returns their batches, newest first. After
-// an error, the reader is unchanged.
+// an error, the reader is unchanged. All partitions share the semaphore, which has MaxRebuilds slots.
 func (t *tailReader) readNextChunk(ctx context.Context, log *stored.Scanner, slots *semaphore.Weighted) ([]foundBatch, error) {
 	if err := slots.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	defer slots.Release(1)
 	wasAtLimit := t.atLimit()
-	advanced := *t
+	advanced := *t // a copy, which is dropped if the read fails
 	from, to := advanced.takeChunk(log)
 	batches, err := advanced.readChunk(ctx, log, from, to)
 	if err != nil {
@@ -85,7 +86,8 @@ func (t *tailReader) readNextChunk(ctx context.Context, log *stored.Scanner, slo
 	if !mustStop {
 		batches = t.holdBackIncomplete(batches)
 	}
-	// Past the limit, the reader goes on only to find the start of an incomplete batch.
+	// At the limit, the reader is done unless it holds an incomplete batch. It then reads further chunks only until one
+	// returns a batch, which means that the incomplete one is no longer held back.
 	limitFallsBetweenBatches := t.atLimit() && t.incomplete == nil
 	foundStartPastLimit := wasAtLimit && len(batches) > 0
 	t.done = mustStop || limitFallsBetweenBatches || foundStartPastLimit
