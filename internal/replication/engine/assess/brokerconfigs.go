@@ -36,16 +36,16 @@ type brokerConfig struct {
 func (c brokerConfig) isTopicDefault() bool { return c.gatewayKey == "" }
 
 const (
-	retentionMillis  = "log.retention.ms"
-	retentionMinutes = "log.retention.minutes"
-	retentionHours   = "log.retention.hours"
-	retentionBytes   = "log.retention.bytes"
-	cleanupPolicy    = "log.cleanup.policy"
-	timestampBefore  = "log.message.timestamp.before.max.ms"
-	timestampAfter   = "log.message.timestamp.after.max.ms"
-	timestampEither  = "log.message.timestamp.difference.max.ms"
-	offsetsRetention = "offsets.retention.minutes"
-	requestBytes     = "socket.request.max.bytes"
+	retentionMillis     = "log.retention.ms"
+	retentionMinutes    = "log.retention.minutes"
+	retentionHours      = "log.retention.hours"
+	retentionBytes      = "log.retention.bytes"
+	cleanupPolicy       = "log.cleanup.policy"
+	timestampBefore     = "log.message.timestamp.before.max.ms"
+	timestampAfter      = "log.message.timestamp.after.max.ms"
+	timestampDifference = "log.message.timestamp.difference.max.ms"
+	offsetsRetention    = "offsets.retention.minutes"
+	requestBytes        = "socket.request.max.bytes"
 )
 
 var brokerConfigs = []brokerConfig{
@@ -66,14 +66,16 @@ var brokerConfigs = []brokerConfig{
 	{name: "fetch.max.bytes", gatewayKey: "fetch.max_bytes", onlyInNewerKafka: true},
 	{name: "num.partitions", gatewayKey: "topics.default_partitions"},
 	{name: "auto.create.topics.enable", gatewayKey: "topics.auto_create"},
-	{name: "delete.topic.enable", gatewayKey: "topics.delete_enable", deletesMore: func(value, _ string) bool { return value == "true" }},
+	{name: "delete.topic.enable", gatewayKey: "topics.delete_enable", deletesMore: isTrue},
 
 	{name: "group.min.session.timeout.ms", gatewayKey: "groups.min_session_timeout", unit: "ms"},
 	{name: "group.max.session.timeout.ms", gatewayKey: "groups.max_session_timeout", unit: "ms"},
 	{name: "group.max.size", gatewayKey: "groups.max_members", onlyInNewerKafka: true, sharesGatewayKey: true},
 	{name: "group.consumer.max.size", gatewayKey: "groups.max_members", onlyInNewerKafka: true, sharesGatewayKey: true},
-	{name: "group.consumer.session.timeout.ms", gatewayKey: "groups.consumer_session_timeout", unit: "ms", onlyInNewerKafka: true},
-	{name: "group.consumer.heartbeat.interval.ms", gatewayKey: "groups.consumer_heartbeat_interval", unit: "ms", onlyInNewerKafka: true},
+	{name: "group.consumer.session.timeout.ms", gatewayKey: "groups.consumer_session_timeout", unit: "ms",
+		onlyInNewerKafka: true},
+	{name: "group.consumer.heartbeat.interval.ms", gatewayKey: "groups.consumer_heartbeat_interval", unit: "ms",
+		onlyInNewerKafka: true},
 	{name: offsetsRetention, gatewayKey: "groups.offsets_retention", unit: "m"},
 	{name: "offset.metadata.max.bytes", gatewayKey: "offsets.metadata_max"},
 
@@ -85,7 +87,7 @@ var brokerConfigs = []brokerConfig{
 // BrokerConfigNames returns the configs that [CompareBrokers] needs: those in the list, the older configs that can
 // stand in for them, and those that tell a gateway from a Kafka broker (GatewayTraits).
 func BrokerConfigNames() []string {
-	names := append([]string{retentionMinutes, retentionHours, timestampEither}, cluster.GatewayTraits...)
+	names := append([]string{retentionMinutes, retentionHours, timestampDifference}, cluster.GatewayTraits...)
 	for _, c := range brokerConfigs {
 		names = append(names, c.name)
 	}
@@ -100,6 +102,8 @@ func isLower(value, other string) bool {
 	return a >= 0 && (b < 0 || a < b)
 }
 
+func isTrue(value, _ string) bool { return value == "true" }
+
 // policiesOf splits a cleanup policy, such as "delete, compact", into a sorted set.
 func policiesOf(value string) []string {
 	return slices.Compact(slices.Sorted(strings.FieldsSeq(strings.ReplaceAll(value, ",", " "))))
@@ -107,26 +111,27 @@ func policiesOf(value string) []string {
 
 // addsPolicy reports whether value has a cleanup policy, delete or compact, that other lacks.
 func addsPolicy(value, other string) bool {
-	return slices.ContainsFunc(policiesOf(value), func(policy string) bool { return !slices.Contains(policiesOf(other), policy) })
+	isNew := func(policy string) bool { return !slices.Contains(policiesOf(other), policy) }
+	return slices.ContainsFunc(policiesOf(value), isNew)
 }
 
-// effectiveValue returns the value that is in effect for a config, given a broker's configs c. It normalizes the value, so
+// effectiveValue returns the value that is in effect for a config, given a broker's configs. It normalizes the value, so
 // that equal behavior gives equal strings: a retention of 168 hours becomes 604800000 ms. known is false if the broker
 // has not reported the config.
-func effectiveValue(c cluster.Configs, name string) (value string, known bool) {
-	value, known = c[name]
+func effectiveValue(configs cluster.Configs, name string) (value string, known bool) {
+	value, known = configs[name]
 	switch name {
 	case retentionMillis:
-		return retentionOf(c)
+		return retentionOf(configs)
 	case retentionBytes:
-		return strconv.FormatInt(max(-1, c.Int(name)), 10), known
+		return strconv.FormatInt(max(-1, configs.Int(name)), 10), known
 	case cleanupPolicy:
 		return strings.Join(policiesOf(value), ","), known
-	// Before Kafka 4.0, timestampEither limits timestamps in both directions. It applies if the config for one
+	// Before Kafka 4.0, timestampDifference limits timestamps in both directions. It applies if the config for one
 	// direction is missing, or is unlimited (MaxInt64).
 	case timestampBefore, timestampAfter:
-		either, exists := c[timestampEither]
-		if exists && (!known || c.Int(name) == math.MaxInt64) {
+		either, exists := configs[timestampDifference]
+		if exists && (!known || configs.Int(name) == math.MaxInt64) {
 			return either, true
 		}
 	}
@@ -135,14 +140,14 @@ func effectiveValue(c cluster.Configs, name string) (value string, known bool) {
 
 // retentionOf returns the retention time in milliseconds. Kafka has three configs for it, and uses the one with the
 // smallest unit that is set.
-func retentionOf(c cluster.Configs) (value string, known bool) {
+func retentionOf(configs cluster.Configs) (value string, known bool) {
 	finestFirst := []struct {
 		name string
 		unit time.Duration
 	}{{retentionMillis, time.Millisecond}, {retentionMinutes, time.Minute}, {retentionHours, time.Hour}}
 	for _, config := range finestFirst {
-		if c[config.name] != "" {
-			millis := c.Int(config.name) * config.unit.Milliseconds()
+		if configs[config.name] != "" {
+			millis := configs.Int(config.name) * config.unit.Milliseconds()
 			return strconv.FormatInt(max(-1, millis), 10), true
 		}
 	}
@@ -181,7 +186,8 @@ func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string 
 	_, overridden := target.Overrides[c.name] // this broker has a dynamic value of its own, which beats the cluster's
 	switch {
 	case c.isTopicDefault() && overridden:
-		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --broker %d --set %s=%s", target.ID, c.name, value)
+		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --broker %d --set %s=%s",
+			target.ID, c.name, value)
 	case c.isTopicDefault():
 		return fmt.Sprintf("run this against the target: kafka-gateway cluster alter --set %s=%s", c.name, value)
 	case !target.Effective.AreOfGateway(): // the target is a Kafka broker

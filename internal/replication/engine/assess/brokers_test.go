@@ -45,7 +45,7 @@ func TestBrokerDifferences(t *testing.T) {
 		{"log.cleanup.policy=delete,compact", "log.cleanup.policy=delete", "=compact,delete$", false},
 		{"log.cleanup.policy=", "log.cleanup.policy=delete", "is empty on the source", true},
 		{"log.message.timestamp.type=LogAppendTime", "log.message.timestamp.type=CreateTime", "=LogAppendTime$", true},
-		{timestampAfter + " " + timestampEither + "=99", "", "after.max.ms=99$", false},
+		{timestampAfter + " " + timestampDifference + "=99", "", "after.max.ms=99$", false},
 		{"delete.topic.enable=false", "delete.topic.enable=true", "topics.delete_enable: false$", true},
 		{"num.partitions=6", "", "topics.default_partitions: 6$", false},
 		{"num.partitions=6", "num.network.threads=3", "server.properties: num.partitions=6$", false},

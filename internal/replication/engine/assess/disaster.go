@@ -9,127 +9,132 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file assesses the copies when the source is lost. Assess comes here for a snapshot of the target alone, which
-// the promote command takes. Nothing can be compared, so the verdict says how recent the records and commits were
-// according to the last run, and warns of whatever the operator may lose by the promotion.
+// This file assesses the copies when the source is lost, and the promote command has a snapshot of the target alone.
+// Nothing can be compared, so the verdict says how recent the records and commits were according to the last run, and
+// warns of whatever the operator may lose by the promotion. Nothing can be repaired either, so there are no errors.
 
-// assessTargetOnly makes the checks for a snapshot of the target alone. Without a source, nothing can be waited for or
-// repaired, so every finding is a warning.
 func (a *assessor) assessTargetOnly() {
-	mirrorsLeft := false
-	for _, t := range a.Topics {
-		v := a.topicVerdicts[t.Name]
-		if !t.Finished() {
-			mirrorsLeft = true
-		}
-		if t.Stored != nil {
-			a.setStoredRecency(t, v)
-		}
-		// setStoredRecency leaves a time zero if it cannot vouch for it. The third argument of add is the problem's
-		// subject, which is the whole topic here.
-		if !t.Finished() && (v.RecordsAsOf.IsZero() || v.CommitsAsOf.IsZero()) {
-			v.add(Unknown, Warning, v, "it is unknown how recent its records or commits are")
-		}
-		v.adviseSavingOnlyCopy()
-		for i := range v.Problems {
-			v.Problems[i].Severity = Warning
-		}
+	for _, topic := range a.Topics {
+		a.assessStoredTopic(topic, a.topicVerdicts[topic.Name])
 	}
-	// The groups are checked so that promote can find commits beyond the end of a copy. Warn of those that may be
-	// missed. A gateway may omit groups without members from ListGroups, so the list of the target's groups is also
-	// read from the offsets topic.
-	if err := a.GroupListing.Value.OffsetsTopicErr; err != nil {
-		a.addNotice(Warning, GroupsSubject, "%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
+	a.warnOfMissedGroups()
+	a.repeatStoredProblems()
+}
+
+func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
+	if topic.Stored != nil {
+		a.setStoredRecency(topic, verdict)
+		// This sets verdict.SafeRetention. The promote command applies that, so the retention is no problem.
+		a.checkRetention(topic, verdict)
+		verdict.Problems = slices.DeleteFunc(verdict.Problems, func(p Problem) bool { return p.Kind == RetentionTooLow })
 	}
-	if !a.GroupListing.Known() {
-		a.addNotice(Warning, GroupsSubject, "they cannot all be listed, so some may be beyond the end of a topic: %v", a.GroupListing.Err)
+	if !topic.Finished() && (verdict.RecordsAsOf.IsZero() || verdict.CommitsAsOf.IsZero()) {
+		verdict.add(Unknown, Warning, "it is unknown how recent its records or commits are")
 	}
-	for _, g := range a.Groups {
-		if !g.Known() {
-			a.addNotice(Warning, g.Subject(), "it may be beyond the end of a topic: %v", g.Err)
-		}
-	}
-	// This note names a partition whose tail the source has lost. It is removed when an operator accepts the loss.
-	if name := a.State.Notes[state.LostTailNote]; name != "" && mirrorsLeft {
-		a.addNotice(Warning, name, "since the source lost records here, the replica has kept its ACLs, quotas and users, and has moved no commit back")
-	}
-	// Warn of each ACL that the last run has found on the target, but not on the source.
-	a.warnOfExtraACLs(a.State.SourceSummary.DeletedACLs)
-	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
-		p := a.State.Problems[subject]
-		// Repeat the problems that the last run has stored. There are three cases:
-		//   - A problem that is final is always shown.
-		//   - One that the run was still retrying is shown only while a mirror is left to promote.
-		//   - Two markers are stored as Retrying problems too, and are never shown here: "finish has yet to set the
-		//     quotas" (QuotaSubject) and "the replica was promoted" (ReplicaEndedSubject).
-		isMarker := subject == QuotaSubject || subject == state.ReplicaEndedSubject
-		if !p.Retrying || (mirrorsLeft && !isMarker) {
-			a.addNotice(Warning, subject, "%s", storedMessage(p))
-		}
+	verdict.adviseSavingOnlyCopy()
+	for i := range verdict.Problems {
+		verdict.Problems[i].Severity = Warning
 	}
 }
 
-// setStoredRecency sets v.RecordsAsOf and v.CommitsAsOf, the times up to which the copy has all records and all
-// commits. It takes them from what the last run has stored, but leaves a time zero if the target may have lost records
-// or commits since.
-func (a *assessor) setStoredRecency(t *observe.Topic, v *Topic) {
-	recordsAsOf, commitsAsOf := t.Stored.RecordsAsOfMs, t.Stored.CommitStatus.AsOfMs // 0 if no run has stored one
+// setStoredRecency sets the times up to which the copy has all records and all commits, as the last run has stored them.
+// It leaves a time zero if the target may have lost records or commits since.
+func (a *assessor) setStoredRecency(topic *observe.Topic, verdict *Topic) {
+	recordsAsOf, commitsAsOf := topic.Stored.RecordsAsOfMs, topic.Stored.CommitStatus.AsOfMs
 	if recordsAsOf > 0 {
-		v.RecordsAsOf = time.UnixMilli(recordsAsOf).UTC()
+		verdict.RecordsAsOf = time.UnixMilli(recordsAsOf).UTC()
 	}
 	if commitsAsOf > 0 {
-		v.CommitsAsOf = time.UnixMilli(commitsAsOf).UTC()
+		verdict.CommitsAsOf = time.UnixMilli(commitsAsOf).UTC()
 	}
-	for _, p := range t.Partitions {
-		copied := p.Stored()
+	for _, partition := range topic.Partitions {
+		copied := partition.Stored()
 		if copied == nil {
 			continue
 		}
-		a.checkContents(p.Name, copied, v) // adds the problems that runs have stored about its records
-		if !t.Finished() {
-			a.checkRecordsKept(p, copied, v)
-			a.checkCommitsKept(p, copied, v)
+		a.checkContents(partition.Name, copied, verdict) // adds the problems that runs have stored about its records
+		if !topic.Finished() {
+			a.checkRecordsKept(partition, copied, verdict)
+			a.checkCommitsKept(partition, copied, verdict)
 		}
 	}
-	if v.recordsDiffer {
-		v.RecordsAsOf = time.Time{}
+	if verdict.recordsDiffer {
+		verdict.RecordsAsOf = time.Time{}
 	}
-	// checkRetention is called only because it sets v.SafeRetention. The promote command applies that, so the problems
-	// about retention are dropped.
-	a.checkRetention(t, v)
-	v.Problems = slices.DeleteFunc(v.Problems, func(p Problem) bool { return p.Kind == RetentionTooLow })
 }
 
 // checkRecordsKept clears the topic's RecordsAsOf unless the target still has the records that the last run has copied.
-func (a *assessor) checkRecordsKept(p *observe.Partition, copied *state.Partition, v *Topic) {
+func (a *assessor) checkRecordsKept(partition *observe.Partition, copied *state.Partition, verdict *Topic) {
+	target := partition.TargetBounds
 	switch {
-	case !p.TargetBounds.Known():
-		v.RecordsAsOf = time.Time{}
-		v.addProblem(a.unknownProblem(p.Name.String(), "its offsets cannot be listed", p.TargetBounds.Certainty))
-	case p.TargetBounds.Value.End < copied.ConfirmedEnd:
-		v.RecordsAsOf = time.Time{}
-		v.add(LostOnTarget, Warning, p.Name, "the target has lost the copies of offsets %d to %d", p.TargetBounds.Value.End, copied.ConfirmedEnd-1)
+	case !target.Known():
+		verdict.RecordsAsOf = time.Time{}
+		verdict.addProblem(a.unknownProblem(partition.Name.String(), "its offsets cannot be listed", target.Certainty))
+	case target.Value.End < copied.ConfirmedEnd:
+		verdict.RecordsAsOf = time.Time{}
+		verdict.addFor(partition.Name, LostOnTarget, Warning, "the target has lost the copies of offsets %d to %d",
+			target.Value.End, copied.ConfirmedEnd-1)
 	}
 	if copied.StopReason != "" {
-		v.add(Stopped, Warning, p.Name, "the last run reported: %s", observe.WithSaveAdvice(copied.StopReason))
+		verdict.addFor(partition.Name, Stopped, Warning,
+			"the last run reported: %s", observe.WithSaveAdvice(copied.StopReason))
 	}
 }
 
 // checkCommitsKept clears the topic's CommitsAsOf unless the target still has the commits that the last run has copied.
-func (a *assessor) checkCommitsKept(p *observe.Partition, copied *state.Partition, v *Topic) {
-	for _, g := range a.Groups {
-		given := copied.LastCopiedCommit(g.Name)
-		if given < 0 || slices.Contains(p.Topic.Stored.CommitStatus.SwitchedGroups, g.Name) {
+func (a *assessor) checkCommitsKept(partition *observe.Partition, copied *state.Partition, verdict *Topic) {
+	for _, group := range a.Groups {
+		lastCopied := copied.LastCopiedCommit(group.Name) // -1 if there is none
+		if lastCopied < 0 || slices.Contains(partition.Topic.Stored.CommitStatus.SwitchedGroups, group.Name) {
 			continue
 		}
-		if !g.Known() {
-			v.CommitsAsOf = time.Time{}
+		if !group.Known() {
+			verdict.CommitsAsOf = time.Time{}
 			continue
 		}
-		i := slices.IndexFunc(g.Offsets, func(o observe.Offset) bool { return o.Partition == p.Name })
-		if i < 0 || g.Offsets[i].BelowLastCopied {
-			v.CommitsAsOf = time.Time{}
-			v.add(LostOnTarget, Warning, p.Name, "the target no longer has the offset %d that was copied for the group %s", given, g.Name)
+		i := slices.IndexFunc(group.Offsets, func(o observe.Offset) bool { return o.Partition == partition.Name })
+		if i < 0 || group.Offsets[i].BelowLastCopied {
+			verdict.CommitsAsOf = time.Time{}
+			verdict.addFor(partition.Name, LostOnTarget, Warning,
+				"the target no longer has the offset %d that was copied for the group %s", lastCopied, group.Name)
+		}
+	}
+}
+
+// warnOfMissedGroups warns of the target's groups that cannot be read. The promote command looks for commits beyond the end
+// of a copy, and would miss theirs.
+func (a *assessor) warnOfMissedGroups() {
+	// A gateway may omit the groups without members from ListGroups, so their names are also read from the offsets topic.
+	if err := a.GroupListing.Value.OffsetsTopicErr; err != nil {
+		a.addNotice(Warning, GroupsSubject,
+			"%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
+	}
+	if !a.GroupListing.Known() {
+		a.addNotice(Warning, GroupsSubject,
+			"they cannot all be listed, so some may be beyond the end of a topic: %v", a.GroupListing.Err)
+	}
+	for _, group := range a.Groups {
+		if !group.Known() {
+			a.addNotice(Warning, group.Subject(), "it may be beyond the end of a topic: %v", group.Err)
+		}
+	}
+}
+
+// repeatStoredProblems warns of what the last run has left in the state: a lost tail that the operator has not accepted,
+// ACLs that only the target has, and the run's problems. Temporary ones matter only while a mirror is left to promote.
+func (a *assessor) repeatStoredProblems() {
+	mirrorsLeft := slices.ContainsFunc(a.Topics, func(topic *observe.Topic) bool { return !topic.Finished() })
+	if partition := a.State.Notes[state.LostTailNote]; partition != "" && mirrorsLeft {
+		a.addNotice(Warning, partition, "since the source lost records here, "+
+			"the replica has kept its ACLs, quotas and users, and has moved no commit back")
+	}
+	a.warnOfExtraACLs(a.State.SourceSummary.DeletedACLs)
+	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
+		problem := a.State.Problems[subject]
+		// Two reminders are stored as Retrying problems: that the quotas are yet to be set, and that the replica has ended.
+		isReminder := subject == QuotaSubject || subject == state.ReplicaEndedSubject
+		if !problem.Retrying || (mirrorsLeft && !isReminder) {
+			a.addNotice(Warning, subject, "%s", storedMessage(problem))
 		}
 	}
 }

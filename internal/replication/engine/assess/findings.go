@@ -15,8 +15,20 @@ type Severity string
 
 // The severities.
 const (
+	silent  Severity = "" // of a problem that is no finding, such as a copy that is still behind
 	Warning Severity = "warning"
 	Error   Severity = "error"
+)
+
+// The subjects of findings about a kind of object.
+const (
+	TopicsSubject = "topics"
+	GroupsSubject = "groups"
+	ACLSubject    = "ACLs"
+	QuotaSubject  = "quotas"
+	UserSubject   = "SCRAM users"
+	ConfigSubject = "dynamic configs"
+	BrokerSubject = "broker configs"
 )
 
 // Finding is something that does not fit, or behaves differently on the target.
@@ -32,7 +44,7 @@ type Findings struct {
 	set map[findingKey]Finding
 	// unconfirmed are the findings that have not been added again since the last RefreshErrors began.
 	unconfirmed map[findingKey]Finding
-	// Added, unless nil, is called for each new finding.
+	// OnNew, unless nil, is called for each new finding.
 	OnNew func(Finding)
 }
 
@@ -56,11 +68,11 @@ func (f *Findings) Put(findings ...Finding) {
 
 // PutLabeled adds a finding whose message may change while a run goes on. The caller chooses a fixed label to stand for
 // the message. The finding replaces an earlier one with the same severity, subject and label.
-func (f *Findings) PutLabeled(kind string, finding Finding) {
+func (f *Findings) PutLabeled(label string, finding Finding) {
 	if f.set == nil {
 		f.set = map[findingKey]Finding{}
 	}
-	key := findingKey{finding.Severity, finding.Subject, kind}
+	key := findingKey{finding.Severity, finding.Subject, label}
 	_, known := f.set[key]
 	delete(f.unconfirmed, key)
 	f.set[key] = finding
@@ -101,7 +113,6 @@ func HasErrors(all []Finding) bool {
 	return slices.ContainsFunc(all, func(f Finding) bool { return f.Severity == Error })
 }
 
-// errorsOf returns the findings that are errors.
 func errorsOf(all []Finding) []Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return f.Severity != Error })
 }
@@ -110,7 +121,8 @@ func errorsOf(all []Finding) []Finding {
 func (f *Findings) Sorted() []Finding {
 	all := slices.AppendSeq([]Finding{}, maps.Values(f.set))
 	slices.SortFunc(all, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Message, b.Message))
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Subject, b.Subject),
+			cmp.Compare(a.Message, b.Message))
 	})
 	return all
 }

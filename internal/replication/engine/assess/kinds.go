@@ -9,60 +9,62 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file has the rules by which a run makes users, topics, configs and commits on the target like the source's. Each
-// sort of item has its itemRules. The function reconcileItems (settings.go) applies them: it reports the differences and
-// returns the changes. For an item that differs, it takes these steps in order, and stops at the first that applies.
+// This file has the rules for each kind of item that a run keeps equal on both sides. reconcileItems applies them to pairs
+// of items, in which Source or Target is nil if that side lacks the item. It reports the differences, and returns changes.
 //
-//  1. If the difference is handledElsewhere in the run, it is ignored.
-//  2. If the run is not a replica, the difference is only reported, unless anyRunRepairs it.
-//  3. If whyKeep returns a reason why the item must stay as it is, the difference is reported with that reason.
-//  4. If the target has the item, and it is not owned, the difference is only reported. The item is owned if the state
-//     lists it, or if isUnlistedCopy returns true.
-//  5. Otherwise reconcileItems reports the difference and returns the change. It withholds the change if that would
-//     remove an item that was edited on the target, or if it must wait after a lost tail.
+// By default only a replica changes the target, and it touches an existing item only if it owns it, usually because it has
+// copied it. State.OwnedKeys lists those items. Four optional rules make exceptions:
 //
-// If the source cannot list a sort of item at all, reconcileItems changes none of them, and reports only the owned ones.
-//
-// In a pair, Source or Target is nil if that side lacks the item. The receiver r collects the changes and differences
-// of one call of Reconcile.
+//   - ignores: the difference is neither reported nor changed.
+//   - anyRunMayChange: the run need not be a replica.
+//   - whyLeave: the item stays as it is, and the difference is reported with this reason.
+//   - countsAsOwned: the item is owned, even if the state does not list it.
 
 type (
+	aclPair    = observe.ItemPair[observe.ACL]
+	userPair   = observe.ItemPair[observe.User]
 	topicPair  = observe.ItemPair[observe.TopicShape]
 	configPair = observe.ItemPair[observe.Config]
 	commitPair = observe.ItemPair[observe.Commit]
+
+	configComparison = observe.Fact[observe.Comparison[observe.Config]]
 )
 
-// reconcileUsers finds the changes and differences of the SCRAM users.
-func (r *reconciler) reconcileUsers(f observe.Fact[observe.UserComparison]) {
-	c := f.Value
-	if f.Err != nil {
-		r.addDifference(UserSubject, "they cannot be compared: %v", f.Err)
+// accessRules returns the rules for ACLs or quotas. A run that is not a replica adds the missing ones in another step.
+func accessRules[T observe.Item](r *reconciler, subject, keyPrefix string) itemRules[T] {
+	addedElsewhere := func(item observe.ItemPair[T]) bool { return !r.isReplica() && item.Source != nil }
+	return itemRules[T]{subject: subject, keyPrefix: keyPrefix, waitsAfterLostTail: true, ignores: addedElsewhere}
+}
+
+func (r *reconciler) reconcileUsers(fact observe.Fact[observe.UserComparison]) []userPair {
+	users := fact.Value
+	if fact.Err != nil {
+		r.addDifference(UserSubject, "they cannot be compared: %v", fact.Err)
 	}
-	isCopy := func(s userPair) bool { return s.Equal && r.State.OwnedKeys[s.Either().Key()] }
 	// Without the source's credentials, a user that both sides have counts as equal, although the passwords may differ.
-	// So warn if the replica has copied such a user.
-	if r.inGateway() && c.WhyNoCredentials != "" && slices.ContainsFunc(c.Pairs, isCopy) {
-		r.addDifference(UserSubject, "the passwords of copied users may be out of date, because the source does not reveal credentials: %s", c.WhyNoCredentials)
+	isEqualCopy := func(user userPair) bool { return user.Equal && r.State.OwnedKeys[user.Either().Key()] }
+	if r.isReplica() && users.WhyNoCredentials != "" && slices.ContainsFunc(users.Pairs, isEqualCopy) {
+		r.addDifference(UserSubject, "the passwords of copied users may be out of date, "+
+			"because the source does not reveal credentials: %s", users.WhyNoCredentials)
 	}
-	k := itemRules[observe.User]{
+	rules := itemRules[observe.User]{
 		subject:            UserSubject,
 		keyPrefix:          observe.UserKeyPrefix,
 		waitsAfterLostTail: true,
 		adoptionAdvice:     "it is a local user, which follows the source once migrate adopt has adopted it",
-		whyKeep:            func(s userPair) string { return r.whyKeepUser(s, c) },
+		whyLeave:           func(user userPair) string { return r.whyLeaveUser(user, users) },
 	}
-	r.Users = reconcileItems(r, k, f.Presence, c.Comparison)
+	return reconcileItems(r, rules, fact.Presence, users.Comparison)
 }
 
-// whyKeepUser returns why a replica must not change a user, or "".
-func (r *reconciler) whyKeepUser(s userPair, c observe.UserComparison) string {
-	principal := security.User(s.Either().Name).String()
+func (r *reconciler) whyLeaveUser(user userPair, users observe.UserComparison) string {
+	principal := security.User(user.Either().Name).String()
 	switch {
-	case s.Target != nil && s.Target.InUsersFile():
+	case user.Target != nil && user.Target.InUsersFile():
 		return "it is in the target's sasl.users_file, so change it there"
-	case s.Source != nil && c.WhyNoCredentials != "":
-		return fmt.Sprint("set its password on the target, because the source does not reveal credentials: ", c.WhyNoCredentials)
-	case slices.Contains(r.Gateway.SuperUsers, principal) && !slices.Contains(c.SourceSuperUsers, principal):
+	case user.Source != nil && users.WhyNoCredentials != "":
+		return "set its password on the target, because the source does not reveal credentials: " + users.WhyNoCredentials
+	case slices.Contains(r.Gateway.SuperUsers, principal) && !slices.Contains(users.SourceSuperUsers, principal):
 		// A copy would let anyone who may alter the source's users take over, or lock out, a super user of the target.
 		return "it is a super user only on the target, so it is never changed"
 	}
@@ -71,122 +73,115 @@ func (r *reconciler) whyKeepUser(s userPair, c observe.UserComparison) string {
 
 // reportTopics reports the topics that only the target has, or that have more partitions there. It changes nothing: a run
 // creates topics and partitions before it copies, and never deletes any.
-func (r *reconciler) reportTopics(f observe.Fact[observe.Comparison[observe.TopicShape]]) {
-	reconcileItems(r, itemRules[observe.TopicShape]{
-		subject: TopicsSubject,
-		handledElsewhere: func(s topicPair) bool {
-			if s.Source == nil {
-				return !r.inGateway() // the target of a migration may well have topics of its own
-			}
-			return s.Target.PartitionCount < s.Source.PartitionCount // the run adds them
-		},
-		// This lets every run get past step 2 above, so that whyKeep can explain the difference. A topic that only the
-		// target has is never owned, and so stops at step 4.
-		anyRunRepairs: func(topicPair) bool { return true },
-		whyKeep: func(s topicPair) string {
-			if s.Source == nil {
-				return ""
-			}
-			return fmt.Sprintf("it has %d partitions there, not %d, so producers would map keys to others; add those on the source; if the source has lost them, %s",
-				s.Target.PartitionCount, s.Source.PartitionCount, observe.SaveAndRecopyAdvice)
-		},
-	}, f.Presence, f.Value)
+func (r *reconciler) reportTopics(topics observe.Fact[observe.Comparison[observe.TopicShape]]) {
+	rules := itemRules[observe.TopicShape]{subject: TopicsSubject, whyLeave: explainExtraPartitions}
+	rules.ignores = func(topic topicPair) bool {
+		if topic.Source == nil {
+			return !r.isReplica() // the target of a migration may well have topics of its own
+		}
+		return topic.Target.PartitionCount < topic.Source.PartitionCount // the run adds them
+	}
+	rules.anyRunMayChange = func(topicPair) bool { return true } // only so that every run shows the explanation
+	reconcileItems(r, rules, topics.Presence, topics.Value)
 }
 
-// reconcileConfigs finds the changes of one sort of configs. keys says which: it is observe.TopicDefaultKeyPrefix for the
-// topic defaults, observe.GroupConfigKeyPrefix for those of groups, or observe.TopicConfigKeyPrefix for those of mirrors.
-//
-// keepsLonger reports whether an operator has made the target keep records for longer than the source does. A run
-// leaves such a config alone, because changing it would delete records.
-func (r *reconciler) reconcileConfigs(keys string, f observe.Fact[observe.Comparison[observe.Config]], keepsLonger func(configPair) bool) {
-	if f.Err != nil {
-		r.addDifference(ConfigSubject, "some cannot be compared: %v", f.Err)
+func explainExtraPartitions(topic topicPair) string {
+	if topic.Source == nil {
+		return "" // the topic stays anyway, because no run owns it
 	}
-	k := itemRules[observe.Config]{subject: ConfigSubject, keyPrefix: keys}
-	k.whyKeep = func(s configPair) string {
-		if err := r.RefusedConfigs[s.Either()]; err != nil && s.Source != nil {
+	return fmt.Sprintf("it has %d partitions there, not %d, so producers would map keys to others; "+
+		"add those on the source; if the source has lost them, %s",
+		topic.Target.PartitionCount, topic.Source.PartitionCount, observe.SaveAndRecopyAdvice)
+}
+
+// reconcileAllConfigs returns the changes of the cluster's defaults for topics, and of the configs of mirrors and groups.
+func (r *reconciler) reconcileAllConfigs(settings observe.Settings) []configPair {
+	defaults := r.reconcileConfigs(settings.TopicDefaults, r.configRules(observe.TopicDefaultKeyPrefix, r.raisedOnTarget))
+	mirrors := r.reconcileMirrorConfigs(settings)
+	groups := r.reconcileConfigs(settings.GroupConfigs, r.configRules(observe.GroupConfigKeyPrefix, r.raisedOnTarget))
+	if len(defaults) > 0 { // which configs a mirror needs depends on the defaults, so leave them to the next Reconcile
+		mirrors = nil
+	}
+	return slices.Concat(defaults, mirrors, groups)
+}
+
+func (r *reconciler) reconcileConfigs(configs configComparison, rules itemRules[observe.Config]) []configPair {
+	if configs.Err != nil {
+		r.addDifference(ConfigSubject, "some cannot be compared: %v", configs.Err)
+	}
+	return reconcileItems(r, rules, configs.Presence, configs.Value)
+}
+
+// configRules returns the rules that all configs share. A run leaves a config alone if the target refuses it, or if an
+// operator has raised a retention limit with it, because lowering that again would delete records.
+func (r *reconciler) configRules(keyPrefix string, raisedByOperator func(configPair) bool) itemRules[observe.Config] {
+	whyLeave := func(config configPair) string {
+		if err := r.RefusedConfigs[config.Either()]; err != nil && config.Source != nil {
 			return "it is refused: " + err.Error()
 		}
-		if keepsLonger(s) {
+		if raisedByOperator(config) {
 			return "the target keeps records for longer, so it stays until you change it there"
 		}
 		return ""
 	}
-	if keys == observe.TopicConfigKeyPrefix { // those of mirrors
-		k.anyRunRepairs = func(configPair) bool { return true }
-		// ConfigsOwnedNote says that State.OwnedKeys lists the copied configs of a mirror. Without that note, all its
-		// configs count as copied. That is right in both cases in which it is missing: a run has just created the
-		// mirror, or the mirror comes from release 0.6.0, which removed every config that the source lacks.
-		k.isUnlistedCopy = func(c observe.Config) bool { return r.State.Topics[c.Topic].Notes[state.ConfigsOwnedNote] == "" }
-	}
-	r.Configs = append(r.Configs, reconcileItems(r, k, f.Presence, f.Value)...)
+	return itemRules[observe.Config]{subject: ConfigSubject, keyPrefix: keyPrefix, whyLeave: whyLeave}
 }
 
 // raisedOnTarget reports whether a retention limit was changed on the target to keep more than the source's.
-func (r *reconciler) raisedOnTarget(s configPair) bool {
-	if s.Source == nil || s.Target == nil {
+func (r *reconciler) raisedOnTarget(config configPair) bool {
+	if config.Source == nil || config.Target == nil {
 		return false
 	}
-	return observe.KeepsLonger(s.Source.Name, s.Target.Value, s.Source.Value) && r.editedOnTarget(*s.Target)
+	keepsLonger := observe.KeepsLonger(config.Source.Name, config.Target.Value, config.Source.Value)
+	return keepsLonger && r.editedOnTarget(*config.Target)
 }
 
-// reconcileTopicConfigs finds the changes of the mirrors' configs, and appends them to r.Configs. When it is called,
-// r.Configs must hold the changes of the topic defaults and nothing else.
-func (r *reconciler) reconcileTopicConfigs(s observe.Settings) {
-	changedDefaults := len(r.Configs)
-	hasOwnRetention := slices.ContainsFunc(s.TopicDefaults.Value.Pairs, func(d configPair) bool {
-		return !d.Equal && d.Target != nil && observe.IsRetention(d.Target.Name)
+func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configPair {
+	targetHasOwnRetention := slices.ContainsFunc(settings.TopicDefaults.Value.Pairs, func(config configPair) bool {
+		return !config.Equal && config.Target != nil && observe.IsRetention(config.Target.Name)
 	})
-	// A limit that keeps more records on the target than on the source counts as the operator's choice in two cases.
-	// Either the mirror inherits the limit, and the target has retention defaults of its own. Or the mirror has a
-	// topic-level config that no run has copied, or that was edited since.
-	keepsLonger := func(c configPair) bool {
-		if c.Target == nil { // the mirror uses the target's default
-			return c.Source.TargetKeepsLonger && hasOwnRetention
+	raisedByOperator := func(config configPair) bool {
+		if config.Target == nil { // the mirror inherits the target's default
+			return config.Source.TargetKeepsLonger && targetHasOwnRetention
 		}
-		return c.Target.TargetKeepsLonger && (!r.State.OwnedKeys[c.Target.Key()] || r.editedOnTarget(*c.Target))
+		setByOperator := !r.State.OwnedKeys[config.Target.Key()] || r.editedOnTarget(*config.Target)
+		return config.Target.TargetKeepsLonger && setByOperator
 	}
-	r.reconcileConfigs(observe.TopicConfigKeyPrefix, s.TopicConfigs, keepsLonger)
-	// Which topic-level configs a mirror needs depends on the target's defaults. So if those are about to change, drop
-	// the mirrors' changes. The next call of Reconcile finds the right ones.
-	if changedDefaults > 0 {
-		r.Configs = r.Configs[:changedDefaults]
+	rules := r.configRules(observe.TopicConfigKeyPrefix, raisedByOperator)
+	rules.anyRunMayChange = func(configPair) bool { return true }
+	// The state does not list the configs of a mirror that is new, or that comes from release 0.6.0. All of them are copies
+	// then. Once reconcileConfigs has listed them, the mirror gets ConfigsOwnedNote, and only the list counts.
+	rules.countsAsOwned = func(config observe.Config) bool {
+		return r.State.Topics[config.Topic].Notes[state.ConfigsOwnedNote] == ""
 	}
-	// The call above has listed the copied configs in State.OwnedKeys. Give each mirror that it covered the note that
-	// says so.
-	if s.TopicConfigs.Present() {
-		for _, t := range s.Topics.Value.Pairs {
-			if t.Source != nil && t.Source.ConfigsKnown {
-				r.NoteEntries = append(r.NoteEntries, r.State.EntriesToSetNote(t.Source.Name, state.ConfigsOwnedNote, "yes")...)
-			}
+	changes := r.reconcileConfigs(settings.TopicConfigs, rules)
+	for _, topic := range settings.Topics.Value.Pairs {
+		if settings.TopicConfigs.Present() && topic.Source != nil && topic.Source.ConfigsKnown {
+			entries := r.State.EntriesToSetNote(topic.Source.Name, state.ConfigsOwnedNote, "yes")
+			r.NoteEntries = append(r.NoteEntries, entries...)
 		}
 	}
+	return changes
 }
 
-// ReconcileCommits returns the commits that a run has to delete from the target, because it has copied them and the
-// source has deleted them since. There are none unless removes is true. It also returns the differences between the
-// commits of both sides, except those that already show as a group's lag.
-//
-// removes is true if a replica does the copying: in the replica itself, and in a finish or status command that finds a
-// replica's claim in the state. Package commits calls this function for the removals, and Assess for the differences.
-func ReconcileCommits(s *observe.Snapshot, removes bool) (removals []commitPair, differences []Problem) {
-	r := &reconciler{SettingRules: SettingRules{State: s.State}}
-	removals = reconcileItems(r, itemRules[observe.Commit]{
-		subject: GroupsSubject, waitsAfterLostTail: true,
-		handledElsewhere: func(c commitPair) bool {
-			if c.Source == nil {
-				return !c.Target.CountsAsCopied && !removes // in a migration, groups switch one by one and then commit on the target
-			}
-			// The source has a commit, which package commits copies, so reconcileItems can ignore it. But if that would
-			// move the group back after the source has lost a tail, it waits for the operator, and reconcileItems must
-			// report that.
-			rewinds := c.Target != nil && c.Target.CountsAsCopied && c.Source.Offset < c.Target.Offset
-			return !rewinds || !s.State.HasLostTail()
-		},
-		// r.Gateway is nil here even in a replica, so anyRunRepairs alone decides. A commit that the source has gets
-		// past handledElsewhere only after a lost tail. Every run then reports that it waits.
-		anyRunRepairs:  func(c commitPair) bool { return removes || c.Source != nil },
-		isUnlistedCopy: func(c observe.Commit) bool { return c.CountsAsCopied },
-	}, s.CommitComparison.Presence, s.CommitComparison.Value)
+// ReconcileCommits returns the copied commits that the source has deleted since, and that a run has to remove from the
+// target. There are none unless a replica does the copying. It also returns the differences between the commits of both
+// sides, except those that already show as a group's lag.
+func ReconcileCommits(snapshot *observe.Snapshot, copiedByReplica bool) (removals []commitPair, differences []Problem) {
+	rules := itemRules[observe.Commit]{subject: GroupsSubject, waitsAfterLostTail: true}
+	rules.countsAsOwned = func(commit observe.Commit) bool { return commit.CountsAsCopied }
+	rules.ignores = func(commit commitPair) bool {
+		if commit.Source == nil { // in a migration, groups switch one by one, and then commit on the target
+			return !copiedByReplica && !commit.Target.CountsAsCopied
+		}
+		// Package commits copies the source's commit, except that it does not move a group back after a lost tail.
+		movesBack := commit.Target != nil && commit.Target.CountsAsCopied && commit.Source.Offset < commit.Target.Offset
+		waitsForOperator := movesBack && snapshot.State.HasLostTail()
+		return !waitsForOperator
+	}
+	// This reconciler never counts as a replica, so the rule alone decides. Every run copies a commit that the source has.
+	r := &reconciler{SettingRules: SettingRules{State: snapshot.State}}
+	rules.anyRunMayChange = func(commit commitPair) bool { return copiedByReplica || commit.Source != nil }
+	removals = reconcileItems(r, rules, snapshot.CommitComparison.Presence, snapshot.CommitComparison.Value)
 	return removals, r.Differences
 }

@@ -11,21 +11,18 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file defines Problem and its kinds, and the helpers with which the checks in the other files create problems. A
-// problem without a severity is normal during a migration, like a copy that is still behind: it keeps a topic from
-// being finished, but is neither a warning nor an error.
+// This file defines Problem and its kinds, and the helpers with which the checks in the other files create problems.
 
 // Kind names a problem.
 type Kind string
 
-// The kinds of problems that keep a topic from being finished, the most serious first. If a topic has several, the
-// first in this order decides its state.
+// The kinds of problems that keep a topic from being finished, the most serious first.
 const (
 	Diverged        Kind = "diverged"    // the source has received something that a promoted topic never gets
 	Recreated       Kind = "recreated"   // the source has deleted the copied topic, and created another of its name
 	Blocked         Kind = "blocked"     // the topic cannot be prepared on the target
 	Stopped         Kind = "stopped"     // nothing more can be copied to a partition
-	Stale           Kind = "stale"       // the keys of a compacted partition differ
+	Stale           Kind = "stale"       // the copy's keys or records differ from the source's
 	Unknown         Kind = "unknown"     // a fact cannot be read
 	RetentionTooLow Kind = "retention"   // the target would delete records that the source keeps
 	Retrying        Kind = "retrying"    // a command has found in the state that a run gets temporary errors
@@ -43,20 +40,21 @@ var byPriority = []Kind{
 	ProducersActive, TransactionOpen, RecordsBehind, ConsumersActive, CommitsBehind, MaybePausing,
 }
 
+// unreliableKinds are those with which a copy may lack records below the offset that it has reached.
+var unreliableKinds = []Kind{Recreated, Blocked, Stopped, Stale, Unknown}
+
 // The other kinds.
 const (
 	DeletedOnSource  Kind = "vanished" // the source has deleted a topic, whose copy stays
 	Differs          Kind = "differs"  // an ACL, a quota, a user or a config differs
 	CommitsSkipped   Kind = "skipped"  // a group's commits are not copied
-	CommitsHeld      Kind = "held"     // all commits wait at the gate for a topic
+	CommitsHeld      Kind = "held"     // all commits wait until a topic has caught up
 	LostOnTarget     Kind = "lost"     // the target has lost what was copied
 	FirstRecordsKept Kind = "kept"     // a mirror keeps its first records, because the source may have lost them
 	Notice           Kind = "notice"   // anything else
 )
 
-// AcceptableKinds are the kinds of problems that an operator can override with finish --accept. The other kinds in
-// byPriority make the finish command refuse the topic. Only the promote command, which is for a lost source, ignores
-// them.
+// AcceptableKinds are the kinds of problems that an operator can override with finish --accept.
 var AcceptableKinds = []string{string(Stale), string(RetentionTooLow)}
 
 // Problem is one reason why something is not safe, or deserves attention.
@@ -96,13 +94,14 @@ func (p Problem) EndsByItself() bool {
 	if p.Kind == Unknown {
 		return p.Severity != Error
 	}
-	return slices.Index(byPriority, p.Kind) >= slices.Index(byPriority, ProducersActive)
+	mildKinds := byPriority[slices.Index(byPriority, ProducersActive):]
+	return slices.Contains(mildKinds, p.Kind)
 }
 
 // FindingsOf returns the problems that have a severity.
 func FindingsOf(problems []Problem) (findings []Finding) {
 	for _, p := range problems {
-		if p.Severity != "" {
+		if p.Severity != silent {
 			findings = append(findings, Finding{p.Severity, p.Subject, p.Message})
 		}
 	}
@@ -113,30 +112,32 @@ func newProblem(kind Kind, severity Severity, subject, format string, args ...an
 	return Problem{Kind: kind, Severity: severity, Subject: subject, Message: fmt.Sprintf(format, args...)}
 }
 
-// addNotice adds a finding that belongs to no topic or group.
+// addGeneral adds a problem that belongs to no topic or group.
+func (a *assessor) addGeneral(p Problem) { a.generalProblems = append(a.generalProblems, p) }
+
+// addNotice adds a general problem of the kind Notice.
 func (a *assessor) addNotice(severity Severity, subject, format string, args ...any) {
-	a.generalProblems = append(a.generalProblems, newProblem(Notice, severity, subject, format, args...))
+	a.addGeneral(newProblem(Notice, severity, subject, format, args...))
 }
 
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknownProblem returns the problem for a fact that cannot be read. c holds the reason, and the time since which the
-// fact is unknown. The message is "text: reason", or only the reason if text is empty.
+// unknownProblem returns the problem for a fact that cannot be read. Its message is the text, if any, and the reason.
 //
-// The problem is an error, unless the reason is temporary and a run is retrying. Then it has no severity at first,
+// The problem is an error, unless the reason is temporary and a run is retrying. Then it is silent at first,
 // becomes a warning after grace, and an error after the run's UnknownTimeout.
-func (a *assessor) unknownProblem(subject, text string, c observe.Certainty) Problem {
-	message := strings.TrimPrefix(fmt.Sprint(text, ": ", c.Err), ": ")
-	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Retriable: cluster.IsTemporary(c.Err)}
-	age := a.BeganAt.Sub(c.Since)
-	if !p.Retriable || a.Run == nil || age >= a.run.UnknownTimeout {
+func (a *assessor) unknownProblem(subject, text string, fact observe.Certainty) Problem {
+	message := strings.TrimPrefix(fmt.Sprint(text, ": ", fact.Err), ": ")
+	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Retriable: cluster.IsTemporary(fact.Err)}
+	unknownFor := a.BeganAt.Sub(fact.Since)
+	if !p.Retriable || a.inCommand() || unknownFor >= a.run.UnknownTimeout {
 		return p
 	}
-	if age >= grace {
+	if unknownFor >= grace {
 		p.Severity = Warning
 	} else {
-		p.Severity = ""
+		p.Severity = silent
 	}
 	return p
 }
@@ -145,16 +146,15 @@ func (a *assessor) unknownProblem(subject, text string, c observe.Certainty) Pro
 // run, exists is always false, because the run has its own, current findings.
 func (a *assessor) storedProblem(subject string) (p state.Problem, exists bool) {
 	p, exists = a.State.Problems[subject]
-	return p, exists && a.Run == nil
+	return p, exists && a.inCommand()
 }
 
-// storedKind returns the kind for a stored problem p. That is Retrying if the run which stored it had not given up.
-// Otherwise it is the caller's choice, final.
-func storedKind(p state.Problem, final Kind) Kind {
+// storedKind returns the kind for a stored problem: Retrying, or ifGivenUp if the run that stored it had given up.
+func storedKind(p state.Problem, ifGivenUp Kind) Kind {
 	if p.Retrying {
 		return Retrying
 	}
-	return final
+	return ifGivenUp
 }
 
 // storedMessage returns the message with which a command shows a problem that a run has stored.
@@ -162,5 +162,5 @@ func storedMessage(p state.Problem) string {
 	if p.Retrying {
 		return "the run is retrying: " + p.Message
 	}
-	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix) // the prefix is "stopped: "
+	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix)
 }

@@ -12,14 +12,11 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file decides which differences between the settings of both sides a run repairs, and reports all of them. A run
-// passes observe's comparison to Reconcile, makes the changes that it returns, and compares again. The status command
-// only shows the differences. The function reconcileItems does the work for each kind of item, and kinds.go has the
-// rules of most kinds.
+// This file decides which settings a run changes on the target. A run passes the comparison of both sides to Reconcile,
+// makes the changes that it returns, and compares again. The status command only shows the differences.
 //
-// A replica must not destroy what an operator has set up on the target. So it changes only the items that it owns:
-// those that it has copied or found equal to the source's, and the users that an operator has handed to it with migrate
-// adopt. It removes an item only if that also still has the value that was copied.
+// A replica must not destroy what an operator has set up on the target. So it changes only the items that it owns: those
+// that it has copied or found equal to the source's. The state lists their keys, and fingerprints (hashes) of their values.
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
@@ -32,14 +29,14 @@ type SettingRules struct {
 	RefusedConfigs map[observe.Config]error
 }
 
-func (r SettingRules) inGateway() bool { return r.Gateway != nil }
+func (r SettingRules) isReplica() bool { return r.Gateway != nil }
 
 // Changes are the next steps that make the target's settings like the source's. Each pair has the source's item and the
 // target's, and either may be nil. The run copies Source, or removes Target if Source is nil. It may make the changes
 // in any order. Those that must wait for these are returned by a later call.
 type Changes struct {
-	// KeysToOwn are the keys of the items that the replica begins to own. A key is a string that identifies an item in
-	// the state. NoteEntries has the hashes of the copied values. The run must store both before it makes any change.
+	// KeysToOwn are the keys of the items that the replica begins to own. NoteEntries store the fingerprints of the copied
+	// values. The run must write both to the state before it makes any change.
 	KeysToOwn   []string
 	NoteEntries []state.Entry
 	// KeysToDisown are the keys that the replica gives up, because neither side has their items any more.
@@ -62,26 +59,24 @@ type reconciler struct {
 	Changes
 }
 
-// Reconcile returns the changes that are safe now.
-func Reconcile(s observe.Settings, rules SettingRules) Changes {
+// Reconcile returns the changes that are safe now. It skips ACLs and quotas that cannot be read; see [ReportUnreadable].
+func Reconcile(settings observe.Settings, rules SettingRules) Changes {
 	r := &reconciler{SettingRules: rules}
-	if n := s.ACLs.Value.UnenforcedCount; n > 0 { // the source has n ACLs, and the target no authorizer
-		r.addDifference(ACLSubject, unenforcedFormat, n)
+	acls, quotas := settings.ACLs, settings.Quotas
+	if acls.Value.UnenforcedCount > 0 { // the source has ACLs, and the target no authorizer
+		r.addDifference(ACLSubject, unenforcedFormat, acls.Value.UnenforcedCount)
 	}
-	// This function says nothing of ACLs or quotas that cannot be read. The run reports those with ReportUnreadable.
-	r.ACLs = reconcileItems(r, accessRules[observe.ACL](r, ACLSubject, observe.ACLKeyPrefix), s.ACLs.Presence, s.ACLs.Value.Comparison)
-	r.Quotas = reconcileItems(r, accessRules[observe.Quota](r, QuotaSubject, observe.QuotaKeyPrefix), s.Quotas.Presence, s.Quotas.Value.Comparison)
-	r.reconcileUsers(s.Users)
-	r.reportTopics(s.Topics)
-	// Ignore the topic defaults that an operator has set on the target to match the source's static configs.
-	s.TopicDefaults.Value.Pairs = r.withoutRemedies(s)
-	r.reportBrokers(s)
-	// Each of the next three calls leaves a retention limit alone if an operator has raised it on the target.
-	r.reconcileConfigs(observe.TopicDefaultKeyPrefix, s.TopicDefaults, r.raisedOnTarget)
-	r.reconcileTopicConfigs(s)
-	r.reconcileConfigs(observe.GroupConfigKeyPrefix, s.GroupConfigs, r.raisedOnTarget)
-	if r.inGateway() {
-		r.dropChangesThatWait(s.ACLs.Value.Pairs)
+	aclRules := accessRules[observe.ACL](r, ACLSubject, observe.ACLKeyPrefix)
+	r.ACLs = reconcileItems(r, aclRules, acls.Presence, acls.Value.Comparison)
+	quotaRules := accessRules[observe.Quota](r, QuotaSubject, observe.QuotaKeyPrefix)
+	r.Quotas = reconcileItems(r, quotaRules, quotas.Presence, quotas.Value.Comparison)
+	r.Users = r.reconcileUsers(settings.Users)
+	r.reportTopics(settings.Topics)
+	settings.TopicDefaults.Value.Pairs = r.withoutMatchedDefaults(settings)
+	r.reportBrokers(settings)
+	r.Configs = r.reconcileAllConfigs(settings)
+	if r.isReplica() {
+		r.dropChangesThatWait(acls.Value.Pairs)
 	}
 	return r.Changes
 }
@@ -90,168 +85,148 @@ func (r *reconciler) addDifference(subject, format string, args ...any) {
 	r.Differences = append(r.Differences, newProblem(Differs, Warning, subject, format, args...))
 }
 
-// itemRules has the rules that reconcileItems applies to one kind of item, such as ACLs. Each of its functions may be nil.
+// itemRules says how reconcileItems treats one kind of item, such as ACLs. Each of the functions may be nil.
 type itemRules[T observe.Item] struct {
-	subject string
-	// keyPrefix is the prefix of its items' keys in State.OwnedKeys, the set of what the replica owns. It is empty if
-	// the state does not track the kind.
-	keyPrefix string
-	// waitsAfterLostTail is true if its changes must wait for the operator after a lost tail. The source may then be a
-	// restored backup, whose old settings would undo newer ones.
+	subject   string // of the differences
+	keyPrefix string // of the items' keys in State.OwnedKeys; empty if the state does not track this kind
+	// waitsAfterLostTail is true if changes must wait for the operator after a lost tail. The source may then be a restored
+	// backup, whose old settings would undo newer ones.
 	waitsAfterLostTail bool
-	// adoptionAdvice is set if the replica must not own an item merely because it equals the source's. It is the
-	// message that tells the operator how to hand the item over.
+	// adoptionAdvice is set if an item that equals the source's is owned only once the operator has handed it over. It
+	// says how to do that.
 	adoptionAdvice string
-	// handledElsewhere reports whether another part of a run repairs and reports a difference.
-	handledElsewhere func(observe.ItemPair[T]) bool
-	// anyRunRepairs reports whether every run repairs this difference. Otherwise only a replica does.
-	anyRunRepairs func(observe.ItemPair[T]) bool
-	// isUnlistedCopy reports whether the target's item is a copy, although State.OwnedKeys lacks it.
-	isUnlistedCopy func(T) bool
-	// whyKeep returns why a setting must not be changed, or "".
-	whyKeep func(observe.ItemPair[T]) string
+
+	ignores         func(observe.ItemPair[T]) bool   // the difference is expected, or other code deals with it
+	anyRunMayChange func(observe.ItemPair[T]) bool   // otherwise only a replica may
+	whyLeave        func(observe.ItemPair[T]) string // why the item must stay as it is, or ""
+	countsAsOwned   func(T) bool                     // the target's item is a copy, even if the state does not list it
 }
 
-// accessRules returns the rules for ACLs or quotas.
-func accessRules[T observe.Item](r *reconciler, subject, keys string) itemRules[T] {
-	addedByRun := func(s observe.ItemPair[T]) bool { return !r.inGateway() && s.Source != nil }
-	return itemRules[T]{subject: subject, keyPrefix: keys, waitsAfterLostTail: true, handledElsewhere: addedByRun}
-}
-
-// AwaitsAcceptMessage ends the message of a change that waits after a lost tail.
-const AwaitsAcceptMessage = "it waits, because the source has lost records and may be a restored backup: promote the replica if it is the better copy, or else run migrate accept"
-
-// reconcileItems applies the rules k to the comparison c of one kind of item. It returns the settings that the run has to
-// change, and adds every difference to r.Differences. It also updates which keys the replica owns. It does nothing
-// unless p is Present, which means that the comparison has succeeded.
-func reconcileItems[T observe.Item](r *reconciler, k itemRules[T], p observe.Presence, c observe.Comparison[T]) (changes []observe.ItemPair[T]) {
-	if p != observe.Present {
-		return nil
-	}
-	f := kindReconciler[T]{reconciler: r, rules: k, sourceListed: c.SourceListed, reported: map[string]bool{}}
-	exists := map[string]bool{}
-	for _, s := range c.Pairs {
-		if k.keyPrefix == "" && s.Equal { // there is nothing to own or to report
-			continue
-		}
-		key := s.Either().Key()
-		exists[key] = true
-		if s.Equal {
-			f.keep(s, key)
-		} else {
-			f.resolve(s, key)
-		}
-	}
-	// Give up the keys of items that neither side has any more. If the source cannot list its items, it may still have
-	// them, so the keys stay.
-	mayOwn := r.inGateway() || k.anyRunRepairs != nil // any other run owns nothing, and must leave a replica's keys alone
-	if k.keyPrefix != "" && c.SourceListed && mayOwn {
-		for key := range r.State.OwnedKeys {
-			if strings.HasPrefix(key, k.keyPrefix) && !exists[key] {
-				r.KeysToDisown = append(r.KeysToDisown, key)
-			}
-		}
-	}
-	return f.changes
-}
-
-// kindReconciler holds one call of reconcileItems.
-type kindReconciler[T observe.Item] struct {
+// itemReconciler holds one call of reconcileItems.
+type itemReconciler[T observe.Item] struct {
 	*reconciler
 	rules        itemRules[T]
 	sourceListed bool            // false if the source cannot list the kind, as without an authorizer
-	reported     map[string]bool // the messages so far, because several settings can share one
+	reported     map[string]bool // the messages so far, because several items can share one
 	changes      []observe.ItemPair[T]
 }
 
-// acts reports whether this run is one that may change the setting: a replica, or any run if the kind allows that.
-func (f *kindReconciler[T]) acts(s observe.ItemPair[T]) bool {
-	return f.inGateway() || (f.rules.anyRunRepairs != nil && f.rules.anyRunRepairs(s))
+// reconcileItems returns the changes for one kind of item, and adds the differences and the owned keys to r. It does
+// nothing unless the comparison is present.
+func reconcileItems[T observe.Item](
+	r *reconciler, rules itemRules[T], presence observe.Presence, comparison observe.Comparison[T],
+) []observe.ItemPair[T] {
+	if presence != observe.Present {
+		return nil
+	}
+	items := itemReconciler[T]{reconciler: r, rules: rules, sourceListed: comparison.SourceListed}
+	items.reported = map[string]bool{}
+	existingKeys := map[string]bool{}
+	for _, item := range comparison.Pairs {
+		if rules.keyPrefix == "" && item.Equal { // there is nothing to own or to report
+			continue
+		}
+		key := item.Either().Key()
+		existingKeys[key] = true
+		if item.Equal {
+			items.handleEqual(item, key)
+		} else {
+			items.handleDifferent(item, key)
+		}
+	}
+	items.disownAllBut(existingKeys)
+	return items.changes
 }
 
-// knownCopy reports whether isUnlistedCopy counts the target's item as a copy, whatever State.OwnedKeys says.
-func (f *kindReconciler[T]) knownCopy(s observe.ItemPair[T]) bool {
-	return s.Target != nil && f.rules.isUnlistedCopy != nil && f.rules.isUnlistedCopy(*s.Target)
-}
-
-// owns reports whether the run may treat the target's item as its own copy.
-func (f *kindReconciler[T]) owns(s observe.ItemPair[T], key string) bool {
-	return f.knownCopy(s) || (f.rules.keyPrefix != "" && f.State.OwnedKeys[key])
-}
-
-// edited reports whether somebody has changed the target's item since it was copied. A knownCopy never counts as
-// edited. The state has no values for it yet, or only those of an earlier, deleted mirror of the same name.
-func (f *kindReconciler[T]) edited(s observe.ItemPair[T]) bool {
-	return !f.knownCopy(s) && f.editedOnTarget(*s.Target)
-}
-
-// keep handles a setting that is equal on both sides. The replica owns it from now on, unless its kind requires an
-// operator to adopt it first.
-func (f *kindReconciler[T]) keep(s observe.ItemPair[T], key string) {
-	mayOwn := f.owns(s, key) || (f.sourceListed && f.rules.adoptionAdvice == "")
-	if mayOwn && f.acts(s) {
-		f.own(f.rules.keyPrefix, key, fingerprint(*s.Target))
+// handleEqual takes ownership of an item that is equal on both sides, unless the operator has to hand it over first.
+func (r *itemReconciler[T]) handleEqual(item observe.ItemPair[T], key string) {
+	mayOwn := r.owns(item, key) || (r.sourceListed && r.rules.adoptionAdvice == "")
+	if mayOwn && r.runMayChange(item) {
+		r.own(key, fingerprint(*item.Target))
 	}
 }
 
-// resolve handles a setting that differs. It reports the difference, and adds the change unless something forbids that.
-func (f *kindReconciler[T]) resolve(s observe.ItemPair[T], key string) {
-	owned := f.owns(s, key)
-	if !f.sourceListed && !owned { // it is the target's own, and the source has no list to compare it with
+// handleDifferent reports an item that differs, and adds the change unless something forbids that.
+func (r *itemReconciler[T]) handleDifferent(item observe.ItemPair[T], key string) {
+	if !r.sourceListed && !r.owns(item, key) { // it is the target's own, and the source has no list to compare it with
 		return
 	}
-	if f.rules.handledElsewhere != nil && f.rules.handledElsewhere(s) {
+	if r.rules.ignores != nil && r.rules.ignores(item) {
 		return
 	}
-	why, severity := f.obstacle(s, owned)
+	why, severity := r.whyNotChange(item, key)
 	if why == "" {
 		why = "the change has yet to be made, has failed, or waits for another"
-		f.changes = append(f.changes, s)
-		f.own(f.rules.keyPrefix, key, f.copiedValues(s))
+		r.changes = append(r.changes, item)
+		r.own(key, r.fingerprintsForChange(item))
 	}
-	message := difference(s) + "; " + why
-	if !f.reported[message] {
-		f.reported[message] = true
-		f.Differences = append(f.Differences, Problem{Kind: Differs, Severity: severity, Subject: f.rules.subject, Message: message})
+	message := describeDifference(item) + "; " + why
+	if !r.reported[message] {
+		r.reported[message] = true
+		r.Differences = append(r.Differences, newProblem(Differs, severity, r.rules.subject, "%s", message))
 	}
 }
 
-// obstacle returns why the run must not change a setting that differs, or "", and the severity of the difference. The
-// first reason that applies counts; the top of kinds.go lists them in order. owned is the result of f.owns.
-func (f *kindReconciler[T]) obstacle(s observe.ItemPair[T], owned bool) (why string, severity Severity) {
-	if !f.acts(s) {
+// whyNotChange returns why the run must not change an item that differs, or "", and the severity of the difference.
+func (r *itemReconciler[T]) whyNotChange(item observe.ItemPair[T], key string) (why string, severity Severity) {
+	if !r.runMayChange(item) {
 		return "change that on the target, because migrate run only adds", Warning
 	}
-	if !f.sourceListed {
+	if !r.sourceListed {
 		return "the source no longer lists them, which does not prove a removal", Warning
 	}
-	if f.rules.whyKeep != nil {
-		why = f.rules.whyKeep(s)
+	if r.rules.whyLeave != nil {
+		why = r.rules.whyLeave(item)
 	}
 	switch {
 	case why != "":
 		return why, Warning
-	case s.Target != nil && !owned:
-		return cmp.Or(f.rules.adoptionAdvice, "it was not copied, so it stays until you delete it on the target"), Warning
-	case s.Source == nil && f.edited(s):
+	case item.Target != nil && !r.owns(item, key):
+		return cmp.Or(r.rules.adoptionAdvice, "it was not copied, so it stays until you delete it on the target"), Warning
+	case item.Source == nil && r.copyWasEdited(item):
 		return "it was changed on the target, so it stays until you delete it there", Warning
-	case f.rules.waitsAfterLostTail && f.State.HasLostTail():
+	case r.rules.waitsAfterLostTail && r.State.HasLostTail():
 		return AwaitsAcceptMessage, Error
 	}
 	return "", Warning
 }
 
-// copiedValues returns the fingerprints, or hashes, to store for a setting that is about to be changed. If a later run
-// finds a value with one of these on the target, it is a copy. Any other value is an operator's edit.
-func (f *kindReconciler[T]) copiedValues(s observe.ItemPair[T]) string {
-	switch {
-	case s.Source == nil:
-		return fingerprint(*s.Target)
-	case s.Target == nil || f.edited(s):
-		return fingerprint(*s.Source)
+// disownAllBut gives up the keys of the items that neither side has any more. If the source cannot list its items, it may
+// still have them, so the keys stay. A run that can own nothing must leave a replica's keys alone.
+func (r *itemReconciler[T]) disownAllBut(existingKeys map[string]bool) {
+	runCanOwn := r.isReplica() || r.rules.anyRunMayChange != nil
+	if r.rules.keyPrefix == "" || !r.sourceListed || !runCanOwn {
+		return
 	}
-	// The run may be interrupted before or after the change, so both the old and the new value are copies.
-	return fingerprint(*s.Source) + fingerprint(*s.Target)
+	for key := range r.State.OwnedKeys {
+		if strings.HasPrefix(key, r.rules.keyPrefix) && !existingKeys[key] {
+			r.KeysToDisown = append(r.KeysToDisown, key)
+		}
+	}
+}
+
+func (r *itemReconciler[T]) runMayChange(item observe.ItemPair[T]) bool {
+	return r.isReplica() || (r.rules.anyRunMayChange != nil && r.rules.anyRunMayChange(item))
+}
+
+func (r *itemReconciler[T]) owns(item observe.ItemPair[T], key string) bool {
+	return r.ownsByRule(item) || (r.rules.keyPrefix != "" && r.State.OwnedKeys[key])
+}
+
+func (r *itemReconciler[T]) ownsByRule(item observe.ItemPair[T]) bool {
+	return item.Target != nil && r.rules.countsAsOwned != nil && r.rules.countsAsOwned(*item.Target)
+}
+
+// own records that the replica owns an item, and has copied the values with these fingerprints.
+func (r *itemReconciler[T]) own(key, fingerprints string) {
+	if r.rules.keyPrefix == "" {
+		return
+	}
+	const noTopic = ""
+	r.NoteEntries = append(r.NoteEntries, r.State.EntriesToSetNote(noTopic, state.CopiedValuesNote(key), fingerprints)...)
+	if !r.State.OwnedKeys[key] {
+		r.KeysToOwn = append(r.KeysToOwn, key)
+	}
 }
 
 // fingerprint returns a hash of an item's content, or "" for an item that is only a key, such as an ACL. The state
@@ -264,17 +239,23 @@ func fingerprint(item observe.Item) string {
 	return strconv.FormatUint(xxh3.HashString(item.Content()), 36) + ";"
 }
 
-// own adds to the changes that the replica owns the item with this key, and has copied the values with these
-// fingerprints. It does nothing if keys, the kind's key prefix, is empty, because the state does not track that kind.
-func (r *reconciler) own(keys, key, fingerprints string) {
-	if keys == "" {
-		return
+// fingerprintsForChange returns the fingerprints to store for an item that is about to be changed. If a later run
+// finds a value with one of these on the target, it is a copy. Any other value is an operator's edit.
+func (r *itemReconciler[T]) fingerprintsForChange(item observe.ItemPair[T]) string {
+	switch {
+	case item.Source == nil:
+		return fingerprint(*item.Target)
+	case item.Target == nil || r.copyWasEdited(item):
+		return fingerprint(*item.Source)
 	}
-	// The note belongs to no topic.
-	r.NoteEntries = append(r.NoteEntries, r.State.EntriesToSetNote("", state.CopiedValuesNote(key), fingerprints)...)
-	if !r.State.OwnedKeys[key] {
-		r.KeysToOwn = append(r.KeysToOwn, key)
-	}
+	// The run may be interrupted before or after the change, so both the old and the new value are copies.
+	return fingerprint(*item.Source) + fingerprint(*item.Target)
+}
+
+// copyWasEdited reports whether somebody has changed the target's item since it was copied. An item that is owned by rule
+// never counts as edited: the state has no fingerprints for it yet, or only those of a deleted mirror of the same name.
+func (r *itemReconciler[T]) copyWasEdited(item observe.ItemPair[T]) bool {
+	return !r.ownsByRule(item) && r.editedOnTarget(*item.Target)
 }
 
 // editedOnTarget reports whether an item of the target is known to have another value than was copied.
@@ -283,13 +264,16 @@ func (r *reconciler) editedOnTarget(item observe.Item) bool {
 	return copied != "" && !strings.Contains(copied, fingerprint(item))
 }
 
-// difference describes a setting that differs.
-func difference[T observe.Item](s observe.ItemPair[T]) string {
+func describeDifference[T observe.Item](item observe.ItemPair[T]) string {
 	switch {
-	case s.Source == nil:
-		return onlyOnTargetPrefix + s.Either().String()
-	case s.Target == nil:
-		return "the target lacks " + s.Either().String()
+	case item.Source == nil:
+		return onlyOnTargetPrefix + item.Either().String()
+	case item.Target == nil:
+		return "the target lacks " + item.Either().String()
 	}
-	return s.Either().String() + " differs on the target"
+	return item.Either().String() + " differs on the target"
 }
+
+// AwaitsAcceptMessage ends the message of a change that waits after a lost tail.
+const AwaitsAcceptMessage = "it waits, because the source has lost records and may be a restored backup: " +
+	"promote the replica if it is the better copy, or else run migrate accept"

@@ -1,0 +1,164 @@
+package assess
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// This file checks one partition: whether its copy has the right records, whether it can go on, and how far it has come.
+// Each check adds its problems to the verdict on the partition's topic.
+
+const (
+	stoppedPrefix = "stopped: "
+	staleKeys     = "the source has removed tombstones before they were copied, or has lost copied records, " +
+		"so the target may keep keys or values that the source no longer has"
+)
+
+// checkContents reports what runs have stored about a partition's records. Runs compare the records of both sides in the
+// background, and leave the results as notes in the topic's state. A copy whose records or keys differ is called stale.
+func (a *assessor) checkContents(name cluster.Partition, copied *state.Partition, verdict *Topic) {
+	storedTopic := verdict.stored
+	// Purged offsets are no loss: an application, such as Kafka Streams, deleted them after all groups had read them.
+	if lost := copied.DeletedBeforeCopy - storedTopic.PurgedCount(name.Index); lost > 0 {
+		verdict.DeletedBeforeCopy += lost
+		verdict.addFor(name, Notice, Warning, "the source deleted %d offsets before they were copied", lost)
+	}
+	// A finished topic cannot be copied again, so its problems are only warnings.
+	mismatch := storedTopic.Notes[state.MismatchNote(name.Index)]
+	noRunWillCompare := verdict.Finished || a.TargetOnly
+	switch {
+	case mismatch != "" && verdict.Finished:
+		verdict.addFor(name, Notice, Warning, "%s", mismatch)
+	case mismatch != "":
+		remedy := observe.SaveAndRecopyAdvice
+		if observe.OnlyTargetLacks(mismatch) { // the copy has nothing that the source lacks, so it need not be saved
+			remedy = observe.RecopyAdvice
+		}
+		verdict.addFor(name, Stale, Error, "%s; %s", mismatch, remedy)
+		verdict.recordsDiffer = true
+	case copied.HasStaleKeys && verdict.Finished:
+		verdict.addFor(name, Stale, Warning, "%s; correct those keys on the target, and use --accept stale", staleKeys)
+	case copied.HasStaleKeys:
+		verdict.addFor(name, Stale, Error, "%s; %s", staleKeys, observe.SaveAndRecopyAdvice)
+	case copied.KeysUnknown() && noRunWillCompare:
+		verdict.addFor(name, Stale, Warning,
+			"the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
+	case copied.KeysUnknown():
+		verdict.addFor(name, Unknown, Warning,
+			"the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides")
+	}
+	failure := storedTopic.Notes[state.ComparisonErrorNote(name.Index)]
+	if failure == "" {
+		return
+	}
+	if noRunWillCompare || slices.Contains(a.Options.AcceptedKinds, string(Stale)) {
+		verdict.addFor(name, Notice, Warning, "its records could not be compared with the source's: %s", failure)
+	} else {
+		verdict.addFor(name, Unknown, Error, "its records cannot be compared: %s; a following run keeps trying; "+
+			"if the source is damaged, %s, or finish with --accept stale; only if the target is, %s",
+			failure, observe.SaveAdvice, observe.RecopyAdvice)
+	}
+}
+
+// checkStopCause adds a problem if a partition cannot be copied any further, or if that is unknown. The cause may be a
+// lost tail, or records that another producer has written to the copy.
+func (a *assessor) checkStopCause(partition *observe.Partition, verdict *Topic) {
+	copied := partition.Stored()
+	subject := partition.Name.String()
+	stoppedForGood := copied != nil && copied.StopReason != "" // a run has found a cause, and stored it
+	switch {
+	case stoppedForGood: // an earlier release may have stored advice to delete the copy without saving it
+		verdict.addFor(partition.Name, Stopped, Error, stoppedPrefix+"%s", observe.WithSaveAdvice(copied.StopReason))
+	case !partition.SourceBounds.Known():
+		verdict.addProblem(a.unknownProblem(subject, "its offsets cannot be listed", partition.SourceBounds.Certainty))
+	case !partition.TargetBounds.Known():
+		verdict.addProblem(a.unknownProblem(subject, "its offsets cannot be listed", partition.TargetBounds.Certainty))
+	case copied == nil: // it has not begun, and so cannot have stopped
+	case partition.StopCause.Err != nil:
+		verdict.addProblem(a.unknownProblem(subject, "", partition.StopCause.Certainty))
+	case !partition.StopCause.Known():
+		verdict.addFor(partition.Name, Unknown, silent, "it has yet to be checked for truncation")
+	case partition.StopCause.Present():
+		a.addStopCause(partition, verdict)
+	}
+	// A command also shows the last run's error, but only while records are left to copy and no stop cause explains that.
+	stored, failed := a.storedProblem(subject)
+	hasStopCause := stoppedForGood || partition.StopCause.Present()
+	if failed && copied != nil && !hasStopCause && copied.SourcePosition < partition.SourceBounds.Value.LastStable {
+		verdict.addFor(partition.Name, storedKind(stored, Stopped), silent, "%s", storedMessage(stored))
+	}
+}
+
+// addStopCause adds the problem for a partition's stop cause. Records that another producer has written to the target
+// are harmless if the topic was copied completely before them, and is finished or being finished.
+func (a *assessor) addStopCause(partition *observe.Partition, verdict *Topic) {
+	afterCompleteCopy := errors.Is(partition.StopCause.Value, observe.ErrForeignRecords) && partition.Topic.ReachedSourceEnd()
+	switch {
+	case afterCompleteCopy && partition.Topic.Finished():
+		return // its producers are meant to write there
+	case afterCompleteCopy && a.run.Finishing:
+		verdict.addFor(partition.Name, Notice, Warning, "%v, after the last copied record", partition.StopCause.Value)
+	default:
+		verdict.addFor(partition.Name, Stopped, Error, stoppedPrefix+"%v", partition.StopCause.Value)
+	}
+}
+
+// checkPosition compares how far a partition is copied with the source's log. It adds a problem if records are left to
+// copy, producers still write to the source, or a transaction is open there.
+func (a *assessor) checkPosition(partition *observe.Partition, verdict *Topic) {
+	if !partition.SourceBounds.Present() {
+		return
+	}
+	name, source, target := partition.Name, partition.SourceBounds.Value, partition.TargetBounds.Value
+	var position int64 // the next source offset to copy
+	if partition.Stored() != nil {
+		position = partition.Stored().SourcePosition
+	}
+	if partition.Topic.Promoted() {
+		if source.End > position {
+			verdict.addFor(name, Diverged, Error,
+				"the source has received records that the promoted topic lacks: offsets %d to %d of partition %d",
+				position, source.End-1, name.Index)
+		}
+		return
+	}
+	isMirror := a.SameOffsets && partition.Stored() != nil
+	if isMirror && source.Start < target.Start && target.Start <= source.End {
+		verdict.addFor(name, Notice, Warning,
+			"the target has deleted the offsets %d to %d, which the source has; trim them there, or %s",
+			source.Start, target.Start-1, observe.RecopyAdvice)
+	}
+	if a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, name) != source.End {
+		verdict.addFor(name, ProducersActive, silent, "the source is still receiving records; stop its producers")
+	}
+	runCopiesRestLater := a.run.Following || a.run.QuietRule != nil // it goes on, or waits before it finishes
+	switch {
+	case partition.WaitsForTransaction && runCopiesRestLater:
+		verdict.addFor(name, TransactionOpen, Warning, "%s", OpenTransactionMessage(source))
+	case partition.WaitsForTransaction:
+		verdict.addFor(name, TransactionOpen, Error, "%s", OpenTransactionMessage(source))
+	case partition.HasOpenTransaction(): // it does not hold up a run yet
+		verdict.addFor(name, TransactionOpen, silent, "%s", OpenTransactionMessage(source))
+	case !partition.ReachedSourceEnd():
+		verdict.addFor(name, RecordsBehind, silent, "the source is still receiving records, or a run has yet to copy them")
+	}
+}
+
+// sourceEndIn returns a partition's log end offset on the source, or 0 if the snapshot does not have the partition yet.
+func sourceEndIn(snapshot *observe.Snapshot, name cluster.Partition) int64 {
+	if partition := snapshot.Partition(name); partition != nil {
+		return partition.SourceBounds.Value.End
+	}
+	return 0
+}
+
+// OpenTransactionMessage describes a partition in which a transaction is open.
+func OpenTransactionMessage(source cluster.Bounds) string {
+	return fmt.Sprintf("a transaction is open on the source, so the %d offsets from %d on cannot be read until it ends",
+		source.End-source.LastStable, source.LastStable)
+}

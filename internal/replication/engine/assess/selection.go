@@ -1,0 +1,83 @@
+package assess
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+)
+
+// This file checks the operator's selection of topics and groups. It warns if the source may hide some, if a pattern
+// matches nothing, and if a copy's topic is gone.
+
+// checkSelection checks the selection of topics.
+func (a *assessor) checkSelection() {
+	selectedOrDeleted := slices.AppendSeq(slices.Clone(a.DeletedOnSource), maps.Keys(a.topicVerdicts))
+	switch {
+	case a.TopicsDeniedErr != nil: // the source shows no topic, but may be hiding some
+		a.addGeneral(a.unknownProblem(TopicsSubject, "the source shows none", observe.Certainty{Err: a.TopicsDeniedErr}))
+	case a.ApprovesSwitch && len(a.Topics) == 0:
+		a.addNotice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
+	case len(selectedOrDeleted) == 0 && len(a.Scope.TopicPatterns) == 0: // a pattern gets its own warning below
+		a.addNotice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
+	}
+	for _, pattern := range pair.UnmatchedPatterns(a.Scope.TopicPatterns, selectedOrDeleted) {
+		a.addNotice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
+	}
+	allTopics := slices.AppendSeq(selectedOrDeleted, maps.Keys(a.SourceMetadata.Topics))
+	for _, pattern := range pair.UnmatchedPatterns(a.Scope.ExcludeTopics, allTopics) {
+		a.addNotice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
+	}
+	fateOfCopy := "unless it was finished, its copy has no retention or compaction"
+	if a.Options.InGateway() {
+		fateOfCopy = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"
+	} else if a.SameOffsets {
+		fateOfCopy = "its copy stays a mirror until you run migrate discard or promote"
+	}
+	for _, name := range a.DeletedOnSource {
+		a.addGeneral(newProblem(DeletedOnSource, Warning, name,
+			"the source no longer has this topic; %s; %s", observe.SaveAdvice, fateOfCopy))
+	}
+}
+
+// LeftoverMirrorFindings returns a warning for each of the mirrors that remain after a replica has ended, because the
+// source has deleted their topics.
+func LeftoverMirrorFindings(topics []string) (findings []Finding) {
+	const message = "it stays a mirror without retention, because the source has deleted it; run migrate discard or promote"
+	for _, name := range topics {
+		findings = append(findings, Finding{Warning, name, message})
+	}
+	return findings
+}
+
+// checkGroupListing checks the selection of groups.
+func (a *assessor) checkGroupListing() {
+	// A gateway may omit the groups without members from ListGroups, so their names are also read from the offsets topic.
+	if err := a.GroupListing.Value.OffsetsTopicErr; err != nil {
+		a.addNotice(Warning, GroupsSubject, "%s cannot be read, so groups without members may be missed; "+
+			"name them with --groups: %v", observe.OffsetsTopic, err)
+	}
+	if a.GroupListing.Err != nil {
+		a.addGeneral(a.unknownProblem(GroupsSubject, "they cannot all be listed", a.GroupListing.Certainty))
+	}
+	if !a.GroupListing.Known() {
+		return
+	}
+	for _, pattern := range pair.UnmatchedPatterns(a.Scope.ExcludeGroups, a.GroupListing.Value.Names) {
+		a.addNotice(Warning, GroupsSubject, "the exclusion %q matches no group", pattern)
+	}
+	var selected []string
+	for _, group := range a.Groups {
+		selected = append(selected, group.Name)
+	}
+	// A pattern that matches no group may be a typing error. A command must not approve a switch if it was given that
+	// pattern itself (Options), rather than taking it from the state.
+	severity := Warning
+	if a.ApprovesSwitch && len(a.Options.Selection.GroupPatterns) > 0 {
+		severity = Error
+	}
+	for _, pattern := range pair.UnmatchedPatterns(a.Scope.GroupPatterns, selected) {
+		a.addNotice(severity, GroupsSubject, "%q matches no group with offsets for the selected topics", pattern)
+	}
+}
