@@ -41,7 +41,7 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 	case "SASL_SSL":
 		flags.TLS = true
 	default:
-		return "", a, fmt.Errorf("%s: unknown protocol %q; use plaintext, ssl, sasl_plaintext, sasl_ssl or iggy", addr, protocol)
+		return "", a, fmt.Errorf("%s: unknown protocol %q; use plaintext, ssl, sasl_plaintext or sasl_ssl", addr, protocol)
 	}
 	a.tls, a.login, err = flags.Settle()
 	if err == nil && a.login == nil && strings.HasPrefix(strings.ToUpper(protocol), "SASL") {

@@ -38,7 +38,7 @@ func TestCompareListeners(t *testing.T) {
 	require.NoError(t, os.WriteFile(password, []byte("secret\n"), 0o600))
 	out := filepath.Join(folder, "out.json")
 	require.NoError(t, run(t.Context(), []string{
-		"-only", "throughput", "-client", "library,prepared", "-bytes", "100000", "-sizes", "1024", "-acks", "all", "-json", out,
+		"-only", "throughput", "-bytes", "100000", "-sizes", "1024", "-acks", "all", "-json", out,
 		"-ca", ca.Write(t, folder), "-user", "bench", "-password-file", password,
 		open, "ssl://" + encrypted, "sasl_ssl://" + loggedIn,
 	}))
@@ -54,7 +54,7 @@ func TestCompareListeners(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	_, _, err := newAccess("https://h:1", cli.Connection{})
-	require.ErrorContains(t, err, `unknown protocol "https"; use plaintext, ssl, sasl_plaintext, sasl_ssl or iggy`)
+	require.ErrorContains(t, err, `unknown protocol "https"; use plaintext, ssl, sasl_plaintext or sasl_ssl`)
 	_, _, err = newAccess("sasl_ssl://h:1", cli.Connection{})
 	require.EqualError(t, err, "sasl_ssl://h:1: SASL requires -user and -password-file, or -token-file")
 	for _, addr := range []string{"h:1", "plaintext://h:1", "SSL://h:1"} {

@@ -23,10 +23,10 @@ func TestMeasurements(t *testing.T) {
 	o := options{
 		rounds: 1, bytes: 256 << 10, rate: 200, duration: 100 * time.Millisecond,
 		idle: 20, sizes: []int{100, 64 << 10}, partition: 2, clients: 2, acks: []string{"0", "1", "all"}, batch: 1 << 20,
-		records: 1000, kinds: []string{libraryClient, preparedBatches}, offered: []int{1}, bystanders: true,
+		records: 1000, offered: []int{1}, bystanders: true,
 	}
 	want := map[string][]string{
-		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1", "produce 100 B acks=0 prepared", "consume 64 KiB acks=all prepared", "loopback copy"},
+		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1"},
 		"latency":      {"end to end p50 at 200/s", "end to end p99.9 at 200/s"},
 		"transactions": {"transactions", "transaction p99"},
 		"overload":     {"offer 1 MB/s to 2 partitions stored", "offer 1 MB/s to 2 partitions p99", "offer 1 MB/s to 2 partitions light producer p99", "offer 1 MB/s to 2 partitions small transaction p99"},
@@ -81,9 +81,9 @@ func TestFiguresSurviveALaterFailure(t *testing.T) {
 }
 
 func TestArguments(t *testing.T) {
-	for _, args := range [][]string{{}, {"a", "b", "c"}, {"-only", "nonsense", "a"}, {"-no-such-flag"}, {"iggy://"},
-		{"iggy://127.0.0.1:1"}, {"-only", "latency", "iggy://127.0.0.1:1"}, {"-sizes", "0", "a"}, {"-clients", "4", "a"},
-		{"-client", "java", "127.0.0.1:1"}, {"-acks", "2", "127.0.0.1:1"}, {"-records", "0", "127.0.0.1:1"}} {
+	for _, args := range [][]string{{}, {"a", "b", "c"}, {"-only", "nonsense", "a"}, {"-no-such-flag"},
+		{"-sizes", "0", "a"}, {"-clients", "4", "a"},
+		{"-acks", "2", "127.0.0.1:1"}, {"-records", "0", "127.0.0.1:1"}} {
 		require.Errorf(t, run(t.Context(), args), "%v", args)
 	}
 	require.ErrorContains(t, run(t.Context(), []string{"-only", "startup", "127.0.0.1:1"}), "-start-a")

@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/app/cli"
 )
 
 // The names of the targets that are not the gateway under test.
-const baselineName, nativeName, relayedName, kafkaName = "baseline", "native", "native+relay", "Kafka"
+const baselineName, kafkaName = "baseline", "Kafka"
 
 const (
 	// kibRecord is the size of a record's value, unless a row says otherwise.
@@ -26,7 +25,6 @@ type comparison struct {
 	gateway, baseline string  // binaries
 	kafka             *target // nil: none
 	only              []string
-	wide              int // partitions of newPartitions
 	delay             time.Duration
 	login             cli.Connection // to Kafka
 
@@ -36,10 +34,9 @@ type comparison struct {
 
 // comparisonRow is a value of -only.
 type comparisonRow struct {
-	name   string
-	run    func(d comparison, ctx context.Context, t *target, put sink) error
-	native bool // it also runs on the native client behind the copying relay
-	stock  bool // it runs the programs of -java and -librdkafka
+	name  string
+	run   func(d comparison, ctx context.Context, t *target, put sink) error
+	stock bool // it runs the programs of -java and -librdkafka
 }
 
 func (d *comparison) warmUpKafka(ctx context.Context, address string, rows []comparisonRow) (err error) {
@@ -60,7 +57,6 @@ func (d comparison) runRounds(ctx context.Context, rows []comparisonRow, targets
 	light.bytes = d.bytes / 8
 	light.evict = d.evict / 8
 	light.duration = d.duration / 8
-	light.wide = (d.wide + 7) / 8
 	err := light.round(ctx, "warm-up", rows, targets, 0, discard)
 	for i := 0; i < d.rounds && err == nil; i++ {
 		err = d.round(ctx, fmt.Sprint("round ", i+1), rows, targets, i, rep.sink)
@@ -71,10 +67,6 @@ func (d comparison) runRounds(ctx context.Context, rows []comparisonRow, targets
 // round runs each row on all targets in turn, so that a drift in machine speed affects them alike.
 func (d comparison) round(ctx context.Context, label string, rows []comparisonRow, targets []*target, number int, sinkFor func(*target) sink) error {
 	for _, row := range rows {
-		targets := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.iggy != nil && !row.native })
-		if len(targets) == 0 {
-			continue
-		}
 		for _, t := range inTurn(targets, number) {
 			begin := time.Now()
 			if err := row.run(d, ctx, t, sinkFor(t)); err != nil {

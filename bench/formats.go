@@ -18,21 +18,20 @@ import (
 
 const formatsCommand = "formats"
 
-// The names of its targets, besides baselineName, relayedName and kafkaName.
+// The names of its targets, besides baselineName and kafkaName.
 const batchName, recordName, baselineBatchName, embeddedName = "batch", "record", "baseline-batch", "embedded"
 
 // formatServers are the values of -servers, in the order of the table.
-var formatServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName, relayedName}
+var formatServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName}
 
 // smallRecord is the size of an uncompressed record's value.
 const smallRecord = 100
 
 var formatRows = []comparisonRow{
 	{name: "zstd-1m", run: zstdBatches("zstd 1 MB", defaults().batch)},
-	{name: "zstd-16k", run: zstdBatches("zstd 16 KiB", networkBatch), native: true},
+	{name: "zstd-16k", run: zstdBatches("zstd 16 KiB", networkBatch)},
 	{name: "100b", run: uncompressed(smallRecord)},
 	{name: "1k", run: uncompressed(kibRecord)},
-	{name: "partitions", run: comparison.newPartitions, native: true},
 	{name: "latency", run: withOptions(latency)},
 	{name: "transactions", run: withOptions(transactions)},
 	{name: "stock-1", run: stockProducers(1), stock: true},
@@ -47,7 +46,7 @@ type formatsRun struct {
 	fsync      bool
 }
 
-// runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build, a native client and Kafka.
+// runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build and Kafka.
 func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	d := formatsRun{comparison: comparison{options: defaults()}, servers: formatServers}
 	d.partition = 4
@@ -63,12 +62,11 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
 	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
 	kafka := flags.String("kafka", "", "address of a Kafka broker on this machine")
-	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, partitions, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
+	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
 	flags.Func("servers", "comma-separated servers: "+strings.Join(formatServers, ", ")+" (default all)", oneOrMore(&d.servers, servers))
 	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
-	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row but partitions")
-	flags.IntVar(&d.wide, "partitions", 1000, "number of partitions that get 200 kB each, for partitions")
+	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row")
 	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming zstd")
 	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
 	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of latency and transactions")
@@ -85,8 +83,8 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	case *server == "" || d.gateway == "" || flags.NArg() > 0:
 		return errors.New("formats requires -iggy and -gateway, and takes no addresses")
-	case d.rounds < 1 || d.bytes < 1 || d.wide < 1:
-		return errors.New("-rounds, -bytes and -partitions must be positive")
+	case d.rounds < 1 || d.bytes < 1:
+		return errors.New("-rounds and -bytes must be positive")
 	case d.delay < 0:
 		return errors.New("-delay must not be negative")
 	}
@@ -155,17 +153,14 @@ func (d formatsRun) compare(ctx context.Context, rows []comparisonRow, rep *repo
 	return d.runRounds(ctx, rows, targets, rep)
 }
 
-// start starts one of formatServers. It returns nil for one that this run cannot have.
+// start starts one of formatServers. It returns nil for a baseline if -baseline is not set.
 func (d formatsRun) start(ctx context.Context, name string) (*localServer, error) {
 	binary := d.gateway
 	if name == baselineName || name == baselineBatchName {
 		binary = d.baseline
 	}
-	switch {
-	case binary == "", name == relayedName && (d.production.enabled || d.fsync || d.delay > 0):
+	if binary == "" {
 		return nil, nil
-	case name == relayedName:
-		return startCopyRelay(ctx, d.iggy)
 	}
 	admin, err := porttest.Reserve()
 	if err != nil {
@@ -203,10 +198,6 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 func zstdBatches(label string, batch int) func(comparison, context.Context, *target, sink) error {
 	return func(d comparison, ctx context.Context, t *target, put sink) error {
 		events, bytes := jsonEvents(d.bytes, d.records)
-		if t.iggy != nil {
-			size, batches := compressedBatches(events, batch)
-			return d.nativeLimit(ctx, t, size, batches, bytes, "produce "+label, "read uncached "+label, put)
-		}
 		topic, err := freshTopic(ctx, t, d.partition)
 		if err != nil {
 			return err
@@ -241,7 +232,7 @@ func zstdBatches(label string, batch int) func(comparison, context.Context, *tar
 
 func uncompressed(size int) func(comparison, context.Context, *target, sink) error {
 	return func(d comparison, ctx context.Context, t *target, put sink) error {
-		d.kinds, d.sizes, d.acks = []string{libraryClient}, []int{size}, []string{"all"}
+		d.sizes, d.acks = []int{size}, []string{"all"}
 		return throughput(ctx, t, d.options, put)
 	}
 }
@@ -297,7 +288,7 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 	}
 	targets := slices.DeleteFunc(append(slices.Clone(formatServers), kafkaName), absent)
 	pairs := slices.DeleteFunc([][2]string{
-		{batchName, recordName}, {batchName, baselineBatchName}, {batchName, embeddedName}, {batchName, relayedName}, {batchName, kafkaName},
+		{batchName, recordName}, {batchName, baselineBatchName}, {batchName, embeddedName}, {batchName, kafkaName},
 		{recordName, baselineName}, {recordName, kafkaName}, {baselineBatchName, kafkaName}, {embeddedName, kafkaName},
 	}, func(pair [2]string) bool { return absent(pair[0]) || absent(pair[1]) })
 	fmt.Fprintf(tab, "figure\tunit\t%s", strings.Join(targets, "\t"))

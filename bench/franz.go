@@ -16,13 +16,12 @@ const fetchMaxWait = 500 * time.Millisecond
 // franzClient encodes and decodes every record, as an application's client does.
 type franzClient struct{}
 
-// producer leaves the choice of partitions to the workload's partitioner.
 func (franzClient) producer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
 	acks := map[int16]kgo.Acks{0: kgo.NoAck(), 1: kgo.LeaderAck(), acksAll: kgo.AllISRAcks()}[w.acks]
 	cl, err := t.client(kgo.DefaultProduceTopic(w.topic),
 		kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(maxInFlight),
 		kgo.ProducerBatchCompression(w.codec), kgo.ProducerLinger(5*time.Millisecond),
-		kgo.MaxBufferedRecords(100_000), kgo.ProducerBatchMaxBytes(int32(w.batch)), kgo.MaxBufferedBytes(64<<20), kgo.RecordPartitioner(cmp.Or(w.partitioner, kgo.StickyPartitioner())))
+		kgo.MaxBufferedRecords(100_000), kgo.ProducerBatchMaxBytes(int32(w.batch)), kgo.MaxBufferedBytes(64<<20), kgo.RecordPartitioner(kgo.StickyPartitioner()))
 	if err != nil {
 		return worker{}, err
 	}

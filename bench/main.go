@@ -2,7 +2,6 @@
 //
 //	go run ./bench 127.0.0.1:9092
 //	go run ./bench -rounds 5 127.0.0.1:9092 127.0.0.1:19092
-//	go run ./bench -only throughput -acks all 127.0.0.1:9092 iggy://iggy:iggy@127.0.0.1:8090
 //	go run ./bench -only throughput -ca ca.pem -user u -password-file p 127.0.0.1:9092 ssl://127.0.0.1:9093 sasl_ssl://127.0.0.1:9094
 //	go run ./bench formats -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
@@ -57,11 +56,9 @@ type options struct {
 	warmup     int // unreported rounds before the reported ones
 	bytes      int64
 	records    int64
-	evict      int64    // bytes
-	kinds      []string // keys of clientKinds
-	producer   string   // a command
-	java       string   // a command
-	librdkafka string   // a command
+	evict      int64  // bytes
+	java       string // a command
+	librdkafka string // a command
 	bystanders bool
 	offered    []int // MB/s
 	rate       int
@@ -80,16 +77,13 @@ func defaults() options {
 		rounds: 1, warmup: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second,
 		idle: 10_000, sizes: []int{100, 1 << 10, 64 << 10}, partition: 3, clients: 1,
 		acks: []string{"0", "1", "all"}, batch: 1_000_012, rest: 2 * time.Second,
-		records: 1_000_000, kinds: []string{libraryClient}, offered: []int{10, 20, 40, 80},
+		records: 1_000_000, offered: []int{10, 20, 40, 80},
 	}
 }
 
 func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == formatsCommand {
 		return runFormats(ctx, args[1:], os.Stdout)
-	}
-	if len(args) > 0 && args[0] == copyCommand {
-		return runCopyRelay(ctx, args[1:])
 	}
 	if len(args) > 0 && args[0] == scaleOutCommand {
 		return runScaleOut(ctx, args[1:], os.Stdout)
@@ -111,9 +105,7 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; idle and startup have none")
 	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput and stock")
 	flags.Int64Var(&o.records, "records", o.records, "maximum number of records to write per topic, for throughput")
-	flags.Func("client", "comma-separated clients, for throughput: library (franz-go or the Iggy SDK; the default) and prepared", oneOrMore(&o.kinds, clientKinds))
 	flags.Func("offered", "comma-separated loads in MB/s, for overload (default 10,20,40,80)", positiveNumbers(&o.offered))
-	flags.StringVar(&o.producer, "producer", "", "command that produces the load of overload, such as 'python3 bench/librdkafka.py' (default: franz-go)")
 	flags.BoolVar(&o.bystanders, "bystanders", false, "also measure a light producer and small transactions, for overload")
 	flags.StringVar(&o.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock")
 	flags.StringVar(&o.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py', for stock")
@@ -124,7 +116,7 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput; of producers, for transactions and overload")
 	flags.Func("acks", "comma-separated acks settings, for throughput (default 0,1,all)", oneOrMore(&o.acks, acksValues))
 	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", positiveNumbers(&o.sizes))
-	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput")
+	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch, for throughput")
 	var login cli.Connection
 	flags.StringVar(&login.CA, "ca", "", "PEM file with the CA certificates to trust, for ssl:// and sasl_ssl:// addresses")
 	flags.StringVar(&login.Certificate, "cert", "", "PEM file with the client certificate")
@@ -161,11 +153,7 @@ func run(ctx context.Context, args []string) error {
 		if targets[i], err = newTarget(letters[i], addr, []string{*startA, *startB, ""}[i], login); err != nil {
 			return err
 		}
-		if targets[i].iggy != nil && *only != "throughput" {
-			return errors.New("an iggy:// address requires -only throughput")
-		}
 	}
-	quietSDK()
 
 	rep := newReport(targets, o.rounds)
 	for _, m := range chosen {

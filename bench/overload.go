@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -50,7 +48,7 @@ func overload(ctx context.Context, t *target, o options, put sink) error {
 		clients, ctx := errgroup.WithContext(ctx)
 		for i := range took {
 			clients.Go(func() (err error) {
-				took[i], err = load.from(ctx, t, o.producer)
+				took[i], err = load.send(ctx, t)
 				return err
 			})
 		}
@@ -97,16 +95,8 @@ func createFiles(ctx context.Context, t *target, topic *topic) error {
 	return produceSmallRecords(ctx, producer, topic.partitions)
 }
 
-// from sends the load with a program, or else with franz-go.
-func (l offeredLoad) from(ctx context.Context, t *target, program string) (ms []float64, _ error) {
-	if program == "" {
-		return l.fromFranz(ctx, t)
-	}
-	return l.fromCommand(ctx, t, program)
-}
-
-// fromFranz returns the latency of each record that counts, from when the client has taken it.
-func (l offeredLoad) fromFranz(ctx context.Context, t *target) (ms []float64, _ error) {
+// send produces the load. It returns the latency of each record that counts, from when the client has taken it.
+func (l offeredLoad) send(ctx context.Context, t *target) (ms []float64, _ error) {
 	producer, err := manualProducer(t, l.topic, kgo.ProducerBatchMaxBytes(overloadValue*3/2), kgo.MaxBufferedRecords(10_000))
 	if err != nil {
 		return nil, err
@@ -139,24 +129,4 @@ func (l offeredLoad) fromFranz(ctx context.Context, t *target) (ms []float64, _ 
 	producer.Close()
 	pending.Wait()
 	return ms, cmp.Or(err, ctx.Err(), failed.get())
-}
-
-// fromCommand is fromFranz for a program such as librdkafka.py.
-func (l offeredLoad) fromCommand(ctx context.Context, t *target, line string) (ms []float64, _ error) {
-	program, err := command(ctx, fmt.Sprintln(line, t.addr, l.topic.name, l.topic.partitions, l.rate, l.settle.Seconds(), l.duration.Seconds()))
-	if err != nil {
-		return nil, err
-	}
-	out, err := program.Output()
-	if err != nil {
-		return nil, fmt.Errorf("-producer: %w", err)
-	}
-	for _, field := range strings.Fields(string(out)) {
-		latency, err := strconv.ParseFloat(field, 64)
-		if err != nil {
-			return nil, fmt.Errorf("-producer: %w", err)
-		}
-		ms = append(ms, latency)
-	}
-	return ms, nil
 }

@@ -27,7 +27,7 @@ const (
 // These versions are flexible and name topics by name.
 const produceVersion, fetchVersion = 9, 12
 
-// preparedClient does no work per record, so that the server is the bottleneck. It sends batches
+// preparedClient fills a gateway's cache for evictCache, with no work per record. It sends batches
 // that were encoded beforehand, and reads only the headers of the batches that it fetches.
 // The target must lead all partitions.
 type preparedClient struct{}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
 	"io"
 	"net"
@@ -10,8 +9,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // The relay delays the first byte, passes on more than its queue holds, and forwards the end.
@@ -51,35 +48,4 @@ func TestRelay(t *testing.T) {
 	rest, err := io.ReadAll(client)
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(response, append(got, rest...)))
-}
-
-func TestCopyRelay(t *testing.T) {
-	server, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer server.Close()
-	port, err := porttest.Reserve()
-	require.NoError(t, err)
-	defer port.Release()
-	ctx, stop := context.WithCancel(t.Context())
-	stopped := make(chan error, 1)
-	go func() { stopped <- run(ctx, []string{copyCommand, port.Address, server.Addr().String()}) }()
-	var client net.Conn
-	require.Eventually(t, func() bool { client, err = net.Dial("tcp", port.Address); return err == nil }, time.Minute, time.Millisecond)
-	defer client.Close()
-
-	sent := make([]byte, 3*copyBufferBytes)
-	_, _ = rand.Read(sent)
-	go func() { _, _ = client.Write(sent) }()
-	go func() {
-		if accepted, err := server.Accept(); err == nil {
-			_, _ = io.CopyN(accepted, accepted, int64(len(sent)))
-			accepted.Close()
-		}
-	}()
-	echoed, err := io.ReadAll(client)
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(sent, echoed))
-	stop()
-	require.NoError(t, <-stopped)
-	require.ErrorContains(t, run(ctx, []string{copyCommand}), "requires the address")
 }

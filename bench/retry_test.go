@@ -50,11 +50,11 @@ func startRefusing(t *testing.T, partitionError *kerr.Error, refuse func(kmsg.Re
 	return &target{name: "A", addr: gatewaytest.Start(t, plugin.New("refuse", middleware))}
 }
 
-func smallOptions() options {
-	return options{
-		kinds: []string{preparedBatches},
-		bytes: 20_000, records: 200, sizes: []int{100}, acks: []string{"all"}, batch: 1000, partition: 2, clients: 1,
-	}
+// writeAndReadPrepared sends a small load through the prepared client.
+func writeAndReadPrepared(t *testing.T, on *target) error {
+	w := workload{size: 100, batch: 1000, acks: acksAll}
+	_, _, err := writeAndRead(t.Context(), on, options{partition: 2, clients: 1}, preparedClient{}, w, 200)
+	return err
 }
 
 func TestThroughputRetriesRetriableErrors(t *testing.T) {
@@ -63,13 +63,13 @@ func TestThroughputRetriesRetriableErrors(t *testing.T) {
 		_, again := seen.LoadOrStore(req.Key(), true)
 		return !again
 	})
-	require.NotEmpty(t, figures(t, throughput, on, smallOptions()))
+	require.NoError(t, writeAndReadPrepared(t, on))
 }
 
 func TestPreparedClientReportsOtherErrors(t *testing.T) {
 	for _, api := range []kmsg.Key{kmsg.Produce, kmsg.Fetch} {
 		on := startRefusing(t, kerr.TopicAuthorizationFailed, func(req kmsg.Request) bool { return req.Key() == api.Int16() })
-		require.ErrorIs(t, throughput(t.Context(), on, smallOptions(), discard(on)), kerr.TopicAuthorizationFailed)
+		require.ErrorIs(t, writeAndReadPrepared(t, on), kerr.TopicAuthorizationFailed)
 	}
 }
 

@@ -41,7 +41,6 @@ func runScaleOut(ctx context.Context, args []string, out io.Writer) error {
 	if *verbose {
 		s.log = os.Stderr
 	}
-	quietSDK()
 	ctx, cancel := context.WithTimeout(ctx, *limit)
 	defer cancel()
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

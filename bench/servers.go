@@ -105,10 +105,9 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// startIggy starts a server with one shard that writes each send before it acknowledges it. As
-// a target, it stands for the native client.
+// startIggy starts a server with one shard that writes each send before it acknowledges it.
 func startIggy(ctx context.Context, binary string) (*localServer, error) {
-	s, err := newLocalServer(nativeName, binary)
+	s, err := newLocalServer("Iggy", binary)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +116,6 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 		s.stop()
 		return nil, fmt.Errorf("%s --version: %w", binary, err)
 	}
-	s.iggy = &iggyServer{addr: s.addr, user: "iggy", password: "iggy"}
 	system := []string{"PATH=" + s.dir, "LOGGING_FILE_ENABLED=false", "SHARDING_CPU_ALLOCATION=1"}
 	prefix := "IGGY_SYSTEM_"
 	if bytes.Contains(version, []byte(" 0.8.")) {
@@ -134,15 +132,7 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 		s.cmd.Env = append(s.cmd.Env, prefix+setting)
 	}
 	s.shown = strings.TrimSpace(string(version))
-	return s, s.run(ctx, s.iggy.reachable)
-}
-
-func (s *iggyServer) reachable() error {
-	c, err := s.connect(1 << 10)
-	if err != nil {
-		return err
-	}
-	return c.Close()
+	return s, s.run(ctx, func() error { return pingIggy(s.addr) })
 }
 
 // internalStream returns the name of the stream with the journal of the gateways on a stream.

@@ -17,21 +17,16 @@ type target struct {
 	addr    string
 	shown   string // addr as it was given
 	access  access
-	start   string      // command that starts it, for the measurement startup
-	pid     int         // 0 when its process is not found on this machine
-	iggyPID int         // of the Iggy server behind a gateway; 0 if there is none on this machine
-	iggy    *iggyServer // set when it is an Iggy server, under its own SDK
-	data    string      // directory with its records; "": unknown
-	metrics string      // URL from which the requests to Iggy are counted; "": none
+	start   string // command that starts it, for the measurement startup
+	pid     int    // 0 when its process is not found on this machine
+	iggyPID int    // of the Iggy server behind a gateway; 0 if there is none on this machine
+	data    string // directory with its records; "": unknown
+	metrics string // URL from which the requests to Iggy are counted; "": none
 }
 
 // port returns the target's TCP port, or 0.
 func (t *target) port() int {
-	addr := t.addr
-	if t.iggy != nil {
-		addr = t.iggy.addr
-	}
-	_, port, _ := net.SplitHostPort(addr)
+	_, port, _ := net.SplitHostPort(t.addr)
 	n, _ := strconv.Atoi(port)
 	return n
 }
@@ -114,14 +109,10 @@ func (t *target) resident() int64 {
 }
 
 // newTarget reads an address: host:port of a Kafka server, with its protocol before
-// it as in sasl_ssl://host:port, or iggy://….
+// it as in sasl_ssl://host:port.
 func newTarget(name, addr, start string, login cli.Connection) (*target, error) {
 	t := &target{name: name, addr: addr, shown: addr, start: start}
 	var err error
-	if isIggy(addr) {
-		t.iggy, err = parseIggy(addr)
-		return t, err
-	}
 	t.addr, t.access, err = newAccess(addr, login)
 	return t, err
 }

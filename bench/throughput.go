@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 )
 
 const acksAll = -1
@@ -11,49 +10,26 @@ const acksAll = -1
 // acksValues maps the values of -acks to those of the protocol.
 var acksValues = map[string]int16{"0": 0, "1": 1, "all": acksAll}
 
-// The values of -client.
-const libraryClient, preparedBatches = "library", "prepared"
-
-// clientKind is a value of -client.
-type clientKind struct {
-	kafka, iggy client
-	suffix      string // of its figures
-}
-
-var clientKinds = map[string]clientKind{
-	libraryClient:   {kafka: franzClient{}, iggy: iggySDKClient{}},
-	preparedBatches: {kafka: preparedClient{}, iggy: iggyPreparedClient{}, suffix: " prepared"},
-}
-
-// throughput writes and then reads a topic for each client, record size and acks setting.
-// An Iggy server always acknowledges, so it runs with acks=all alone.
+// throughput writes and then reads a topic with franz-go, for each record size and acks setting.
 func throughput(ctx context.Context, t *target, o options, put sink) error {
-	run, acks := kafkaThroughput, o.acks
-	if t.iggy != nil {
-		run, acks = iggyThroughput, []string{"all"}
-	}
-	for _, name := range o.kinds {
-		for _, size := range o.sizes {
-			for _, a := range acks {
-				kind := clientKinds[name]
-				label := fmt.Sprintf("%s acks=%s%s", bytesText(size), a, kind.suffix)
-				n := max(1, min(o.bytes/int64(size), o.records))
-				produced, consumed, err := run(ctx, t, o, kind, workload{size: size, batch: o.batch, acks: acksValues[a]}, n)
-				if err != nil {
-					return fmt.Errorf("%s: %w", label, err)
-				}
-				produced.putPerMB("produce "+label, n*int64(size), put)
-				consumed.putPerMB("consume "+label, n*int64(size), put)
+	for _, size := range o.sizes {
+		for _, acks := range o.acks {
+			label := fmt.Sprintf("%s acks=%s", bytesText(size), acks)
+			n := max(1, min(o.bytes/int64(size), o.records))
+			w := workload{size: size, batch: o.batch, acks: acksValues[acks]}
+			produced, consumed, err := writeAndRead(ctx, t, o, franzClient{}, w, n)
+			if err != nil {
+				return fmt.Errorf("%s: %w", label, err)
 			}
+			produced.putPerMB("produce "+label, n*int64(size), put)
+			consumed.putPerMB("consume "+label, n*int64(size), put)
 		}
-	}
-	if slices.Contains(o.kinds, preparedBatches) {
-		return loopbackCopy(ctx, o.bytes, o.clients, put)
 	}
 	return nil
 }
 
-func kafkaThroughput(ctx context.Context, t *target, o options, kind clientKind, w workload, n int64) (produced, consumed usage, err error) {
+// writeAndRead produces n records to a new topic, and then consumes them.
+func writeAndRead(ctx context.Context, t *target, o options, c client, w workload, n int64) (produced, consumed usage, err error) {
 	topic, err := freshTopic(ctx, t, o.partition)
 	if err != nil {
 		return produced, consumed, err
@@ -61,11 +37,11 @@ func kafkaThroughput(ctx context.Context, t *target, o options, kind clientKind,
 	defer topic.drop(ctx)
 	w.topic = topic.name
 	t.awaitIdle(ctx)
-	produced, stored, err := fill(ctx, t, topic, kind.kafka, w, n, o.clients)
+	produced, stored, err := fill(ctx, t, topic, c, w, n, o.clients)
 	if err != nil {
 		return produced, consumed, err
 	}
-	consumed, err = phase{setup: kind.kafka.consumer, shares: assign(stored, o.clients)}.measure(ctx, t, w)
+	consumed, err = phase{setup: c.consumer, shares: assign(stored, o.clients)}.measure(ctx, t, w)
 	return produced, consumed, err
 }
 
@@ -83,22 +59,6 @@ func fill(ctx context.Context, t *target, topic *topic, c client, w workload, n 
 		err = arrived()
 	}
 	return used, stored, err
-}
-
-func iggyThroughput(ctx context.Context, t *target, o options, kind clientKind, w workload, n int64) (produced, consumed usage, err error) {
-	topic, drop, err := t.iggy.topic(o.partition)
-	if err != nil {
-		return produced, consumed, err
-	}
-	defer drop()
-	w.topic = topic
-	t.awaitIdle(ctx)
-	shares := assign(spread(n, o.partition), o.clients)
-	if produced, err = (phase{setup: kind.iggy.producer, shares: shares}).measure(ctx, t, w); err == nil {
-		w.batch = max(w.batch, w.poll)
-		consumed, err = phase{setup: kind.iggy.consumer, shares: shares}.measure(ctx, t, w)
-	}
-	return produced, consumed, err
 }
 
 func bytesText(n int) string {

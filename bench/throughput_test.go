@@ -10,13 +10,6 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// figures runs a measurement once and returns what it reported.
-func figures(t *testing.T, run func(context.Context, *target, options, sink) error, on *target, o options) map[string]float64 {
-	got := map[string]float64{}
-	require.NoError(t, run(t.Context(), on, o, func(figure, _ string, v float64) { got[figure] = v }))
-	return got
-}
-
 // Each client reads what the other wrote, so franz-go validates the prepared batches.
 func TestClientsReadEachOthersRecords(t *testing.T) {
 	on := &target{name: "A", addr: gatewaytest.Start(t)}

@@ -16,12 +16,10 @@ type workload struct {
 	size  int // bytes of a value
 	batch int // maximum bytes of a batch
 	acks  int16
-	poll  int // bytes that a native client polls at a time, if that is more than batch
 
 	// Only franz-go supports these.
-	codec       kgo.CompressionCodec
-	value       func(i int64) []byte // nil: size random bytes
-	partitioner kgo.Partitioner      // nil: sticky
+	codec kgo.CompressionCodec
+	value func(i int64) []byte // nil: size random bytes
 }
 
 // client is one way to produce and consume a workload. Its methods do the setup that is not to be measured.

@@ -3,7 +3,6 @@
 package topicchange
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"runtime"
@@ -20,11 +19,6 @@ import (
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-var (
-	topics     = flag.Int("topics", 0, "the number of other topics; 0 skips TestMeasure")
-	partitions = flag.Int("partitions", 10, "the number of partitions of each other topic")
-)
 
 // changes are made to one topic, in this order.
 var changes = []string{"create", "alter", "grow", "delete"}
@@ -70,16 +64,6 @@ func allocated(t *testing.T, topics, partitions int) map[string]uint64 {
 		medians[name] = all[len(all)/2]
 	}
 	return medians
-}
-
-func TestMeasure(t *testing.T) {
-	if *topics == 0 {
-		t.Skip("needs -topics")
-	}
-	bytes := allocated(t, *topics, *partitions)
-	for _, change := range changes {
-		t.Logf("%s: %.2f MB", change, float64(bytes[change])/1e6)
-	}
 }
 
 // Deeper trees cost about 100 bytes for each of 1,000 partitions. Work on each of them costs about 500.
