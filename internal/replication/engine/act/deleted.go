@@ -15,85 +15,88 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// This file applies retention to the mirrors whose source topic has been deleted. A mirror normally deletes records
-// only when its source does. Once the source topic is gone, the mirror would keep its records for ever. An in-gateway
-// replica therefore calls expireMirrorsOfDeletedTopics each time it has compared the settings.
+// A mirror deletes records only when its source does, so it would keep them for ever once the source topic is gone. An
+// in-gateway replica therefore applies retention to such mirrors itself, each time it has compared the settings.
 
 // expireMirrorsOfDeletedTopics applies retention.ms to the mirrors of deleted and recreated topics, and returns a
 // finding for each mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.
-func expireMirrorsOfDeletedTopics(ctx context.Context, p *pair.Pair, s *observe.Snapshot) (failures []assess.Finding, _ error) {
-	names := slices.Clone(s.DeletedOnSource)
-	for _, t := range s.Topics {
-		if t.RecreatedOnSource() { // the copied topic is gone too
-			names = append(names, t.Name)
+func expireMirrorsOfDeletedTopics(
+	ctx context.Context, sides *pair.Pair, snapshot *observe.Snapshot,
+) ([]assess.Finding, error) {
+	names := slices.Clone(snapshot.DeletedOnSource)
+	for _, topic := range snapshot.Topics {
+		if topic.RecreatedOnSource() {
+			names = append(names, topic.Name)
 		}
 	}
-	target := p.Target.WithRetryLimit(briefRetryLimit) // retries only briefly, so one topic cannot hold up the rest
-	described, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
-	for name, d := range described {
-		topic := s.TargetMetadata.Topics[name]
-		source := d.Effective[mirror.SourceConfig]         // empty unless the topic is still a mirror
-		retention := d.Effective.Retention("retention.ms") // -1 if records never expire
-		copied := p.StoredTopic(topic)
-		// topicErr is the error of describing this topic, or else that of deleting its records.
-		topicErr := d.Err
-		if copied != nil && source != "" && retention >= 0 {
-			cutoff := time.Now().UnixMilli() - retention
-			copyIsOlder := 0 < copied.RecordsAsOfMs && copied.RecordsAsOfMs < cutoff
-			topicErr = expire(ctx, target, topic, source, cutoff, copyIsOlder)
+	var failures []assess.Finding
+	target := sides.Target.WithRetryLimit(briefRetryLimit)
+	descriptions, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
+	for name, description := range descriptions {
+		topic := snapshot.TargetMetadata.Topics[name]
+		mirrorSource := description.Effective[mirror.SourceConfig]     // empty unless the topic is still a mirror
+		retentionMs := description.Effective.Retention("retention.ms") // -1 if records never expire
+		stored := sides.StoredTopic(topic)
+		topicErr := description.Err
+		if stored != nil && mirrorSource != "" && retentionMs >= 0 {
+			cutoffMs := time.Now().UnixMilli() - retentionMs
+			copiedBeforeCutoff := 0 < stored.RecordsAsOfMs && stored.RecordsAsOfMs < cutoffMs
+			topicErr = expire(ctx, target, topic, mirrorSource, cutoffMs, copiedBeforeCutoff)
 		}
 		if cluster.IsFatal(ctx, topicErr) {
 			return nil, topicErr
 		}
-		if importRefused(topicErr) { // an error that a retry will not repair
-			failures = append(failures, assess.Finding{Severity: assess.Error, Subject: name, Message: "its retention cannot be applied: " + topicErr.Error()})
+		if isLastingImportError(topicErr) {
+			message := "its retention cannot be applied: " + topicErr.Error()
+			failures = append(failures, assess.Finding{Severity: assess.Error, Subject: name, Message: message})
 		}
 	}
 	return failures, err
 }
 
-// expire deletes the expired records of the mirror t. In each partition, it keeps the first record whose timestamp has
-// reached cutoff, in Unix milliseconds, and all later ones. source is the topic's mirror.source, which every import
-// must name.
-//
-// Records without a timestamp have no known age, so expire needs other evidence that they are old. It deletes them only
-// if the partition also has an expired record with a timestamp, or if the whole copy was made before the cutoff
-// (copyIsOlder).
-func expire(ctx context.Context, target *cluster.Cluster, t cluster.Topic, source string, cutoff int64, copyIsOlder bool) error {
-	partitions := t.Partitions()
-	bounds, failed, err := target.BoundsOrErrors(ctx, partitions)
-	if err != nil || cutoff <= 0 { // no record has expired if the retention reaches back before 1970
+// expire deletes a mirror's records up to the first whose timestamp has reached the cutoff. Records without a timestamp
+// have no known age, so a partition is only trimmed if one with a timestamp has expired, or if all were copied before
+// the cutoff. To trim it, expire sends an import request without records, which must name the mirror's source.
+func expire(
+	ctx context.Context, target *cluster.Cluster, topic cluster.Topic, mirrorSource string,
+	cutoffMs int64, copiedBeforeCutoff bool,
+) error {
+	partitions := topic.Partitions()
+	bounds, boundsErrs, err := target.BoundsOrErrors(ctx, partitions)
+	if err != nil || cutoffMs <= 0 { // no record has expired if the retention reaches back before 1970
 		return err
 	}
 	// firstFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.
 	firstFrom := func(timestamp int64) []cluster.Listed {
 		lookups := make([]cluster.Lookup, len(partitions))
-		for i, p := range partitions {
-			lookups[i] = cluster.Lookup{Partition: p, Timestamp: timestamp}
+		for i, partition := range partitions {
+			lookups[i] = cluster.Lookup{Partition: partition, Timestamp: timestamp}
 		}
 		return target.ListOffsets(ctx, lookups, cluster.Uncommitted)
 	}
+	firstWithTimestamp := firstFrom(0)
+	firstToKeep := firstFrom(cutoffMs)
 	var imports []cluster.Import
-	firstDated := firstFrom(0) // the first record that has any timestamp
-	firstKept := firstFrom(cutoff)
-	for i, p := range partitions {
-		if unknown := errors.Join(failed[p], firstDated[i].Err, firstKept[i].Err); unknown != nil {
-			err = unknown
+	for i, partition := range partitions {
+		if readErr := errors.Join(boundsErrs[partition], firstWithTimestamp[i].Err, firstToKeep[i].Err); readErr != nil {
+			err = readErr
 			continue
 		}
-		b := bounds[p]
-		start := firstKept[i].Offset
-		if start < 0 { // no record has reached the cutoff
-			start = b.End
+		log := bounds[partition]
+		newStart := firstToKeep[i].Offset
+		if newStart < 0 { // no record has reached the cutoff
+			newStart = log.End
 		}
-		datedExpired := 0 <= firstDated[i].Offset && firstDated[i].Offset < start
-		if start > b.Start && (datedExpired || copyIsOlder) {
-			// An import without records only moves the log start offset.
-			imports = append(imports, cluster.Import{Ref: cluster.Ref{Partition: p, ID: t.ID}, MirrorSource: source, ExpectedEnd: b.End, NewLogStart: start})
+		hasExpiredTimestamp := 0 <= firstWithTimestamp[i].Offset && firstWithTimestamp[i].Offset < newStart
+		if newStart > log.Start && (hasExpiredTimestamp || copiedBeforeCutoff) {
+			imports = append(imports, cluster.Import{
+				Ref: cluster.Ref{Partition: partition, ID: topic.ID}, MirrorSource: mirrorSource,
+				ExpectedEnd: log.End, NewLogStart: newStart,
+			})
 		}
 	}
-	for _, got := range target.Import(ctx, imports) {
-		err = errors.Join(err, got.Err)
+	for _, result := range target.Import(ctx, imports) {
+		err = errors.Join(err, result.Err)
 	}
 	return err
 }

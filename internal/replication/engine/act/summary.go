@@ -8,9 +8,7 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
-// This file builds the summary that the migrate command prints when a run has ended, as text or as JSON.
-
-// Summary is what a run has done.
+// Summary is what a run has done. The migrate command prints it at the end, as text or as JSON.
 type Summary struct {
 	Topics     int     `json:"topics"`
 	Partitions int     `json:"partitions"`
@@ -41,66 +39,67 @@ var ErrIncomplete = errors.New("not everything was copied")
 // Result returns the summary of a run that has ended with err. If err is nil but the findings include errors, it
 // returns ErrIncomplete, so that the command does not report success.
 func (r *Run) Result(err error) (*Summary, error) {
-	s := r.summary()
-	if err == nil && assess.HasErrors(s.Findings) {
+	summary := r.summary()
+	if err == nil && assess.HasErrors(summary.Findings) {
 		err = ErrIncomplete
 	}
-	return s, err
+	return summary, err
 }
 
 // summary combines the run's counters and findings with its last verdict. It also works before the first review.
 func (r *Run) summary() *Summary {
-	s := &Summary{
+	summary := &Summary{
 		Records: r.Progress.Records.Load(), Bytes: r.Progress.Bytes.Load(), Seconds: time.Since(r.beganAt).Seconds(),
 		Finished: []string{}, Offsets: r.pair.Offsets(),
 	}
 	if r.access != nil { // it is nil until the run has started
-		s.ACLs, s.Quotas = r.access.aclCount, r.access.quotaCount
+		summary.ACLs, summary.Quotas = r.access.aclCount, r.access.quotaCount
 	}
 	var all assess.Findings // a set, so a finding of both the verdict and the run appears once
 	if r.Verdict != nil {
 		all.Put(assess.FindingsOf(r.Verdict.Problems)...)
-		r.countTopics(s)
-		r.countGroups(s) // may add to r.Findings, so it comes before those are collected
-		s.Exclusions = r.Verdict.Exclusions
+		r.countTopics(summary)
+		r.countGroups(summary) // may add to r.Findings, so it comes before those are collected
+		summary.Exclusions = r.Verdict.Exclusions
 	}
 	all.Put(r.Findings.Sorted()...)
-	s.Findings = all.Sorted()
-	return s
+	summary.Findings = all.Sorted()
+	return summary
 }
 
 // countTopics adds the copies of the last review to the summary. It leaves out those that wait for an operator.
-func (r *Run) countTopics(s *Summary) {
-	for i, t := range r.Snapshot.Topics {
-		if t.Stored != nil && assess.WhyBlocked(t) == "" {
-			s.Topics++
-			s.Partitions += len(t.Stored.Partitions)
-			s.DeletedBeforeCopy += r.Verdict.Topics[i].DeletedBeforeCopy
-			if !t.Stored.FullyFinished {
-				s.Unfinished++
-			}
+func (r *Run) countTopics(summary *Summary) {
+	for i, topic := range r.Snapshot.Topics {
+		if topic.Stored == nil || assess.WhyBlocked(topic) != "" {
+			continue
+		}
+		summary.Topics++
+		summary.Partitions += len(topic.Stored.Partitions)
+		summary.DeletedBeforeCopy += r.Verdict.Topics[i].DeletedBeforeCopy
+		if !topic.Stored.FullyFinished {
+			summary.Unfinished++
 		}
 	}
 }
 
 // countGroups counts the groups whose commits are all on the target. It adds a finding for each group that has
 // committed an offset which the copy has not reached.
-func (r *Run) countGroups(s *Summary) {
+func (r *Run) countGroups(summary *Summary) {
 	severity := assess.Warning
 	if r.Finishing { // no later run will copy the missing commit
 		severity = assess.Error
 	}
-	for _, g := range r.Snapshot.Groups {
+	for _, group := range r.Snapshot.Groups {
 		// A consumer group without offsets is one whose offsets cannot be read, so it does not count as copied. A share
 		// group may really have none, and is still copied, because it has configs too.
-		offsetsHidden := len(g.Offsets) == 0 && g.Share == nil
-		if g.ActiveOnTarget() || offsetsHidden {
+		offsetsHidden := len(group.Offsets) == 0 && group.Share == nil
+		if group.ActiveOnTarget() || offsetsHidden {
 			continue
 		}
-		if g.FullyCopied() {
-			s.Groups++
-		} else if why := g.WhyNotCommittable(); why != "" {
-			r.Findings.Add(severity, g.Subject(), "%s", why)
+		if group.FullyCopied() {
+			summary.Groups++
+		} else if why := group.WhyNotCommittable(); why != "" {
+			r.Findings.Add(severity, group.Subject(), "%s", why)
 		}
 	}
 }

@@ -1,0 +1,136 @@
+package act
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"os"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/audit"
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/commits"
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/keys"
+	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/tailguard"
+	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// Start opens both sides, and takes over from any other run. scope says which topics and groups to copy. selection is
+// what the operator has asked for, which is stored as the default of later commands.
+func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Selection) error {
+	source, target, err := r.pair.Open(ctx)
+	if err != nil {
+		return err
+	}
+	return r.takeOver(ctx, source, target, scope, selection)
+}
+
+// takeOver creates the state topic if necessary, builds the run's parts, and stores its claim.
+func (r *Run) takeOver(
+	ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection,
+) (err error) {
+	r.Profile, err = r.Target.Profile(ctx, target)
+	if err != nil {
+		return err
+	}
+	translatesByDefault := r.pair.Options.Offsets == "" && !r.pair.State().Started()
+	if translatesByDefault {
+		r.Findings.Add(assess.Warning, assess.OffsetsSubject,
+			"they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
+				"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
+	}
+	// Translated batches must be so small that the consumers' quotas on the target let them through.
+	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
+	if err != nil {
+		return err
+	}
+	// Whether offsets are kept is read before CreateState reloads the state. If another run has started meanwhile and has
+	// chosen differently, the claim below then fails, instead of silently adopting that choice.
+	sameOffsets := r.pair.SameOffsets()
+	if err := r.Target.CreateState(ctx); err != nil {
+		return err
+	}
+	producerID, err := r.pair.Target.NewProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	r.workers, err = copier.NewPool(r.pair, copier.Config{
+		Following: r.Following, SameOffsets: sameOffsets, BatchBytes: batchBytes, RequestLimit: r.Profile.RequestLimit,
+		Rate: r.Rate, RetryLimit: briefRetryLimit, Progress: r.Progress,
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.buildParts(scope, producerID); err != nil {
+		return err
+	}
+	host, _ := os.Hostname()
+	claim := state.Claim{
+		SourceClusterID: source.ID, Host: host, Selection: selection,
+		ByFinishOrPromote: r.Finishing, SameOffsets: sameOffsets,
+	}
+	if r.pair.Options.InGateway() {
+		// An in-gateway replica must not interrupt a command, so this fails if any claim was stored since New was called.
+		return r.pair.StateLog.ClaimForGateway(ctx, claim, r.generationAtNew)
+	}
+	return r.pair.StateLog.Claim(ctx, claim)
+}
+
+// buildParts builds the parts that a review uses. producerID is for the translated copies that begin in this run.
+func (r *Run) buildParts(scope pair.Scope, producerID int64) error {
+	keySource, keyTarget, err := r.newComparisonClients()
+	if err != nil {
+		return err
+	}
+	auditSource, auditTarget, err := r.newComparisonClients()
+	if err != nil {
+		return err
+	}
+	// The audit compares the records of both sides. Its bytes per second are limited, so that it does not slow the copy.
+	const defaultAuditRate = 2 << 20
+	copyRate := cmp.Or(r.Rate, math.MaxInt64) // zero is no limit
+	auditRate := cmp.Or(r.CompareRate, min(defaultAuditRate, copyRate/2))
+	auditReader := observe.Comparer{Source: auditSource.RateLimited(auditRate), Target: auditTarget.RateLimited(auditRate)}
+	r.env = &environment{
+		Options: r.Options, pair: r.pair, scope: scope,
+		observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings,
+	}
+	r.tailGuard = tailguard.New(r.workers, r.tailGuardTimeout())
+	r.preparer = newPreparer(r.env, producerID)
+	r.keyComparer = keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, r.pair.StateLog, r.Following)
+	r.auditor = audit.New(auditReader.AdvancePass)
+	r.commits = commits.New(r.pair, r.Observer, r.tailGuard, &r.Findings, r.RemovesCommits)
+	r.mirrors = mirrorKeeper{env: r.env}
+	r.access = &accessCopier{env: r.env, tailGuard: r.tailGuard}
+	r.settings = &settingsSync{env: r.env, tailGuard: r.tailGuard, refusedConfigs: map[observe.Config]error{}}
+	r.recorder = recorder{env: r.env}
+	if r.env.isReplica() { // a replica keeps copying records during slow requests, so that it does not fall behind
+		r.Observer.RunSlowRequests = r.copyDuring
+	}
+	return nil
+}
+
+// newComparisonClients returns clients for a background comparison of keys or records. They share no connection with
+// the workers, and they retry for long, because a comparison that gives up has to start over.
+func (r *Run) newComparisonClients() (source, target *cluster.Cluster, err error) {
+	const retryLimit = 30 * time.Second
+	source, target, err = r.pair.CloneBoth()
+	if err != nil {
+		return nil, nil, err
+	}
+	return source.WithRetryLimit(retryLimit), target.WithRetryLimit(retryLimit), nil
+}
+
+// tailGuardTimeout returns how long a change is held back because some partition cannot be checked for a lost tail. In
+// a replica, the timeout ends just before the next comparison of settings, which then makes the change. Other
+// runs do not wait, so only a loss that was found holds back their changes.
+func (r *Run) tailGuardTimeout() time.Duration {
+	if !r.env.isReplica() {
+		return 0
+	}
+	return r.settingsInterval() - r.Interval
+}
