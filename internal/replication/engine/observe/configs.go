@@ -59,9 +59,11 @@ var errUnlisted = errors.New("the configs cannot be listed")
 // configLister returns a cluster's configs of one kind, or errUnlisted.
 type configLister func(context.Context, *cluster.Cluster, pair.Scope) ([]Config, error)
 
-// compareConfigs compares one kind of configs. A side that cannot list them counts as having none.
+// compareConfigs compares one kind of configs. A side that cannot list them contributes none. The result says whether
+// the source has listed them, because only then does an omitted config not exist there.
 func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list configLister) (Fact[Comparison[Config]], error) {
 	const permission = "DESCRIBE_CONFIGS on the cluster and the groups"
+	// A replica removes the configs that this list omits, so it checks that the list comes from the right cluster.
 	source, err := list(ctx, o.checkingClusterID(o.source), scope)
 	sourceListed := !errors.Is(err, errUnlisted)
 	if sourceListed && err != nil {

@@ -78,6 +78,8 @@ func (o *Observer) sourceStopCause(ctx context.Context, partition *Partition) (s
 	if err != nil {
 		return nil, err
 	}
+	// A leftover is a key that only the target has. Leftovers do not count if they are all older than the source's log
+	// start offset and the target deletes old records too, because it will then delete them as the source has.
 	targetDeletesOldRecords := copied.IsMirror || partition.Topic.SourceConfigs.Value.Effective.Deletes()
 	leftoverCount, err := keys.LeftoverCount(ctx, o.pair.StateLog, partition.Name, targetDeletesOldRecords)
 	if count := leftoverCount + keys.MissingOrChangedCount; count > 0 {

@@ -105,10 +105,12 @@ func (s *Sender) awaitSettled(ctx context.Context, unanswered *driver.Unanswered
 		return err
 	}
 	s.Gate.endSend() // a deletion of the topic may now proceed
+	// s.failedSend identifies this same send, if the server may have failed to write it to its disk.
 	return s.suspendIfUnsaved(ctx, s.failedSend)
 }
 
-// unsavedSendError returns the error for the producers of a send that has left unsaved messages.
+// unsavedSendError returns the error for the producers of a send that has left unsaved messages. Those are in
+// the server's memory, and the outcome is unknown unless the server has reported that none of them reached its disk.
 func unsavedSendError(unanswered *driver.Unanswered) error {
 	if unanswered.Write == driver.NothingWritten {
 		return diskguard.ErrUnsaved

@@ -22,7 +22,7 @@ const maxLogStartAge = time.Minute
 
 // savedState is what an Index knows about its checkpoint in the journal.
 type savedState struct {
-	exists     bool  // there is a checkpoint, or a commit of unknown outcome may have stored one
+	exists     bool  // there is a checkpoint, or a journal commit of unknown outcome may have stored one
 	active     bool  // the journal certainly has the partition as active
 	appliedEnd int64 // the offset before which the checkpoint has applied the log
 	outdated   bool  // it has to be written even if the index has reached no further offset
@@ -168,15 +168,19 @@ func (t *Index) copyIfChanged() (copied indexCopy, changed bool, err error) {
 // compaction has removed them. The caller holds mu.
 func (t *Index) forgetRemovedAborts() {
 	logStart := t.bounds.Visible().Start
-	copiedBefore := t.hidden.Base().Cut // below it, readers get compaction's copy, which has only committed records
-	t.index.Trim(max(logStart, copiedBefore))
+	// Compaction works in two ways. It copies the committed records before some offset, and readers get those instead.
+	rewrittenBefore := t.hidden.Base().Cut
+	t.index.Trim(max(logStart, rewrittenBefore))
+
+	// It also keeps a set of removed offsets, which stay in the log but are hidden from readers.
 	compaction := t.hidden.Compaction.Load()
-	if compaction == t.lastCompaction {
+	if compaction == t.lastCompaction { // the set has not changed since the last call
 		return
 	}
 	t.lastCompaction = compaction
-	t.abortsForgottenBefore = max(t.abortsForgottenBefore, compaction.End())
-	removedOffsets := compaction.Cursor(0)
+	t.abortsForgottenBefore = max(t.abortsForgottenBefore, compaction.End()) // no later offset is in the set
+	const fromOffset = 0
+	removedOffsets := compaction.Cursor(fromOffset)
 	t.index.Hide(removedOffsets.Hides) // forgets each transaction whose marker is among them
 }
 
@@ -197,9 +201,9 @@ func (t *Index) commit(ctx context.Context, copied indexCopy) error {
 	changes = append(changes, metastore.SetTransactions(t.partition.ID, copied.TransactionCheckpoint))
 	ctx, cancel := t.partition.Journal.WithTimeout(ctx)
 	defer cancel()
-	// Older gateways would serve aborted records, so they must not use this journal any more.
-	excludeOlderGateways := t.partition.Journal.RequireTransactions()
-	return t.partition.Journal.CommitAll(ctx, slices.Concat(excludeOlderGateways, changes))
+	// Gateway versions without transactions would serve aborted records, so they must not use this journal any more.
+	excludeOlderVersions := t.partition.Journal.RequireTransactions()
+	return t.partition.Journal.CommitAll(ctx, slices.Concat(excludeOlderVersions, changes))
 }
 
 // emptyCheckpointChange returns a journal change that replaces the checkpoint with an active one that covers nothing. A

@@ -62,11 +62,13 @@ func (t *Index) knownOutcomes(lost backend.Loss) txnindex.Loss {
 	// unsafe where the index has forgotten the aborts that compaction has removed.
 	inferCommitsBefore := t.appliedEnd
 	if lost.From < t.abortsForgottenBefore {
-		inferCommitsBefore = 0
+		inferCommitsBefore = 0 // infer none
 	}
-	// If the index has applied all lost batches, a transaction that is still open had no marker among them. But a
-	// truncation may have taken more than lost.To shows, because an earlier gateway may have written beyond the end that
-	// the journal knows. The index has seen those batches if this gateway has written, as it catches up first.
+	// If the index has applied all lost batches, a transaction that is still open had no marker among them.
+	//
+	// A hole ends at lost.To, but a truncation may reach further. Say that the journal has the log's end at 30, and that
+	// an earlier gateway wrote up to 35. lost.To is then only 30. A gateway reads the log to its end before its first
+	// send, so if this one has sent anything, its index has also applied the offsets 30 to 34.
 	isHole := lost.Unreadable
 	appliedAllLost := t.appliedEnd >= lost.To && (isHole || t.writerHasSent)
 	return t.index.Loss(lost.From, inferCommitsBefore, appliedAllLost)

@@ -20,7 +20,8 @@ type translator struct {
 	stateLog *state.Log // the state topic
 	// aheadOfCopy has the commits that the next sync tries to translate again.
 	aheadOfCopy map[observe.GroupPartition]datedCommit
-	// lastSyncBeganAt is zero if the last sync could not read or commit some group.
+	// lastSyncBeganAt is used to date the commits that the last sync has copied. It is zero if that sync could not read
+	// or commit some group.
 	lastSyncBeganAt time.Time
 }
 
@@ -30,8 +31,8 @@ type datedCommit struct {
 	asOf   time.Time
 }
 
-// toCommit returns a copy of the snapshot's present Offset that describes this commit instead, at the given offset on
-// the target.
+// toCommit returns the Offset with which to make this commit on the target, at targetOffset. Its other fields come from
+// present, which is the snapshot's Offset for the same group and partition.
 func (d datedCommit) toCommit(present observe.Offset, targetOffset int64) observe.Offset {
 	commit := present
 	commit.Source = d.source
@@ -95,7 +96,7 @@ func (t *translator) newestReached(
 	return &commit, nil
 }
 
-// syncEnded remembers when a sync began, if that has read every group and the target has refused none for good.
+// syncEnded sets lastSyncBeganAt. refusedCount is the number of groups whose commits failed with a permanent error.
 func (t *translator) syncEnded(snapshot *observe.Snapshot, refusedCount int) {
 	t.lastSyncBeganAt = time.Time{}
 	if refusedCount == 0 && snapshot.AllGroupsKnown() {

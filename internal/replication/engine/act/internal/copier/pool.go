@@ -49,7 +49,7 @@ func NewPool(clusters *pair.Pair, config Config) (*Pool, error) {
 	}
 	pool := &Pool{following: config.Following}
 	for i := range pool.workers {
-		link, err := newLink(clusters, config, limiter)
+		link, err := newLink(clusters, config, limiter) // the worker's clients, and what all workers share
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +113,8 @@ func divide(snapshot *observe.Snapshot, jobs []*Job) (shares [workerCount][]*Job
 // is true only if every partition could be checked, and none has a loss.
 func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err error) {
 	link, tasks := p.workers[0].link, tasksOf(jobs)
-	bounds, listErrs, err := link.briefRetries.Source.BoundsOrErrors(ctx, partitionsOf(tasks))
+	sourceClient := link.briefRetries.Source
+	bounds, listErrs, err := sourceClient.BoundsOrErrors(ctx, partitionsOf(tasks))
 	if err != nil {
 		return false, err
 	}
@@ -127,8 +128,9 @@ func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err er
 	if err := checkSources(ctx, link, tasks, farDeadline); err != nil {
 		return false, err
 	}
-	someUnchecked := slices.ContainsFunc(jobs, func(job *Job) bool { return !job.IsChecked() })
-	return len(listErrs) == 0 && !someUnchecked, nil
+	// A job counts as checked only if its check has found no loss.
+	someUncheckedOrLost := slices.ContainsFunc(jobs, func(job *Job) bool { return !job.IsChecked() })
+	return len(listErrs) == 0 && !someUncheckedOrLost, nil
 }
 
 // Comparer returns the first worker's clients of the source and the target. The caller may use them until it next calls
