@@ -43,7 +43,8 @@ type fingerprint struct {
 const lastRecords = 16
 
 // CompareLastRecords checks that the source still has the last records that were copied, and no others between them and
-// the copy's position. If a transaction is open below that position, the check is incomplete, and the error is temporary.
+// the copy's position. Only committed records are copied, but the source can have their transaction open again if it has
+// lost the commit marker. The check is then incomplete until that transaction ends, and the error is temporary.
 func (c Comparer) CompareLastRecords(ctx context.Context, partition CopiedPartition, source cluster.Bounds) (TailCheck, error) {
 	check, err := c.compareStableRecords(ctx, partition, source)
 	if check.StopCause == nil && err == nil && source.LastStable < partition.Stored.SourcePosition {
@@ -74,7 +75,8 @@ func (c Comparer) compareStableRecords(ctx context.Context, partition CopiedPart
 	end := min(partition.Stored.SourcePosition, source.LastStable)
 	stable := slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
 
-	// Each copied record counts as missing until the source shows it, or a later record that may have replaced it.
+	// Each copied record counts as missing until the source shows it, or a later record that may have replaced it. The
+	// rules judge the source's records one by one. A stop cause or an inconclusive result decides the verdict at once.
 	verdict := tailVerdict{missing: stable, lastMatchOffset: noOffset}
 	err = c.Source.Scan(ctx, from, end, cluster.Committed, func(r *cluster.Record) bool {
 		verdict = rules.judge(verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
@@ -96,6 +98,7 @@ func (c Comparer) lastCopied(ctx context.Context, partition CopiedPartition, sou
 	// The log may end with offsets that have no records, so the search goes backwards in growing steps.
 	lowest := max(sourceStart, stored.FirstMirroredOffset())
 	end := stored.TargetEnd
+	const stepGrowth = 16
 	step := int64(lastRecords)
 	for err == nil && len(last) == 0 && end > lowest {
 		start := max(end-step, lowest)
@@ -107,7 +110,7 @@ func (c Comparer) lastCopied(ctx context.Context, partition CopiedPartition, sou
 			return true
 		})
 		end = start
-		step *= lastRecords
+		step *= stepGrowth
 	}
 	if errors.Is(err, errDamaged) {
 		err = fmt.Errorf("%w; %s", err, RecopyAdvice)
@@ -116,7 +119,7 @@ func (c Comparer) lastCopied(ctx context.Context, partition CopiedPartition, sou
 }
 
 // explainMissing decides why the source lacks some of the last copied records. The result is empty if retention has
-// deleted them, inconclusive if compaction may have removed them, and otherwise a stop cause.
+// deleted them or the topic is gone, inconclusive if compaction may have removed them, and otherwise a stop cause.
 func (c Comparer) explainMissing(ctx context.Context, partition CopiedPartition, verdict tailVerdict) (TailCheck, error) {
 	bounds, err := c.Source.Bounds(ctx, []cluster.Partition{partition.Source.Partition})
 	source, known := bounds[partition.Source.Partition]
@@ -147,10 +150,11 @@ func (c Comparer) mayBeCompactedAway(ctx context.Context, partition CopiedPartit
 	if verdict.lastMissingOffset() >= verdict.lastMatchOffset {
 		return false, nil
 	}
+	// Even then, compaction explains neither a record without a key, nor one that is now in an aborted transaction.
 	missing := map[int64]copiedRecord{}
 	for _, record := range verdict.missing {
 		missing[record.offset] = copiedRecord{hasKey: record.key != nil}
 	}
-	unexplained, err := c.lastUnexplained(ctx, partition.Source, missing)
-	return unexplained == noOffset, err
+	unexplainedOffset, err := c.lastUnexplained(ctx, partition.Source, missing)
+	return unexplainedOffset == noOffset, err
 }

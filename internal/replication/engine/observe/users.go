@@ -28,7 +28,7 @@ type User struct {
 func (u User) Key() string    { return UserKeyPrefix + u.Name }
 func (u User) String() string { return "the user " + u.Name }
 
-// Content implements Item.
+// Content implements Item. It returns the user's stored keys, which change with the password.
 func (u User) Content() (content string) {
 	for _, mechanism := range security.ScramMechanisms {
 		content += string(u.Credentials[mechanism].StoredKey) + " "
@@ -57,15 +57,17 @@ type UserComparison struct {
 func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	gateway := o.pair.Options.Gateway
 	withCredentials := gateway != nil && gateway.Users != nil
-	source, sourceListed, err := DescribeUsers(ctx, o.checkingClusterID(o.source), withCredentials)
+	verifiedSource := o.checkingClusterID(o.source) // a replica must not copy the users of another cluster at that address
+	source, sourceListed, err := DescribeUsers(ctx, verifiedSource, withCredentials)
 	if err != nil {
 		return UserComparison{}, err
 	}
 	var target mirror.Export
+	var targetErr error
 	if withCredentials {
-		target.Users, err = mirror.ReadUsers(ctx, gateway.Users)
+		target.Users, targetErr = mirror.ReadUsers(ctx, gateway.Users)
 	} else {
-		target, _, err = DescribeUsers(ctx, o.target, withCredentials)
+		target, _, targetErr = DescribeUsers(ctx, o.target, withCredentials)
 	}
 	sameCredential := func(a, b security.ScramCredential) bool {
 		if source.Refusal != "" { // only the mechanisms can be compared
@@ -76,7 +78,8 @@ func (o *Observer) compareUsers(ctx context.Context) (UserComparison, error) {
 	}
 	sameUser := func(a, b User) bool { return maps.EqualFunc(a.Credentials, b.Credentials, sameCredential) }
 	comparison := Compare(sortedUsers(source.Users), sortedUsers(target.Users), sourceListed, sameUser)
-	return UserComparison{Comparison: comparison, WhyNoCredentials: source.Refusal, SourceSuperUsers: source.SuperUsers}, err
+	result := UserComparison{Comparison: comparison, WhyNoCredentials: source.Refusal, SourceSuperUsers: source.SuperUsers}
+	return result, targetErr
 }
 
 func sortedUsers(users mirror.Users) (all []User) {
@@ -104,12 +107,15 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, withCredentials bool
 	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
 	}
-	if err == nil && withCredentials {
-		export, err = mirror.ExportOf(resp)
-	} else {
-		export.Refusal = "only a replica inside a gateway with a user store asks for them"
+	export.Refusal = "only a replica inside a gateway with a user store asks for them" // unless ExportOf replaces it
+	if err != nil {
+		return export, true, err
 	}
-	if err == nil && export.Refusal != "" {
+	if withCredentials {
+		export, err = mirror.ExportOf(resp)
+	}
+	lacksCredentials := export.Refusal != ""
+	if err == nil && lacksCredentials {
 		export.Users, err = mechanismsOf(resp)
 	}
 	return export, true, err

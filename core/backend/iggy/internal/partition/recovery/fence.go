@@ -12,7 +12,8 @@ import (
 
 // storeFenceIfDue makes sure that no earlier send can still add messages that readers would get.
 func (s *Sender) storeFenceIfDue(ctx context.Context) error {
-	err := s.EnsureFence(ctx, s.fenceDue)
+	evenIfOneExists := s.fenceDue
+	err := s.EnsureFence(ctx, evenIfOneExists)
 	if err == nil {
 		s.fenceDue = false
 	}
@@ -20,7 +21,8 @@ func (s *Sender) storeFenceIfDue(ctx context.Context) error {
 }
 
 // FinishFence repeats the failed commit of a fence, however long that takes. The writer calls it after its sends.
-// Readers see no new records until that fence is stored, and the next send, which would store it too, may never come.
+// From the first attempt until the fence is stored, the bounds are in the state Fencing, in which readers see no new
+// records. The next send would store the fence too, but may never come.
 func (s *Sender) FinishFence(ctx context.Context) {
 	commitUnfinished := s.fenceDue && s.Bounds.Snapshot().Fencing
 	if !commitUnfinished {
@@ -36,7 +38,7 @@ func (s *Sender) FinishFence(ctx context.Context) {
 }
 
 // FenceFirstRecords stores a fence after the first records of a log, to prove that the log is not empty. The writer calls
-// it before it acknowledges any send.
+// it before it acknowledges any send. It does nothing unless this gateway stamps its messages with their fence's epoch.
 //
 // The proof is for the next gateway, which stores its own fence at the log's end. A server that has not loaded the
 // partition, or fails to read it, describes the log as empty. A gateway that believed this would put its fence at
@@ -45,15 +47,16 @@ func (s *Sender) FenceFirstRecords(ctx context.Context, logEnd message.Position)
 	if !s.StampsEpoch || s.latestFenceProvesRecords(logEnd) {
 		return nil
 	}
-	s.Bounds.ConfirmEnd(logEnd)
+	s.Bounds.ConfirmEnd(logEnd) // so that the fence lies after these records
 	s.fenceDue = true
 	return s.retryUntilResolved(ctx, func() error { return s.storeFenceIfDue(ctx) })
 }
 
 // latestFenceProvesRecords reports whether another fence would add nothing to the proof that the log is not empty.
 //
-// Iggy reports the position of a log's last message, which is 0 both for no message and for one. So only a fence at
-// position 2 or beyond contradicts such a report for good. While the log is shorter, a fence at its end has to do.
+// Iggy reports the position of a log's last message, which is 0 both for no message and for one. A fence at position 1
+// says that there is one message, and so still agrees with a report of 0. A fence at 2 or beyond shows that such a report
+// is false. So a log with one message gets a fence at 1, and a last one when it grows.
 func (s *Sender) latestFenceProvesRecords(logEnd message.Position) bool {
 	const shortestProvenLength = 2
 	return s.Hidden.FenceList().Latest().Position >= min(logEnd, shortestProvenLength)

@@ -17,26 +17,28 @@ import (
 // This file handles a recreated partition. A native client can remove a topic's last partitions and add them again. The
 // topic keeps its ID, and the new log may soon be longer than the old one, so its end reveals no loss.
 //
-// But some servers give each life of a partition a number, its incarnation. The journal stores that, and the driver has
-// it in memory. When the server reports another number, the driver fails the request with a driver.Recreated error.
+// But some servers give each life of a partition a number, its incarnation. The journal stores that, and the driver,
+// which is the gateway's Iggy client, has it in memory. When the server reports another number, the driver fails the
+// request with a driver.Recreated error.
 
 const noIncarnation = 0
 
-// HandleRecreation treats a recreated partition as one that has lost all its records. If it returns nil, the caller has
-// to poll again.
-func (l *LossHandler) HandleRecreation(ctx context.Context, knownBefore logend.PollStart, recreated *driver.Recreated) error {
+// HandleRecreation treats a recreated partition as one that has lost all its records. beforePoll is what was known of
+// the log when the failed poll began. If HandleRecreation returns nil, the caller has to poll again.
+func (l *LossHandler) HandleRecreation(ctx context.Context, beforePoll logend.PollStart, recreated *driver.Recreated) error {
 	l.recreationLock.Lock()
 	defer l.recreationLock.Unlock()
 	if l.driverIncarnation() == recreated.Incarnation {
 		return nil // another poll has handled it
 	}
-	err := l.Examine(ctx, loss.Recreation{BeforeRequest: knownBefore})
+	err := l.Examine(ctx, loss.Recreation{BeforeRequest: beforePoll})
 	if errors.Is(err, stored.ErrTruncatedMeanwhile) { // the poll is outdated
 		return nil
 	}
 	if err != nil { // for example, the partition is refused until an operator accepts the loss
 		return fmt.Errorf("%w: %w", recreated, err)
 	}
+	// No records were lost, or their loss is accepted.
 	return l.switchIncarnation(ctx, recreated.Incarnation)
 }
 
@@ -62,7 +64,7 @@ func (l *LossHandler) restoreIncarnation() {
 
 // UnsavedIdentity returns the changes that store the log's lineage and incarnation, as far as the journal lacks them. By
 // those, later gateways recognize the log. Callers add the changes to a commit of their own, within BetweenTruncations or
-// CheckpointLock.Exclusively.
+// CheckpointLock.Exclusively. Only the first incarnation is stored in this way; switchIncarnation stores the later ones.
 func (l *LossHandler) UnsavedIdentity() []journal.Change {
 	changes := l.Checkpoint.UnsavedLineage()
 	incarnation := l.driverIncarnation()

@@ -118,17 +118,20 @@ func (a *Auditor) runTurn(ctx context.Context, due []audit, results chan<- audit
 func (a audit) foundProblem() bool { return a.err != nil || a.step.Mismatch != "" }
 
 // conclude applies the outcome of an audit to the partition's progress, and decides how long the partition rests. It
-// returns the entries that store the progress and any error or mismatch.
-func (a audit) conclude(now time.Time, current *state.State) (entries []state.Entry) {
+// returns the entries that store the progress and any error or mismatch. It drops the outcome if the mirror has lost
+// records or was copied anew during the turn, because the compared records may then be gone.
+func (a audit) conclude(now time.Time, currentState *state.State) (entries []state.Entry) {
 	p := a.progress
-	if !p.job.TargetStillHas(current, a.mirror.TargetEnd) {
+	if !p.job.TargetStillHas(currentState, a.mirror.TargetEnd) {
 		return nil
 	}
 	if a.foundProblem() && a.conditionsChanged() {
 		return nil // the change may be the cause, and the job deals with it by itself
 	}
 	topic, index := a.mirror.Source.Topic, a.mirror.Source.Index
-	setNote := func(key, value string) { entries = append(entries, current.EntriesToSetNote(topic, key, value)...) }
+	setNote := func(key, value string) {
+		entries = append(entries, currentState.EntriesToSetNote(topic, key, value)...)
+	}
 	removeNote := func(key string) { setNote(key, "") }
 
 	if a.err == nil {

@@ -62,7 +62,7 @@ func (c *Copier) Sync(ctx context.Context, snapshot *observe.Snapshot, jobs []*c
 	if err != nil {
 		return err
 	}
-	removals, _ := assess.ReconcileCommits(snapshot, c.removesCommits)
+	removals, _ := assess.ReconcileCommits(snapshot, c.removesCommits) // the run's status reports the other differences
 	if len(removals) > 0 || due.hasRewind() {
 		// A source that was restored from a backup has older commits, or none. That must not move the groups back.
 		allowed, err := c.guard.Allows(ctx, snapshot)
@@ -80,15 +80,19 @@ func (c *Copier) Sync(ctx context.Context, snapshot *observe.Snapshot, jobs []*c
 	if err := c.remove(ctx, snapshot, removals); err != nil {
 		return err
 	}
-	// A run may end as soon as its jobs have caught up. They must first copy the records that the commits wait for.
+	// A run may end once each job has reached its aim, an offset of the source. The aims must therefore include the
+	// records that the commits wait for.
 	c.gate.extendAims(jobs)
 	return nil
 }
 
+// dueCommits returns the commits to make now. For mirrors, the gate admits the commits that the snapshot has read, and
+// holds them until the mirrors have the records that the source had at that time.
 func (c *Copier) dueCommits(
 	ctx context.Context, snapshot *observe.Snapshot, groups []*observe.Group, jobs []*copier.Job,
 ) (commitsByGroup, error) {
-	if !snapshot.SameOffsets {
+	copiesAreMirrors := snapshot.SameOffsets
+	if !copiesAreMirrors {
 		return c.translator.due(ctx, groups)
 	}
 	if err := c.gate.admit(ctx, c.observer, snapshot, jobs); err != nil {
@@ -121,8 +125,9 @@ func (due commitsByGroup) dropRewinds() {
 
 // write announces the due commits in the state topic, sends them to the target, and confirms those that have succeeded.
 func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups []*observe.Group, due commitsByGroup) error {
-	// A share group stays even if no commit is due, because its configs may have to be copied.
-	groups = slices.DeleteFunc(groups, func(group *observe.Group) bool { return len(due[group]) == 0 && group.Share == nil })
+	// Even without a due commit, a share group may have configs to copy.
+	nothingToSend := func(group *observe.Group) bool { return len(due[group]) == 0 && group.Share == nil }
+	groups = slices.DeleteFunc(groups, nothingToSend)
 	var announcements, confirmations []state.Entry
 	for _, group := range groups {
 		for _, commit := range due[group] {
@@ -159,7 +164,7 @@ func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups [
 			c.findings.PutLabeled("commit", assess.Finding{Severity: assess.Error, Subject: group.Subject(), Message: text})
 		}
 	}
-	c.translator.syncEnded(snapshot, refusedCount)
+	c.translator.syncEnded(snapshot, refusedCount) // the next sync derives TargetAsOf from this one, if it was complete
 	return c.stateLog.Append(ctx, confirmations...)
 }
 
@@ -185,7 +190,7 @@ func applyToSnapshot(group *observe.Group, accepted []observe.Offset) {
 		offset.Target.Metadata = commit.Source.Metadata
 		offset.TargetAsOf = commit.TargetAsOf
 		offset.EverCopied = true
-		offset.BelowLastCopied = false
+		offset.BelowLastCopied = false // the target's offset now is the last copied one
 	}
 	if group.Share != nil {
 		group.Share.MissingConfigs = nil // they have been set too

@@ -41,20 +41,21 @@ type Machine struct {
 	keys           keyComparison // whether the keys of both sides are being compared
 
 	// The target, if it is a mirror.
-	targetFull        bool
+	targetFull        bool  // the last import has failed as it does on a full disk
 	unjudgedSkipCount int64 // offsets that the source deleted before they were copied, and that no review has dealt with
 
-	// The target, if it is translated.
-	reconciledEnd int64 // the log end offset when the host last read the end of the log, or notReconciled
+	// The target, if it is translated. To reconcile it is to read the end of its log, where a pending batch may be.
+	reconciledEnd int64 // the log end offset when the target was last reconciled, or notReconciled
 	resending     bool  // a batch has failed, and will be sent again
 }
 
 const (
 	noEpoch       = -1 // there has been no check yet, or the source has no leader epochs
-	notReconciled = -1 // the host must first read the end of the target's log, where a pending batch may be
+	notReconciled = -1 // the host must first reconcile the target
 )
 
-// New returns the machine of a partition. It aims at the log end offset that the source has now.
+// New returns the machine of a partition. It aims at the log end offset that the source has now. content says
+// whether the records are an application's checkpoints.
 func New(now time.Time, config Config, source cluster.Bounds, content Content) *Machine {
 	m := &Machine{
 		Config:        config,
