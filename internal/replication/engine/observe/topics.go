@@ -96,7 +96,7 @@ func configsOf(topic *Topic, target cluster.Description) (wanted, present []Conf
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		_, setOnSource := topic.SourceConfigs.Value.Overrides[name]
-		if !cluster.IsClusterSpecific(name) && (setOnSource || defaultMayDiffer(target, name, source[name])) {
+		if !cluster.IsClusterSpecific(name) && (setOnSource || needsOverride(target, name, source[name])) {
 			wanted = append(wanted, item(name, source[name]))
 		}
 	}
@@ -108,19 +108,20 @@ func configsOf(topic *Topic, target cluster.Description) (wanted, present []Conf
 	return wanted, present
 }
 
-// defaultMayDiffer reports whether a mirror needs an override for a config that the source leaves at its default. If the
+// needsOverride reports whether a mirror needs an override for a config that the source leaves at its default. If the
 // source keeps records for 30 days by default, and the target for 7, the mirror needs a retention.ms of 30 days.
-func defaultMayDiffer(target cluster.Description, name, sourceDefault string) bool {
-	value, known := target.Effective[name]
+func needsOverride(target cluster.Description, name, sourceDefault string) bool {
+	targetValue, known := target.Effective[name]
 	if !known {
 		return false
 	}
 	if _, overridden := target.Overrides[name]; !overridden {
-		return value != sourceDefault
+		return targetValue != sourceDefault // targetValue is the target's default
 	}
-	// An override hides the target's default. One with the source's value may be needed, so it stays. Any other is
-	// removed, and the next comparison then sees the default.
-	return value == sourceDefault
+	// The mirror has an override already, which hides the target's default. If that override says 30 days, it may be
+	// needed, so it stays. If it says 10, it is unwanted and gets removed. The next comparison then sees the default of 7,
+	// and asks for an override of 30.
+	return targetValue == sourceDefault
 }
 
 // IsRetention reports whether a topic config or a topic default limits how much a topic keeps.

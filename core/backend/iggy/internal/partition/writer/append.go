@@ -88,8 +88,10 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 }
 
 // AppendAt appends a batch at the offset request.End, and fails if the log ends anywhere else. It implements
-// storage.ConditionalAppender. Each attempt checks the log end offset again. Only the batch format can keep a write that
-// slips in after this check from moving the batch to another offset.
+// storage.ConditionalAppender. Each attempt checks the log end offset again.
+//
+// It needs the batch format. In the record format, a native client could append between the check and the send, and
+// the batch would then be stored at a later offset.
 func (w *Writer) AppendAt(ctx context.Context, request storage.ConditionalAppend) error {
 	if !w.Format.IsBatchFormat() {
 		return fmt.Errorf("%w: a conditional append needs the batch format", errors.ErrUnsupported)
@@ -159,13 +161,15 @@ func (w *Writer) enqueue(ctx context.Context, b *pendingBatch, request *backend.
 			return err
 		}
 	}
-	allBytes := b.batch.Bytes
-	w.copyForReaders(b) // may leave only the header in b.batch
+	// From here on, b.batch has its own bytes, which may be changed. They may be only the header, so the messages are
+	// encoded from withRecords, which combines the fields of b.batch with the original bytes.
+	originalBytes := b.batch.Bytes
+	w.copyForReaders(b)
 	if config.LogAppendTime && configApplies {
-		b.batch.SetLogAppendTime(w.Now().UnixMilli())
+		b.batch.SetLogAppendTime(w.Now().UnixMilli()) // finalizeAppendTime replaces this time later
 	}
 	withRecords := b.batch
-	withRecords.Bytes = allBytes
+	withRecords.Bytes = originalBytes
 	if err := w.encode(ctx, b, withRecords, config.MaxDecompressedBytes); err != nil {
 		return err
 	}
@@ -234,8 +238,8 @@ func (b *pendingBatch) transactional() bool { return b.batch.Transactional() }
 // hasSequence reports whether the batch has a sequence number to check.
 func (b *pendingBatch) hasSequence() bool { return b.idempotent() && b.marker == nil }
 
-// finalizeAppendTime sets the timestamp of a batch in a topic with LogAppendTime. That happens at its first send, so
-// that the timestamps follow the order of the log.
+// finalizeAppendTime replaces the preliminary timestamp that enqueue gives a batch in a topic with LogAppendTime. That
+// happens at its first send, so that the timestamps follow the order of the log.
 func (b *pendingBatch) finalizeAppendTime(nowMs int64) {
 	if !b.batch.LogAppendTime() || b.hasFinalTimestamp {
 		return

@@ -9,14 +9,18 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// This file rebuilds the table after a restart or a takeover. The writer reads the log's tail backwards, but only until
-// it can check the batches at hand. A producer that was writing a moment ago is therefore served after one poll, however
-// long the log is. A later batch that needs more continues the read. When the tail is used up, the writer adds the
-// producers that were saved outside the log.
+// This file rebuilds the table after a restart or a takeover. The writer reads the log's tail, which is its newest
+// messages up to a size limit. It reads backwards, and pauses as soon as it can check the batches at hand. A producer that
+// was writing a moment ago is therefore served after one poll, however long the log is. The read resumes when another
+// batch needs more. When the tail is used up, the writer adds the producers that were saved outside the log.
 //
-// The tail has a size limit. A producer that is not found may continue at any sequence number, so the retry of a batch
-// beyond the limit is stored again. If a later batch was found, the retry gets OUT_OF_ORDER_SEQUENCE_NUMBER. Writes wait
-// for the read, so an old producer that is new to many long partitions can delay clients by seconds.
+// This has two costs:
+//
+//   - The retry of a batch from before the tail may go unrecognized. If the table lacks its producer, any sequence number
+//     is accepted, so it is stored again. If the table has newer batches of that producer, it gets
+//     OUT_OF_ORDER_SEQUENCE_NUMBER.
+//   - Writes wait for the read. A producer that got its ID from an earlier gateway, and has never written to a partition,
+//     is searched for in the whole tail. Over many long partitions, that can delay clients by seconds.
 
 // rebuildWhile makes the table reach the log's end, and then adds older batches for as long as needsMore returns true.
 // After an error, the next call continues where this one has stopped.
@@ -63,7 +67,8 @@ func (s *appendState) extendTableToEnd(ctx context.Context) error {
 	}
 	s.tail = reader
 	s.tableEnd = end
-	// Only the first tail can predate this gateway's producers. A later one may have batches that this writer has sent.
+	// In its first rebuild, the writer may know that the log has no producer ID that this gateway has issued (see
+	// isNewerThanTail). In any later one, the log may have batches that the writer itself has sent.
 	s.tail.predatesIssuedIDs = s.logPredatesIssuedIDs
 	s.logPredatesIssuedIDs = false
 	return nil

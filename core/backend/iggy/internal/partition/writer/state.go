@@ -20,12 +20,14 @@ const emptyTable message.Position = -1
 // writer's goroutine uses it.
 type appendState struct {
 	*Deps
+	// checkLastMessage fails if Iggy does not find the log's last message at its position.
 	checkLastMessage func(ctx context.Context, last message.Position) error
-	admitImported    func(*sendPlan, *pendingBatch) error
+	// admitImported fails if a batch that is copied from another cluster cannot be the next one in the planned send.
+	admitImported func(*sendPlan, *pendingBatch) error
 
 	logEnd     message.Mark // where the writer expects the log to end
 	endTrusted bool         // false at first, and after a failure that may have made logEnd wrong
-	hasReadEnd bool         // endTrusted has been true at least once
+	hasReadEnd bool         // tells those two cases apart: it is false only at first
 	// nativeClientWrote is true if a native client has written since the writer last found its own messages at the
 	// log's end. recovery.Sender then does not assume that a send got its planned position.
 	nativeClientWrote bool
@@ -50,7 +52,7 @@ func (s *appendState) observeLogEnd(end message.Mark, truncationCount int) {
 		s.truncationCount = truncationCount
 	}
 	if s.skippedHoleIsResolved() {
-		s.resetTable()
+		s.resetTable() // the next rebuild reads the healed batches, or no longer allows for the lost ones
 	}
 	if end.Position > s.logEnd.Position {
 		s.nativeClientWrote = true // the log is longer than the writer has left it

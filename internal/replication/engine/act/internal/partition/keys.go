@@ -42,9 +42,11 @@ func (m *Machine) requestKeyComparison(lastStable int64) []state.Entry {
 // keysUnknownEntry returns a KeyStatus without a time at which the keys were known.
 func (m *Machine) keysUnknownEntry() state.Entry { return &state.KeyStatus{Partition: m.Name()} }
 
-// KeyComparisonDue reports whether a comparison should begin now. It waits until the machine has caught up, so that a
-// single one covers all gaps. following is true if the run goes on after it has caught up. Such a run may have done so
-// long before it met the gap, and so also waits for the offset of the request.
+// KeyComparisonDue reports whether a comparison should begin now. So that a single one covers all gaps, it waits until
+// the machine has caught up: until it has reached ReadableAim, the source offset that the run has set as its goal.
+//
+// following is true if the run goes on beyond that goal. Say that the goal was 100, and that the machine meets a gap at
+// 120 while the source's last stable offset is 500. The comparison then waits for the position 500.
 func (m *Machine) KeyComparisonDue(following bool) bool {
 	if following && m.position() < m.keys.waitsForOffset {
 		return false
