@@ -72,7 +72,8 @@ func (o *Observer) CompareACLs(ctx context.Context, scope pair.Scope) (Fact[ACLD
 
 // pairACLs lists and pairs the selected ACLs of both sides. It is not an error if a side has no authorizer.
 func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifference, error) {
-	source, sourceErr := selectedACLs(ctx, o.checkingClusterID(o.pair.Source), scope)
+	sourceClient := o.checkingClusterID(o.pair.Source) // a replica must not act on a list from another cluster
+	source, sourceErr := selectedACLs(ctx, sourceClient, scope)
 	sourceHasAuthorizer := !errors.Is(sourceErr, kerr.SecurityDisabled)
 	isReplica := o.pair.Options.InGateway()
 	switch {
@@ -80,19 +81,21 @@ func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifferenc
 		return ACLDifference{}, sourceErr
 	case !sourceHasAuthorizer && !isReplica: // a replica goes on, to report the ACLs that it has copied earlier
 		return ACLDifference{}, nil
-	case len(source) == 0 && !o.pair.SameOffsets(): // with mirrors, the ACLs that only the target has matter too
+	case len(source) == 0 && !o.pair.SameOffsets():
+		// There is nothing to copy, and only a target with mirrors is expected to have no ACLs of its own.
 		return ACLDifference{}, sourceErr
 	}
 	target, targetErr := selectedACLs(ctx, o.pair.Target, scope)
 	if errors.Is(targetErr, kerr.SecurityDisabled) {
 		return ACLDifference{UnenforcedCount: len(source)}, nil
 	}
-	difference := ACLDifference{Comparison: Compare(source, target, sourceHasAuthorizer, Identical)}
+	sourceListed := sourceHasAuthorizer // only then does an ACL that the source omits count as absent there
+	difference := ACLDifference{Comparison: Compare(source, target, sourceListed, Identical)}
 	for _, acl := range difference.Pairs {
 		switch {
 		case acl.Target == nil:
 			difference.MissingOnTarget = append(difference.MissingOnTarget, *acl.Source)
-		case acl.Source == nil && sourceHasAuthorizer:
+		case acl.Source == nil && sourceListed:
 			difference.OnlyOnTarget = append(difference.OnlyOnTarget, *acl.Target)
 		}
 	}

@@ -17,8 +17,9 @@ import (
 
 // buildGroup returns the group, which is unknown if its offsets or configs cannot be read. It returns only a fatal error.
 func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name string, offsets groupOffsets) (*Group, error) {
+	readingBeganAt := r.unknownTimes.roundBeganAt
 	group := &Group{
-		Name: name, Certainty: Certainty{Presence: Present, Since: r.unknownTimes.roundBeganAt},
+		Name: name, Certainty: Certainty{Presence: Present, Since: readingBeganAt},
 		HasSourceMembers: r.source.hasMembers(name), HasTargetMembers: r.target.hasMembers(name),
 	}
 	source, target := offsets.source[name], offsets.target[name]
@@ -57,11 +58,12 @@ func (r *groupReader) readShareGroup(ctx context.Context, name string) (*ShareGr
 		return described[name].Overrides, cmp.Or(err, described[name].Err)
 	}
 	sourceConfigs, err := configsOn(r.source)
-	share := &ShareGroup{MissingConfigs: sourceConfigs, FromEarliest: sourceConfigs["share.auto.offset.reset"] == "earliest"}
+	share := &ShareGroup{FromEarliest: sourceConfigs["share.auto.offset.reset"] == "earliest"}
 	if r.pair.Options.InGateway() { // a replica copies group configs with its other settings, and not with the offsets
-		share.MissingConfigs = nil
+		return share, err
 	}
-	if len(share.MissingConfigs) == 0 {
+	share.MissingConfigs = sourceConfigs // until the target turns out to have them
+	if len(sourceConfigs) == 0 {
 		return share, err
 	}
 	targetConfigs, err := configsOn(r.target)
@@ -88,7 +90,7 @@ func (g *Group) addOffset(snapshot *Snapshot, source kadm.Offset, targetOffsets 
 	}
 	if source.At < 0 { // only a share group reports a partition without an offset
 		hasRecords := bounds.Value.Start < bounds.Value.End
-		if !g.Share.FromEarliest && hasRecords {
+		if !g.Share.FromEarliest && hasRecords { // a run cannot tell where the group should continue
 			g.Share.PartitionWithoutStart = name.String()
 		}
 		return
@@ -105,7 +107,9 @@ func (g *Group) addOffset(snapshot *Snapshot, source kadm.Offset, targetOffsets 
 	}
 	offset.TopicPromoted = topic.Promoted()
 	if offset.TopicPromoted && topic.Source.Present() {
-		offset.MissedByPromotion = stored == nil || !stored.KnewCommitAtPromotion(g.Name, source.At)
+		// No run commits to a promoted topic, so a commit that none had seen by then never reaches the target.
+		seenBeforePromotion := stored != nil && stored.KnewCommitAtPromotion(g.Name, source.At)
+		offset.MissedByPromotion = !seenBeforePromotion
 	}
 	g.Offsets = append(g.Offsets, offset)
 }

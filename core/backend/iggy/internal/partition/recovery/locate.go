@@ -19,6 +19,7 @@ import (
 
 // locateAcknowledged returns where an acknowledged request is in the log. It polls only if neither the receipt nor the
 // plan can be trusted. A position that is lower than planned is not trusted, because the log should never get shorter.
+// knownBeforeSend says how far the log had reached before the send.
 func (s *Sender) locateAcknowledged(
 	ctx context.Context, request *Request, receipt driver.Receipt, knownBeforeSend logend.PollStart,
 ) (Placement, error) {
@@ -60,7 +61,8 @@ func (s *Sender) reportReusedPosition(
 	ctx context.Context, request *Request, receipt driver.Receipt, knownBeforeSend logend.PollStart,
 ) error {
 	first := message.Position(receipt.BaseOffset)
-	if !receipt.HasOffset || first >= knownBeforeSend.Floor {
+	alreadyReached := knownBeforeSend.Floor
+	if !receipt.HasOffset || first >= alreadyReached {
 		return nil
 	}
 	reused := loss.ReusedPosition{BeforeRequest: knownBeforeSend, First: first, End: request.endFrom(first)}
@@ -78,7 +80,9 @@ func (s *Sender) pollPlacement(ctx context.Context, request *Request, receipt dr
 	if err != nil {
 		return Placement{}, err
 	}
-	othersWrote := logEnd > request.PlannedEnd || request.NativeClientWrote
+	othersWroteBeforePlan := request.NativeClientWrote
+	othersWroteSincePlan := logEnd > request.PlannedEnd
+	othersWrote := othersWroteBeforePlan || othersWroteSincePlan
 	if !othersWrote && s.onlyOthersCanDisplace(receipt) {
 		return Placement{First: request.PlannedFirst, LogEnd: logEnd}, nil
 	}
@@ -89,7 +93,8 @@ func (s *Sender) pollPlacement(ctx context.Context, request *Request, receipt dr
 // reportVanished handles a send that the server has acknowledged, but that is not in the log. It logs that, drops what
 // is known of the log and of the connection, and returns the error for the producers.
 func (s *Sender) reportVanished() error {
-	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", s.Bounds.Snapshot().Tail.Offset))
+	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log",
+		zap.Int64("end", s.Bounds.Snapshot().Tail.Offset))
 	s.Partition.InvalidateTopic()
 	s.Bounds.ForgetStart() // the log may have been purged
 	s.writerState.ForgetEnd()

@@ -54,8 +54,8 @@ type Deps struct {
 	Hidden     *bounds.Hidden
 	IggyLog    *stored.Log
 	Scanner    *stored.Scanner
-	Suspension *Suspension
-	Gate       *Gate // keeps sends apart from a deletion of the topic
+	Suspension *Suspension // stops writes while the log ends with unsaved messages
+	Gate       *Gate       // keeps sends apart from a deletion of the topic
 	Cache      *batchcache.Partition
 	// EnsureFence stores a fence if this gateway has none for the partition yet, or if the caller asks for another.
 	EnsureFence func(ctx context.Context, another bool) error
@@ -128,8 +128,8 @@ func (s *Sender) Prepare(ctx context.Context) error {
 		return diskguard.ErrUnsaved
 	}
 	if !s.checkedForUnsaved {
-		var unknownSend driver.FailedSend
-		if err := s.suspendIfUnsaved(ctx, unknownSend); err != nil {
+		var noParticularSend driver.FailedSend
+		if err := s.suspendIfUnsaved(ctx, noParticularSend); err != nil {
 			return part.TranslateUnsent(err)
 		}
 		s.checkedForUnsaved = true
@@ -182,6 +182,7 @@ type transmitFunc func() (driver.Receipt, error)
 
 // storeUnverified sends a request that need not be read back, and returns where it is.
 func (s *Sender) storeUnverified(ctx context.Context, request *Request, transmit transmitFunc) (Placement, error) {
+	// As with a poll, the response reveals a truncation if it contradicts what was known when the request began.
 	knownBeforeSend := s.Bounds.BeginPoll()
 	receipt, err := s.sendOnce(request, request.PlannedFirst, transmit)
 	if err != nil {
@@ -209,14 +210,16 @@ func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transm
 	s.Bounds.FreezeEnd(s.serverReturnsUnsaved)
 	if s.StampsEpoch {
 		for _, run := range request.Runs {
-			epoch := s.Hidden.FenceList().LatestWriter()
-			run.Stamp(epoch)
+			latestEpoch := s.Hidden.FenceList().LatestWriter()
+			run.Stamp(latestEpoch)
 		}
 	}
 	receipt, err := transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
-		s.fenceDue = s.StampsEpoch // the send may still arrive, and a fence can stop it only by its stamps
-		s.failedSend = unanswered.FailedSend(request.lastID(), uint64(request.endFrom(lowestFirst)))
+		// The send may still arrive. A new fence hides it then, but only if its messages carry an epoch.
+		s.fenceDue = s.StampsEpoch
+		lowestEnd := request.endFrom(lowestFirst)
+		s.failedSend = unanswered.FailedSend(request.lastID(), uint64(lowestEnd))
 		return receipt, err
 	}
 	s.Bounds.FreezeEnd(false)

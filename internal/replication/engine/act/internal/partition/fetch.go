@@ -21,7 +21,7 @@ type Fetched struct {
 }
 
 func (e Fetched) apply(m *Machine, now time.Time) Actions {
-	if now.Sub(m.fetchedAt) > maxFetchPause {
+	if now.Sub(m.fetchedAt) > maxFetchPause { // the source may have restarted, or changed delete.retention.ms, unnoticed
 		m.backlog.forgetAge()
 	}
 	m.backlog.updateAge(m.Stored, e)
@@ -39,8 +39,9 @@ type FoundNothing struct {
 }
 
 func (e FoundNothing) apply(m *Machine, now time.Time) Actions {
-	seenByReview := m.ReadableAim() // the source has had records below this offset, even if the response shows fewer
-	caughtUp := m.position() >= max(e.LastStable, seenByReview)
+	// A review may have seen the source's log reach further than this response says.
+	readableEndAtReview := m.ReadableAim()
+	caughtUp := m.position() >= max(e.LastStable, readableEndAtReview)
 	switch {
 	case caughtUp, m.State() == HeldBack:
 		m.endOutage()
