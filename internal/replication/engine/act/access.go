@@ -47,7 +47,8 @@ func (a *accessCopier) copy(ctx context.Context, snapshot *observe.Snapshot, cau
 }
 
 // quotasDue reports whether to add the quotas now. They could throttle the copy, so they wait until the run has caught
-// up, and the finish command leaves them to its last step. A replica cannot wait, as it may be promoted at any time.
+// up, and the finish command leaves them to its last step. A replica cannot wait: it may be promoted at any time, and a
+// failing topic may keep it from ever catching up.
 func (a *accessCopier) quotasDue(caughtUp bool) bool {
 	return (caughtUp || a.env.isReplica()) && !a.env.Finishing && !a.quotasUpToDate
 }

@@ -41,8 +41,10 @@ func (s *jobSet) jobFor(snapshot *observe.Snapshot, p *observe.Partition) *copie
 }
 
 // contentOf decides whether a topic holds an application's checkpoints, which must be held back until the target has
-// the records that they refer to. Only a replica does that, because it can be promoted at any moment. The operator can
-// name such topics by patterns. For any other, the job decides by the first record.
+// the records that they refer to. Only a replica does that, because it can be promoted at any moment. A run that ends
+// by itself stops at about the same moment in all topics.
+//
+// The operator can name such topics by patterns. For any other, the job decides by the first record.
 func (s *jobSet) contentOf(topic *observe.Topic) partition.Content {
 	isReplica := s.env.Following && topic.SameOffsets()
 	patterns := s.env.pair.Options.CheckpointTopics

@@ -13,9 +13,11 @@
 //   - A copy is a topic or partition that a run has begun to copy. Stored is its entry in the state, and is nil until then.
 //   - A mirror is a copy with the source's offsets (SameOffsets). Any other copy has translated offsets.
 //   - To finish a copy is to open it to producers, and give it the source's configs. A finished mirror is promoted.
-//   - A replica is a run inside the target's gateway. Unlike other runs, it also removes what the source has removed.
+//   - A replica is a run inside the target's gateway. It also repeats the source's changes and removals of ACLs, quotas
+//     and users.
 //   - A lost tail is copied records that the source no longer has.
-//   - A finding is a problem that the operator sees as a warning or an error. Any other problem is silent.
+//   - A finding is a problem that the operator sees as a warning or an error. Any other problem is silent, but
+//     can still keep a topic from being finished.
 //
 // # Invariants
 //

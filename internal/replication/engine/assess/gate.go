@@ -14,9 +14,9 @@ import (
 
 // BehindMark names the topics and partitions that have yet to reach the mark, and so hold the commits back.
 //
-// It omits the copies that can never reach it: those that are promoted or stopped, or whose source topic is deleted or
-// recreated. It also omits the partitions with an application's checkpoints, such as the offsets topic of Kafka Connect.
-// Their records are held back like commits, so they would wait for themselves.
+// It omits the copies that can never reach it: those that are promoted, or whose source has lost its tail or has been
+// deleted or recreated. It also omits the partitions with an application's checkpoints, such as the offsets topic of
+// Kafka Connect. Their records are held back like commits, so they would wait for themselves.
 func BehindMark(snapshot *observe.Snapshot, mark *observe.Mark) []string {
 	behind := slices.Clone(mark.Unreadable)
 	for name, end := range mark.Ends {

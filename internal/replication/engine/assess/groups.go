@@ -84,6 +84,7 @@ func committedSince(earlier, now *observe.Group) bool {
 // finds the copied commits that the source has deleted. Until a replica has removed those, their groups cannot switch, and
 // their topics cannot be promoted.
 func (a *assessor) checkCommits() {
+	// This is true in a replica, in the finish command that takes over from one, and in a command that finds one at work.
 	copiedByReplica := a.run.RemovesCommits || (a.inCommand() && a.State.Claim.ByGateway())
 	_, differences := ReconcileCommits(a.Snapshot, copiedByReplica)
 	a.generalProblems = append(a.generalProblems, differences...)

@@ -150,7 +150,8 @@ func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configP
 	rules := r.configRules(observe.TopicConfigKeyPrefix, raisedByOperator)
 	rules.anyRunMayChange = func(configPair) bool { return true }
 	// The state does not list the configs of a mirror that is new, or that comes from release 0.6.0. All of them are copies
-	// then. Once reconcileConfigs has listed them, the mirror gets ConfigsOwnedNote, and only the list counts.
+	// then, because that release removed every config that the source lacks. Once reconcileConfigs has listed them, the
+	// mirror gets ConfigsOwnedNote, and only the list counts.
 	rules.countsAsOwned = func(config observe.Config) bool {
 		return r.State.Topics[config.Topic].Notes[state.ConfigsOwnedNote] == ""
 	}
@@ -165,8 +166,8 @@ func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configP
 }
 
 // ReconcileCommits returns the copied commits that the source has deleted since, and that a run has to remove from the
-// target. There are none unless a replica does the copying. It also returns the differences between the commits of both
-// sides, except those that already show as a group's lag.
+// target. There are none unless a replica does the copying, or did until the finish command took over. It also returns the
+// differences between the commits of both sides, except those that already show as a group's lag.
 func ReconcileCommits(snapshot *observe.Snapshot, copiedByReplica bool) (removals []commitPair, differences []Problem) {
 	rules := itemRules[observe.Commit]{subject: GroupsSubject, waitsAfterLostTail: true}
 	rules.countsAsOwned = func(commit observe.Commit) bool { return commit.CountsAsCopied }

@@ -54,7 +54,8 @@ const (
 	Notice           Kind = "notice"   // anything else
 )
 
-// AcceptableKinds are the kinds of problems that an operator can override with finish --accept.
+// AcceptableKinds are the kinds of problems that an operator can override with finish --accept. The other kinds in
+// byPriority make finish refuse the topic. Only the promote command, which is for a lost source, ignores them.
 var AcceptableKinds = []string{string(Stale), string(RetentionTooLow)}
 
 // Problem is one reason why something is not safe, or deserves attention.

@@ -17,6 +17,7 @@ import (
 //
 // A replica must not destroy what an operator has set up on the target. So it changes only the items that it owns: those
 // that it has copied or found equal to the source's. The state lists their keys, and fingerprints (hashes) of their values.
+// It removes an item only if that still has the copied value.
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
