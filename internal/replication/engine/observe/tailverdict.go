@@ -15,8 +15,8 @@ import (
 // tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
 	TailCheck // has the fields StopCause and Inconclusive
-	// missing are the copied records for which the source has shown neither the same record, nor a later one that may
-	// have replaced it in a compaction.
+	// missing begins as all the copied records that are to be compared. A record leaves it when the source shows the
+	// same record, or a later one that may have replaced it in a compaction.
 	missing []fingerprint
 	// lastMatchOffset is the last offset at which both sides have the same record, or noOffset.
 	lastMatchOffset int64

@@ -77,8 +77,9 @@ func mayHaveExpired(snapshot *Snapshot, partition *Partition) bool {
 	return snapshot.SameOffsets && limitMs >= 0 && snapshot.BeganAt.UnixMilli()-partition.copyBeganAtMs() > limitMs
 }
 
-// copyBeganAtMs returns when the partition's copy began. For a compacted partition it can be too late or too early,
-// because a run reuses that field of the state for a time at which the copy had missed no tombstone, or for 0.
+// copyBeganAtMs returns when the partition's copy began. For a compacted partition the result can be wrong, because
+// a run may overwrite the stored time: with 0 when it must compare the keys of both sides, and with the current time when
+// it has done so.
 func (p *Partition) copyBeganAtMs() int64 { return p.Stored().KeysKnownAtMs }
 
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
@@ -86,8 +87,9 @@ func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
 	lowest := map[cluster.Partition]int64{}
 	for _, group := range groups {
 		for _, offset := range group.Offsets {
-			other, exists := lowest[offset.Partition]
-			if offset.Target.At >= 0 && (!exists || offset.Target.At < other) {
+			committedOnTarget := offset.Target.At >= 0
+			lowestSoFar, exists := lowest[offset.Partition]
+			if committedOnTarget && (!exists || offset.Target.At < lowestSoFar) {
 				lowest[offset.Partition] = offset.Target.At
 			}
 		}
@@ -105,8 +107,11 @@ func (o *Observer) measurePartition(
 	firstShared := max(target.Start, source.Start)
 	if !snapshot.SameOffsets {
 		translated, copyHasReachedIt, err := o.pair.StateLog.Translate(ctx, partition.Name, source.Start)
-		if !copyHasReachedIt {
+		if err != nil {
 			return err
+		}
+		if !copyHasReachedIt { // so no record is shared
+			return nil
 		}
 		firstShared = translated
 	}

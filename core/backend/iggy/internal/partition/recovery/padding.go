@@ -45,16 +45,8 @@ func (l *LossHandler) paddingTarget(ctx context.Context, finding loss.Finding) (
 	return verdict.PadTo, err
 }
 
-// padEmptyLog appends one message of padding to an empty log, and then polls where the log starts.
-func (l *LossHandler) padEmptyLog(ctx context.Context, logEnd message.Position) error {
-	nothingLost := loss.Shortfall{FirstLost: logEnd, LogEnd: logEnd}
-	if _, err := l.pad(ctx, nothingLost, logEnd); err != nil {
-		return err
-	}
-	return l.pollHead(ctx)
-}
-
-// pad appends padding until the log reaches the target, and returns the shortfall that remains, which begins there.
+// pad appends padding until the log reaches the target. It returns the shortfall with FirstLost moved to the target, and
+// with the log's new end. So if the positions from 90 on were lost and the target is 100, only those from 100 on still are.
 //
 // Two rules make sure that any skipped positions lie before padding, and not before a record:
 //   - A log that has got no message since its loss gets one, even if it is at the target already.
@@ -90,6 +82,16 @@ func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target 
 	}
 	shortfall.FirstLost, shortfall.LogEnd = target, logEnd
 	return shortfall, nil
+}
+
+// padEmptyLog appends one message of padding to an empty log, by the first rule of pad. It then polls where the log
+// starts, because the server may have skipped positions before that message.
+func (l *LossHandler) padEmptyLog(ctx context.Context, logEnd message.Position) error {
+	nothingLost := loss.Shortfall{FirstLost: logEnd, LogEnd: logEnd}
+	if _, err := l.pad(ctx, nothingLost, logEnd); err != nil {
+		return err
+	}
+	return l.pollHead(ctx)
 }
 
 func encodePadding(ctx context.Context, wireFormat driver.Layout) (message.Message, error) {

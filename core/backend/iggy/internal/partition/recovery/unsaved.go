@@ -54,7 +54,7 @@ func (s *Sender) suspendIfUnsaved(ctx context.Context, failedSend driver.FailedS
 		return nil
 	}
 	s.writerState.ForgetEndAndProducers() // the producers' sequence numbers must not include the unsaved batches
-	s.verifiedConnection = noConnection
+	s.verifiedConnection = noConnection   // so that the next send is read back, to verify that the server has stored it
 	s.Suspension.storeFailedSend(ctx, failedSend)
 	s.Suspension.suspend(firstUnsaved, failedSend)
 	return diskguard.ErrUnsaved
@@ -67,8 +67,7 @@ func (s *Suspension) findUnsaved(ctx context.Context, failedSend driver.FailedSe
 }
 
 // storeFailedSend stores the failed send in the journal, unless that has one. It ignores an error, because it is called
-// again for as long as the suspension lasts. If the server cannot write the journal either, the next gateway has to wait
-// for the server's restart anyway.
+// again for as long as the suspension lasts.
 func (s *Suspension) storeFailedSend(ctx context.Context, failedSend driver.FailedSend) {
 	key := s.Partition.Key(metastore.KeyFailedSend)
 	if _, ok := s.Partition.Journal.Get(key); !ok {
@@ -82,7 +81,8 @@ func (s *Suspension) deleteFailedSend(ctx context.Context) error {
 
 // suspend rejects writes, hides the unsaved messages, and starts a task that resumes the partition when they are gone.
 func (s *Suspension) suspend(firstUnsaved message.Position, failedSend driver.FailedSend) {
-	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
+	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; "+
+		"the partition rejects writes until you free disk space and restart the Iggy server",
 		zap.Int64("offset", int64(firstUnsaved)))
 	s.Bounds.FreezeEndAt(firstUnsaved)
 	s.DiskGuard.Suspend(s.Partition.ID)

@@ -22,8 +22,8 @@ import (
 // A saved producer is marked as stale if it may have stored later batches than the saved ones. The table then recognizes
 // its retries, but lets its next batch have any sequence number.
 
-// addSavedProducers adds to the table the saved batches that the log no longer has. It ignores the others, because the
-// log may have lost one of them unnoticed, and a retry of that batch must not be taken for a duplicate.
+// addSavedProducers adds to the table the saved batches from before the log's start. A later batch counts only if it was
+// found in the log. If the log has lost it unnoticed, its retry must be stored, and not be taken for a duplicate.
 func (s *appendState) addSavedProducers(ctx context.Context) error {
 	producers, cut, err := s.loadSavedProducers(ctx)
 	if err != nil || len(producers) == 0 {
@@ -34,6 +34,7 @@ func (s *appendState) addSavedProducers(ctx context.Context) error {
 		return err
 	}
 	logStart := max(firstOffsetInIggy, cut)
+	// The table is filled backwards, so a batch is added only if it is older than all that the table has of its producer.
 	newestFirst := func(a, b *producerstate.Producer) int { return cmp.Compare(lastBatchOffset(b), lastBatchOffset(a)) }
 	slices.SortStableFunc(producers, newestFirst)
 	for _, producer := range producers {

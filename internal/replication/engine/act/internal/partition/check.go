@@ -86,7 +86,8 @@ func (e Checked) apply(m *Machine, now time.Time) Actions {
 	}
 	if !m.knowsEpoch() {
 		m.fetchedAt = now // so that Polled does not ask for another check at once
-		// After an unnoticed restart, the records that are left to copy may be older than the machine thinks.
+		// The machine tracks the age of the records that are left to copy, to tell whether a tombstone among them can
+		// have expired. Without an epoch, it cannot rule out a restart of the source, so it no longer trusts that age.
 		m.backlog.forgetAge()
 	}
 	m.sourceChecked = true
