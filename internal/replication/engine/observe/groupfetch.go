@@ -23,6 +23,7 @@ type groupOffsets struct {
 
 // fetch reads the groups' offsets on both sides. It also sets snapshot.GroupListing and r.sourceGroups.
 func (r *groupReader) fetch(ctx context.Context, snapshot *Snapshot) (offsets groupOffsets, err error) {
+	// Each fetch is a round. A fact that stays unknown over several rounds keeps the time of its first failure.
 	r.unknownTimes.beginRound(time.Now())
 	offsets.source, err = r.fetchSource(ctx, snapshot)
 	if err != nil {
@@ -68,6 +69,7 @@ func selectedGroups(snapshot *Snapshot, names []string) []string {
 // topics. The source omits the offsets for a topic that has disappeared since the snapshot, and the snapshot has no
 // place for those of a topic that was created since.
 func (r *groupReader) recheckTopics(ctx context.Context, snapshot *Snapshot, groups map[string]cluster.GroupOffsets) error {
+	// An error fails the whole fetch, so it does not matter what the checks below then mark.
 	current, err := r.pair.Source.Metadata(ctx)
 	if current.ID != snapshot.SourceMetadata.ID { // the offsets may be those of another cluster at the same address
 		r.source.markIncomplete(fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain))

@@ -25,6 +25,7 @@ func (l *LossHandler) baseKnownSound() bool {
 		return false
 	}
 	facts, _ := l.baseFactsInMemory(snapshot)
+	// The first check must list the bases in Iggy, because the journal may have lost its entry for one.
 	if !facts.BasesListed || !facts.NoOffsetsMissing() {
 		return false
 	}
@@ -50,11 +51,14 @@ func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFact
 		// The offsets below DeletedBefore were deleted on purpose.
 		DeletedBefore: max(trimmedStart, compaction.Start()),
 		// Compaction has seen the log reach this offset, so a log that ends before it has lost records.
-		CompactionReached:  compaction.ReachedOffset(),
+		CompactionReached: compaction.ReachedOffset(),
+
+		// Earlier checks may have listed the bases in Iggy, and found that the offsets before the head need no base.
 		BasesListed:        l.baseCheck.basesListed.Load(),
 		NoBaseNeededBefore: l.baseCheck.noBaseNeededBefore.Load(),
-		CanPad:             l.canPad(),
-		IggyMayDelete:      topic != nil && !catalog.Unlimited(topic.Retention),
+
+		CanPad:        l.canPad(), // whether filler messages can advance the log to a given offset
+		IggyMayDelete: topic != nil && !catalog.Unlimited(topic.Retention),
 	}, compaction
 }
 

@@ -17,6 +17,8 @@ import (
 // This file detects a misindexed partition. If the server was killed while it wrote the first message of a segment, it
 // looks for that segment's messages in the wrong places. The symptom is a miss: a poll that succeeds, but lacks a message
 // that the server has stored. A slow server can cause a few misses too, so it takes several to prove the fault.
+//
+// The check is part of verifyingMethod, which is the Sender's way of sending to a server that can have such faults.
 
 const (
 	// After MissTries consecutive misses over at least MissDuration, the partition counts as misindexed.
@@ -38,7 +40,7 @@ var errMisindexed = fmt.Errorf("%w: the Iggy server does not find messages at th
 func (v *verifyingMethod) CheckLastMessage(ctx context.Context, last message.Position) error {
 	const attemptsPerCall = 3
 	for attempt := range part.Backoff.Attempts(ctx) { // counts from 1
-		missed, err := v.pollMisses(ctx, last)
+		missed, err := v.pollForMiss(ctx, last)
 		if !missed || err != nil {
 			v.lastMisses = gaps.Misses{}
 			return part.TranslateUnsent(err)
@@ -54,9 +56,9 @@ func (v *verifyingMethod) CheckLastMessage(ctx context.Context, last message.Pos
 	return part.TranslateUnsent(ctx.Err())
 }
 
-// pollMisses polls one position, and reports whether that is a miss. It is none if the server returns a message, reports
-// it as unreadable, or has deleted it.
-func (v *verifyingMethod) pollMisses(ctx context.Context, position message.Position) (missed bool, err error) {
+// pollForMiss polls one position, and reports whether the server fails to find the message there. A message that the server
+// reports as unreadable, or has deleted, does not count as missed.
+func (v *verifyingMethod) pollForMiss(ctx context.Context, position message.Position) (missed bool, err error) {
 	polled, err := v.sender.IggyLog.PollAt(ctx, position, 1)
 	if driver.UnreadableOrTooLarge(err) {
 		return false, nil
@@ -75,8 +77,10 @@ func (v *verifyingMethod) pollMisses(ctx context.Context, position message.Posit
 // markMisindexed rejects all further writes, because nobody could read them.
 func (v *verifyingMethod) markMisindexed(position message.Position) error {
 	v.misindexedErr = errMisindexed
-	v.sender.Partition.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
-		"the partition rejects writes; repair the segment as docs/troubleshooting/recovery.md describes, or copy the readable records and recreate the topic",
+	v.sender.Partition.Log.Error("the Iggy server cannot find the messages that it stores in a segment, "+
+		"because it was killed or its disk was full when it wrote the first one; "+
+		"the partition rejects writes; repair the segment as docs/troubleshooting/recovery.md describes, "+
+		"or copy the readable records and recreate the topic",
 		zap.Int64("offset", int64(position)))
 	return errMisindexed
 }

@@ -94,14 +94,18 @@ func Load(partition *part.Identity, logBounds Bounds, hidden *bounds.Hidden, wat
 	}
 	t.lastTransactionAt = t.Now()
 	t.saved.exists = true
-	t.abortsForgottenBefore = hidden.Compaction.Load().End() // compaction has removed nothing from this offset on
+	// An earlier gateway may have forgotten aborted transactions anywhere in the compacted part of the log.
+	t.abortsForgottenBefore = hidden.Compaction.Load().End()
 	if err != nil || t.compactionStateIsCorrupt() {
 		partition.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
 		t.startOver()
 		return t
 	}
 	t.active, t.appliedEnd = loaded.Active, loaded.AppliedEnd
-	t.saved = savedState{exists: true, active: loaded.Active, appliedEnd: loaded.AppliedEnd, abortedMayDiffer: true}
+	t.saved = savedState{
+		exists: true, active: loaded.Active, appliedEnd: loaded.AppliedEnd,
+		abortedMayDiffer: true, // from the journal's, so the first save compares all aborted transactions
+	}
 	t.loadLosses()
 	logBounds.RequireOffset(loaded.AppliedEnd) // a log that ends before it has lost records
 	return t
@@ -123,8 +127,9 @@ func (t *Index) startOver() {
 	t.index = txnindex.Index{}
 	t.active = true
 	t.appliedEnd = 0
-	t.writerHasSent = false // so nothing suggests that the index has seen the whole log
+	t.writerHasSent = false // true would imply that the index has applied all that earlier gateways wrote
 	t.lastCompaction, t.abortsForgottenBefore = nil, 0
+	// The journal's checkpoint still describes the old index, so the next save must replace all of it.
 	t.saved = savedState{exists: true, outdated: true, abortedMayDiffer: true, predatesStartOver: true}
 	t.loadLosses()
 }

@@ -81,7 +81,7 @@ func (s *appendState) planSend(batches []*pendingBatch) *sendPlan {
 		}
 	}
 	plan.PlannedEnd = plan.end.Position
-	// The sender asks this only about a send of one batch, before it repeats that send.
+	// The sender repeats an unreadable send only while its producer still waits. It does so only for a send of one batch.
 	plan.ProducerWaits = func() bool { return plan.batches[0].callerWaits() }
 	return plan
 }
@@ -96,7 +96,7 @@ func (s *appendState) check(plan *sendPlan, b *pendingBatch, nowMs int64) verdic
 		return verdict{provisional: followsOthers, err: errNoOffsets}
 	case b.imported != nil: // it is copied from another cluster, and keeps its offset
 		return verdict{provisional: followsOthers, err: s.admitImported(plan, b)}
-	case b.requiredOffset != nil:
+	case b.requiredOffset != nil: // it comes from AppendAt, whose caller says where the log must end
 		return verdict{provisional: followsOthers, err: storage.CheckEnd(*b.requiredOffset, plan.end.Offset)}
 	case b.idempotent() || b.transactional() || b.batch.Control():
 		return s.checkProducer(plan, b, nowMs)
@@ -123,13 +123,15 @@ func (s *appendState) checkProducer(plan *sendPlan, b *pendingBatch, nowMs int64
 // checkSequence checks a batch of an idempotent producer by its sequence number.
 func (s *appendState) checkSequence(plan *sendPlan, b *pendingBatch, nowMs int64) (result verdict, producerKnown bool) {
 	expirationMs := s.ProducerExpiration.Milliseconds()
-	// The producer may skip the sequence numbers that the gateway has rejected in its earlier transactions.
+	// Say that the gateway rejected the sequence numbers 10 to 14, and the producer aborted that transaction. Its next one
+	// may begin with 15. The batch's guard, which is its permission to join a transaction, then allows a gap of 5.
 	allowedGap := b.guard.Skipped
 	offset, duplicate, producerInPlan, err := plan.draftTable.CheckSkipping(&b.batch, allowedGap, nowMs, expirationMs)
 	result = verdict{err: err, duplicate: duplicate, originalOffset: offset, provisional: producerInPlan}
 	producerKnown = producerInPlan || s.table.Knows(b.batch.ProducerID, nowMs, expirationMs)
 
-	// If b followed another batch, but its producer is still unknown, that batch has failed. b must not overtake it.
+	// If b arrived while an earlier batch of its producer was in flight, the producer should be known by now. If it is
+	// not, that batch has failed, and b must not overtake it.
 	if b.followsInFlight && !producerKnown {
 		result.err = backend.ErrOutOfOrderSequence
 	}

@@ -27,8 +27,8 @@ import (
 type Auditor struct {
 	advance  Advance
 	progress map[*copier.Job]*progress
-	// results receives the outcome of a turn for each partition, and is closed at the end of the turn. It is nil
-	// between turns.
+	// An audit is the work on one partition in one turn. results receives each with its outcome, and is closed at the
+	// end of the turn. It is nil between turns.
 	results chan audit
 }
 
@@ -57,7 +57,7 @@ func (a *Auditor) Review(ctx context.Context, snapshot *observe.Snapshot, jobs [
 	entries := a.collect(time.Now(), snapshot.State)
 	partitions := a.progressOf(snapshot, jobs)
 	if a.results == nil {
-		due := dueAudits(snapshot, partitions)
+		due := dueAudits(snapshot, partitions) // omits the partitions that rest, or cannot be compared yet
 		a.results = make(chan audit, len(due))
 		go a.runTurn(ctx, due, a.results)
 	}
