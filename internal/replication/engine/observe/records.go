@@ -80,6 +80,7 @@ func (c Comparer) compareWindow(ctx context.Context, partition MirrorRange, pass
 	counts := func(offset int64) bool { return offset != noOffset && offset >= start }
 	onlyOnMirror := window.unmatched // matchSource has removed all others
 	maps.DeleteFunc(onlyOnMirror, func(offset int64, _ copiedRecord) bool { return !counts(offset) })
+	// Compaction on the source explains a record that only the mirror has, unless it has no key or was aborted there.
 	lastExtra, err := c.lastUnexplained(ctx, partition.Source, onlyOnMirror)
 	if err != nil {
 		return step, err
@@ -120,8 +121,8 @@ func (c Comparer) commonStart(ctx context.Context, name cluster.Partition) (star
 
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
-// checkStillUncompacted returns an error if the source has just turned compaction on. The window's result must then be
-// discarded: while compaction is on, it also removes the records without a key that were written before.
+// checkStillUncompacted returns an error if the source has just turned compaction on. Compaction also removes
+// earlier records that have no key, so an extra record on the mirror would then be no proof of a mismatch.
 func (c Comparer) checkStillUncompacted(ctx context.Context, topic string) error {
 	configs, err := c.Source.DescribeTopic(ctx, topic)
 	if err == nil && configs.Effective.Compacts() {
@@ -137,7 +138,7 @@ func (c Comparer) compareLatest(ctx context.Context, partition MirrorRange, pass
 	if err != nil {
 		return step, err
 	}
-	// Retention explains the keys that only the target has if they all lie below the source's log start offset.
+	// The keys that only the target has count as 0 if all lie below the source's log start offset: retention explains them.
 	onlyOnTargetCount := keys.leftoverCountFrom(keys.SourceStart)
 	differentCount := keys.MissingOrChangedCount + onlyOnTargetCount
 	laterOnTargetCount := differentCount - keys.LaterOnSourceCount

@@ -25,7 +25,7 @@ func (o *Observer) TargetSnapshot(ctx context.Context, target cluster.Metadata, 
 	snapshot := &Snapshot{
 		Scope: scope, State: o.pair.State(), SameOffsets: true, TargetOnly: true, BeganAt: time.Now(), TargetMetadata: target,
 	}
-	o.unknownTimes.beginRound(snapshot.BeganAt)
+	o.unknownTimes.beginRound(snapshot.BeganAt) // tracks, from one snapshot to the next, since when each fact is unknown
 	inState, err := o.copiedTopicNames(ctx, target)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,8 @@ func (o *Observer) TargetSnapshot(ctx context.Context, target cluster.Metadata, 
 		if !o.mayBeCopy(topic, snapshot.State.Claim.SourceClusterID) {
 			continue
 		}
-		// Without the source, what the mirror has stands in for what it should have.
+		// MirrorSource, the expected value of the config mirror.source, and SourceConfigs normally come from the source.
+		// Without it, the mirror's own configs stand in for both.
 		topic.MirrorSource = topic.ActualMirrorSource.Value
 		if topic.ActualMirrorSource.Present() {
 			topic.SourceConfigs = PresentFact(described[name], snapshot.BeganAt)
@@ -78,7 +79,7 @@ func (o *Observer) AddTargetOffsets(ctx context.Context, snapshot *Snapshot) err
 
 // TargetGroups returns all groups of the target, selected or not, with their offsets there.
 func (o *Observer) TargetGroups(ctx context.Context, snapshot *Snapshot) ([]*Group, Fact[GroupListing], error) {
-	if snapshot.TargetOnly { // otherwise AddGroups has begun this reading of the groups
+	if snapshot.TargetOnly { // for any other snapshot, AddGroups has already called beginRound
 		o.groups.unknownTimes.beginRound(snapshot.BeganAt)
 	}
 	target := o.groups.target
@@ -104,7 +105,7 @@ func targetGroup(snapshot *Snapshot, name string, offsets cluster.GroupOffsets) 
 		group.Certainty = Certainty{Since: snapshot.BeganAt, Err: fmt.Errorf("its offsets cannot be read: %w", offsets.Err)}
 	}
 	for _, commit := range offsets.Sorted() {
-		if commit.At < 0 {
+		if nothingCommitted := commit.At < 0; nothingCommitted {
 			continue
 		}
 		partition := cluster.Partition{Topic: commit.Topic, Index: commit.Partition}

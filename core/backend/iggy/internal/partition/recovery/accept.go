@@ -34,9 +34,10 @@ func IsFindingOutdated(err error) bool {
 
 // Preview returns the offsets that Accept would give up for a finding, and changes nothing.
 //
-// They can be fewer than the finding's. Say that a log with the cut 100 had reached 130, and now ends at 90. Accept pads
-// it to 100 with messages that readers skip, and so keeps the base's records from 90 to 99. If Preview cannot find out
-// about the padding, it returns the whole loss.
+// They can be fewer than the finding's. Say that a log had reached 130 and now ends at 90, and that its base has the
+// records before 100, the cut. Accept pads the log to 100 with messages that readers skip. New records then do not reuse
+// the offsets 90 to 99, so the base keeps those, and only 100 to 129 are lost. If Preview cannot find out about the
+// padding, it returns the whole loss.
 func (l *LossHandler) Preview(ctx context.Context, finding loss.Finding) backend.Loss {
 	target, _ := l.paddingTarget(ctx, finding)
 	if target > 0 {
@@ -121,9 +122,9 @@ func (l *LossHandler) padToKeepBase(ctx context.Context, finding loss.Finding) (
 		afterPadding := remaining.FirstLost
 		keptBase.Cut = int64(afterPadding) // the padding has no records, so the log takes over only after it
 		l.Hidden.Compaction.Store(l.Hidden.Compaction.Load().WithBase(keptBase))
-		// Say that the log had reached 100, was cut back to 90, and is now padded to 100. It looks complete, so the caller
-		// would find no lost offsets and commit nothing, although ten records are gone from the log. To force the commit,
-		// claim that the log had reached 101.
+		// padAndTruncate commits the truncation only if the log ends before the highest end that it has ever reached.
+		// Padding can hide that: a log that had reached 100 and was truncated to 90 now ends at 100 again. So raise the
+		// highest end to at least one beyond the padding, here 101. commitTruncation lowers it again.
 		l.Bounds.ObserveDurable(afterPadding + 1)
 	}
 	return remaining, err

@@ -26,10 +26,12 @@ import (
 // baseCheck is what CheckBase remembers.
 type baseCheck struct {
 	lock part.Mutex // held while the base is diagnosed, repaired or given up
-	// The first check lists the bases in Iggy, to find any whose commit the journal has lost. Such a base was written before
-	// openedAt, when this gateway got the partition, so any later list will do. basesListed is set when a check has passed.
-	openedAt    time.Time
+	// basesListed is set once a check has passed. Until then, each check looks through a list of the bases in Iggy, for one
+	// whose commit the journal has lost.
 	basesListed atomic.Bool
+	// openedAt is when this gateway got the partition. A base with a lost commit is older than that, so the check may use a
+	// cached list if that was made after openedAt.
+	openedAt time.Time
 	// noBaseNeededBefore is the log's first offset when a check last found that the earlier offsets need no base. While the
 	// log starts there, that check is not repeated.
 	noBaseNeededBefore atomic.Int64
@@ -113,6 +115,7 @@ func (l *LossHandler) diagnoseAndRepair(ctx context.Context) (loss.Finding, erro
 			l.baseCheck.noBaseNeededBefore.Store(facts.HeadOffset)
 			return loss.Finding{}, nil
 		case loss.ReportLoss:
+			// The setting iggy.accept_truncation gives an operator's consent in advance, but only to a truncation.
 			acceptedBySetting := l.AcceptTruncation && verdict.Cause == loss.TruncatedAfterBase
 			if !acceptedBySetting {
 				return verdict.Finding, nil
@@ -130,7 +133,7 @@ func (l *LossHandler) diagnoseAndRepair(ctx context.Context) (loss.Finding, erro
 // repair carries out a verdict that loses no record.
 func (l *LossHandler) repair(ctx context.Context, verdict loss.Verdict) error {
 	switch verdict.Step {
-	case loss.PadLog: // the log is empty, and needs a first message to stay joined to its base
+	case loss.PadLog: // Iggy may skip offsets in an empty log, which would look like a loss; a filler message prevents that
 		return l.padEmptyLog(ctx, verdict.PadTo)
 	case loss.DropBase: // retention has passed the base
 		return l.ReplaceCompaction(ctx, verdict.Compaction, verdict.Compaction.WithBase(verdict.NextBase))
@@ -168,7 +171,8 @@ func (l *LossHandler) replaceBase(ctx context.Context, former *cleaner.State, ne
 // examine a refused partition again.
 func (l *LossHandler) RecheckBase(ctx context.Context) {
 	if current := l.Hidden.Base(); current.Exists() {
-		_, _ = l.Bases.Describe(ctx, current.Name) // if the base is missing, it no longer counts as open after this
+		// CheckBase trusts a base that Bases has open. Describe asks Iggy for it, and closes it if it is missing.
+		_, _ = l.Bases.Describe(ctx, current.Name)
 	}
 	l.baseCheck.expireRefusal()
 }

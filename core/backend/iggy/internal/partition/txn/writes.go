@@ -12,6 +12,8 @@ import (
 // This file is the index's part in a write. The writer stores one or more batches with each request to Iggy. It calls
 // Admit for each batch, and BeginRequest before it sends them. Afterwards it calls ApplyRequest if they were stored, and
 // EndRequest in any case. A transactional request activates the partition, and QuietTime without one deactivates it.
+//
+// An Index has applied the log up to the offset appliedEnd. Its field saved describes its checkpoint in the journal.
 
 const (
 	// MaxAborted is the number of aborted transactions in all logs at which no further transaction can begin. The index
@@ -98,7 +100,8 @@ func (t *Index) activate(ctx context.Context, firstOffset int64) error {
 		t.active = true
 		t.appliedEnd = min(firstOffset, t.bounds.Visible().End)
 	}
-	t.saved.exists, t.saved.outdated = true, true
+	t.saved.exists = true   // set before the save, which may store the checkpoint even if it returns an error
+	t.saved.outdated = true // makes saveIfChanged write
 	t.mu.Unlock()
 	return t.saveIfChanged(ctx)
 }
@@ -139,7 +142,7 @@ func (t *Index) DeactivateIfQuiet() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	log := t.bounds.Snapshot()
-	// The end is uncertain while a send is in flight, or while it is frozen because Iggy may have failed to save one.
+	// The end is uncertain while a send is in flight, or while Iggy may have failed to write one to disk (Frozen).
 	endKnown := !t.sending && !log.Frozen && log.EndOffsetKnown()
 	appliedWholeLog := endKnown && t.appliedEnd >= log.Tail.Offset
 	allDecided := appliedWholeLog && len(t.index.Open(t.partition.ID)) == 0
