@@ -37,7 +37,8 @@ func (m mirrorKeeper) raiseLogStarts(ctx context.Context, snapshot *observe.Snap
 	for i, job := range due {
 		start := wantedLogStart(snapshot, job, outdatedCommits)
 		slowest, hasReader := slowestReaders[job.Name()]
-		firstUnread := max(slowest.commit, job.Stored.FirstPossibleOffset()) // the mirror has no earlier record
+		// If the mirror's records begin at 100, a reader whose commit is 30 goes on at 100.
+		firstUnread := max(slowest.commit, job.Stored.FirstPossibleOffset())
 		if hasReader && firstUnread < start {
 			start = firstUnread
 			m.env.findings.Add(assess.Warning, observe.GroupSubjectPrefix+slowest.group,
@@ -88,7 +89,7 @@ func wantedLogStart(snapshot *observe.Snapshot, job *copier.Job, outdatedCommits
 	if !exists || job.TargetFull() {
 		return start
 	}
-	return min(start, max(commit, job.Stored.FirstPossibleOffset()))
+	return min(start, max(commit, job.Stored.FirstPossibleOffset())) // there is nothing to keep before the first record
 }
 
 // reader is a group that is active on the target, with its commit in one partition.
@@ -98,13 +99,15 @@ type reader struct {
 }
 
 // slowestReaders returns the reader with the lowest commit in each partition, even if its group is not being copied.
+// allKnown is false if the listing or any group could not be read.
 func (m mirrorKeeper) slowestReaders(
 	ctx context.Context, snapshot *observe.Snapshot,
 ) (slowest map[cluster.Partition]reader, allKnown bool, err error) {
 	groups, listing, err := m.env.observer.TargetGroups(ctx, snapshot)
-	if err := listing.Value.OffsetsTopicErr; err != nil {
+	if readErr := listing.Value.OffsetsTopicErr; readErr != nil {
 		m.env.findings.Add(assess.Warning, assess.GroupsSubject,
-			"%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
+			"%s cannot be read on the target, so groups without members may be missed there: %v",
+			observe.OffsetsTopic, readErr)
 	}
 	slowest = map[cluster.Partition]reader{}
 	allKnown = listing.Known()

@@ -34,6 +34,7 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 		if err := r.reviewRecords(ctx, snapshot); err != nil {
 			return err
 		}
+		r.addJobStatusTo(snapshot)
 		if err := r.reviewCommitsAndMirrors(ctx, snapshot, settingsDue); err != nil {
 			return err
 		}
@@ -43,7 +44,8 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 		return err
 	}
 	r.publish(snapshot, r.verdictOn(snapshot, earlier))
-	// settingsAsOf is the time of this snapshot only if the steps above have compared configs that were read for it.
+	// Comparing the settings sets settingsAsOf to when the oldest config was read. That is earlier than this snapshot if
+	// the steps above have compared nothing, or have reused configs.
 	comparedFreshConfigs := r.settingsAsOf.Equal(snapshot.BeganAt)
 	comparedAllSettings := comparedFreshConfigs && r.settings.usersCompared
 	if err := r.recorder.storeVerdict(ctx, snapshot, r.Verdict, comparedAllSettings); err != nil {
@@ -68,7 +70,6 @@ func (r *Run) reviewRecords(ctx context.Context, snapshot *observe.Snapshot) err
 			return err
 		}
 	}
-	r.addJobStatusTo(snapshot)
 	return nil
 }
 
@@ -81,7 +82,8 @@ func (r *Run) reviewCommitsAndMirrors(ctx context.Context, snapshot *observe.Sna
 		return err
 	}
 	if snapshot.SameOffsets {
-		if err := r.mirrors.trim(ctx, snapshot, r.jobs, settingsDue); err != nil {
+		checkDeletedGroups := settingsDue // that takes requests, so it is done as rarely as comparing the settings
+		if err := r.mirrors.trim(ctx, snapshot, r.jobs, checkDeletedGroups); err != nil {
 			return err
 		}
 	}
@@ -115,7 +117,9 @@ func (r *Run) reviewProgressAndSettings(ctx context.Context, snapshot *observe.S
 	return nil
 }
 
-// isWaiting reports whether the run must go on even if its workers have nothing to fetch.
+// isWaiting reports whether the run must go on even if its workers have nothing to fetch. It waits for a new
+// partition that a broker does not show yet, and fails if that takes too long. Until it has caught up, it also waits
+// for unknown facts, and for jobs that have work left.
 func (r *Run) isWaiting(snapshot *observe.Snapshot) (bool, error) {
 	awaitsNewPartition, err := r.preparer.awaitsNewPartition(snapshot)
 	if awaitsNewPartition || r.caughtUp {

@@ -11,6 +11,7 @@ import (
 // This file words the findings about ACLs, quotas and other settings that differ between the two sides. Assess calls the
 // check methods. Runs call the Report functions themselves, to add to their own findings.
 
+// These messages are about ACLs. They do not say so, because a finding is shown with its subject.
 const (
 	onlyOnTargetPrefix = "the target keeps one that the source does not have: "
 	unenforcedFormat   = "%d are not copied, because the target has no authorizer: every client may do everything there"
@@ -117,11 +118,13 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	for _, problem := range status.Problems {
 		onlyReplicaCompares := slices.Contains([]string{UserSubject, ConfigSubject, BrokerSubject}, problem.Subject)
 		commandCompares := problem.Subject == ACLSubject || problem.Subject == GroupsSubject
-		// ACLs, quotas, users and configs are Sensitive. Commits are not, and a command sees by itself that they wait.
+		otherDifference := problem.Difference && !commandCompares // the sides differ in something else, such as a quota
+		// Sensitive marks the problems about ACLs, quotas, users and configs. That leaves out the commits that wait for
+		// the operator, which a command sees by itself.
 		waitsForOperator := problem.Sensitive && strings.HasSuffix(problem.Message, AwaitsAcceptMessage)
 		if waitsForOperator {
 			differences = append(differences, newProblem(Differs, Error, problem.Subject, "%s", problem.Message))
-		} else if onlyReplicaCompares || (problem.Difference && !commandCompares) {
+		} else if onlyReplicaCompares || otherDifference {
 			differences = append(differences, newProblem(Differs, Warning, problem.Subject, "%s", problem.Message))
 		}
 	}

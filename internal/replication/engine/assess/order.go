@@ -18,7 +18,8 @@ import (
 // those that it could overtake in this way, so an ACL that the target refuses does not keep others from being revoked.
 //
 // A change is a pair of the source's and the target's item. A nil Source means a removal, and a nil Target an addition.
-// A change widens access if it adds an ALLOW or removes a DENY, and narrows it otherwise.
+// Either returns an item that is not nil. A change widens access if it adds an ALLOW or removes a DENY, and narrows it
+// otherwise.
 
 // aclFacts is what the order of changes depends on.
 type aclFacts struct {
@@ -54,21 +55,24 @@ func (f aclFacts) affectsAll(change aclPair) bool {
 	return f.allowIfNoACL && !f.lasting[patternOf(change.Either())]
 }
 
-// dropChangesThatWait removes the changes that must wait from r.ACLs and r.Users. For each principal, permissions are
-// taken away first. Then its password changes, and only then does it gain permissions.
+// dropChangesThatWait removes those that must wait from the planned changes, r.ACLs and r.Users. For each principal,
+// permissions are taken away first. Then its password changes, and only then does it gain permissions.
 func (r *reconciler) dropChangesThatWait(allACLs []aclPair) {
 	facts := r.aclFacts(allACLs)
 	mustWait := func(change aclPair) bool {
 		acl := change.Either()
-		// Removing a resource's last ACL may open it to everyone, so that waits until the target has the source's ACLs.
-		mayOpen := change.Source == nil && facts.affectsAll(change)
+		mayOpen := change.Source == nil && facts.affectsAll(change) // it may remove the resource's last ACL
 		sameResource := func(other observe.ACL) bool { return shareResources(acl, other) }
+
+		// Removing a resource's last ACL may open it to everyone, so that waits until the target has the source's ACLs.
 		opens := mayOpen && slices.ContainsFunc(facts.missing, sameResource)
+
 		// A new ALLOW waits for the source's DENYs. And a DENY stays until the ALLOWs that the source lacks are removed,
 		// because only the DENY keeps those from taking effect.
 		overtakes := widens(change) && slices.ContainsFunc(facts.narrowing, func(other observe.ACL) bool {
 			return (acl.Denies() || other.Denies()) && sameResource(other) && sharePrincipals(acl.Principal, other.Principal)
 		})
+
 		// While a user's old password is about to be changed or removed, the user must not gain permissions, because
 		// whoever knows that password would gain them too.
 		oldPassword := slices.ContainsFunc(r.Users, func(user userPair) bool {

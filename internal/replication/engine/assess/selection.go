@@ -17,7 +17,7 @@ func (a *assessor) checkSelection() {
 	switch {
 	case a.TopicsDeniedErr != nil: // the source shows no topic, but may be hiding some
 		a.addGeneral(a.unknownProblem(TopicsSubject, "the source shows none", observe.Certainty{Err: a.TopicsDeniedErr}))
-	case a.ApprovesSwitch && len(a.Topics) == 0:
+	case a.ApprovesSwitch && len(a.Topics) == 0: // a command must not tell clients to switch after checking nothing
 		a.addNotice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
 	case len(selectedOrDeleted) == 0 && len(a.Scope.TopicPatterns) == 0: // a pattern gets its own warning below
 		a.addNotice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
@@ -25,10 +25,15 @@ func (a *assessor) checkSelection() {
 	for _, pattern := range pair.UnmatchedPatterns(a.Scope.TopicPatterns, selectedOrDeleted) {
 		a.addNotice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
 	}
-	allTopics := slices.AppendSeq(selectedOrDeleted, maps.Keys(a.SourceMetadata.Topics))
+	allTopics := slices.AppendSeq(slices.Clone(selectedOrDeleted), maps.Keys(a.SourceMetadata.Topics))
 	for _, pattern := range pair.UnmatchedPatterns(a.Scope.ExcludeTopics, allTopics) {
 		a.addNotice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
 	}
+	a.warnOfDeletedTopics()
+}
+
+// warnOfDeletedTopics warns of each copy whose topic the source has deleted, and says what becomes of that copy.
+func (a *assessor) warnOfDeletedTopics() {
 	fateOfCopy := "unless it was finished, its copy has no retention or compaction"
 	if a.Options.InGateway() {
 		fateOfCopy = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"

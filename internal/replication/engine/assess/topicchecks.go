@@ -24,7 +24,7 @@ func (a *assessor) assessTopic(topic *observe.Topic, verdict *Topic) {
 			a.checkFirstRecordsLost(partition, verdict)
 		}
 	}
-	verdict.adviseSavingOnlyCopy()
+	verdict.adviseSavingOnlyCopy() // the problems above may advise deleting records that only the target still has
 	if a.SameOffsets && !topic.Finished() {
 		a.checkReaders(verdict)
 	}
@@ -68,7 +68,8 @@ func (a *assessor) checkRunErrors(topic *observe.Topic, verdict *Topic) {
 	// A command finds the last run's error in the state. Its cause may have been repaired since, so it counts only while
 	// the copy is behind, and no other problem explains that.
 	stored, failed := a.storedProblem(topic.Name)
-	if failed && !topic.ReachedSourceEnd() && !verdict.Has(unreliableKinds...) {
+	explained := verdict.Has(unreliableKinds...)
+	if failed && !topic.ReachedSourceEnd() && !explained {
 		verdict.add(storedKind(stored, Blocked), silent, "%s", storedMessage(stored))
 	}
 	for _, finding := range a.run.Findings {
@@ -95,7 +96,7 @@ func WhyBlocked(topic *observe.Topic) string {
 			topic.TargetOffsetCount)
 	case topic.SameOffsets() && !topic.ActualMirrorSource.Present():
 		return "the target topic exists, and is not a mirror; delete it there, or exclude it"
-	case topic.MirrorSource != topic.ActualMirrorSource.Value:
+	case topic.MirrorSource != topic.ActualMirrorSource.Value: // MirrorSource is the expected one, empty if translated
 		return fmt.Sprintf("the target topic is a mirror of %s, not of %s; delete it there, or exclude it",
 			topic.ActualMirrorSource.Value, topic.MirrorSource)
 	}

@@ -17,7 +17,7 @@ import (
 type Topic struct {
 	Name string `json:"name"`
 	// State is "not started", "unknown", "blocked", "stopped", "stale", "copying", "live", "copied", "finishing", "finished"
-	// or "diverged".
+	// or "diverged". A topic is live while the source's is still in use, and stale if its records differ from the source's.
 	State   string `json:"state"`
 	Safe    bool   `json:"safe"`
 	Records int64  `json:"records"`
@@ -121,8 +121,8 @@ var stateOfKind = []struct {
 // setState derives State, Detail and Safe from the topic's problems.
 func (a *assessor) setState(topic *observe.Topic, verdict *Topic) {
 	for _, entry := range stateOfKind {
-		notStartedSaysMore := topic.Stored == nil && entry.state == "live"
-		if !verdict.Has(entry.kind) || notStartedSaysMore {
+		liveButNotStarted := topic.Stored == nil && entry.state == "live" // it becomes "not started" below
+		if !verdict.Has(entry.kind) || liveButNotStarted {
 			continue
 		}
 		verdict.State, verdict.Detail = entry.state, entry.detail
@@ -144,7 +144,7 @@ func (a *assessor) setState(topic *observe.Topic, verdict *Topic) {
 		verdict.State, verdict.Detail = "live", "the Connect workers of the group "+workerGroup+" still run on the source"
 	case topic.Stored.Finished:
 		verdict.State, verdict.Safe = "finished", true
-	case isConnectTopic:
+	case isConnectTopic: // not safe, because these applications cannot start on the target before finish
 		verdict.State, verdict.Detail = "copied", ConnectAdvice(a.Snapshot)
 	default:
 		verdict.State, verdict.Safe = "copied", true
@@ -160,7 +160,7 @@ func (v *Topic) describe(kind Kind) string {
 		if problem.Kind != kind {
 			continue
 		}
-		message := strings.TrimPrefix(problem.Message, stoppedPrefix)
+		message := strings.TrimPrefix(problem.Message, stoppedPrefix) // the State already says "stopped"
 		if !slices.Contains(messages, message) {
 			messages = append(messages, message)
 		}
