@@ -10,10 +10,10 @@ import (
 )
 
 // This file is the step of Observer.Snapshot that finds out which copies are still mirrors, and how far each has come.
-// The target knows both better than the state. A mirror has the topic config mirror.source, which its promotion removes,
-// and its position is simply its log end offset.
+// The target knows both better than the state. A mirror has the topic config mirror.source, which names the source's
+// cluster and topic, and which its promotion removes. And a mirror's position is simply its log end offset.
 
-// readMirrors sets the ActualMirrorSource of each topic, and brings the state of each copy up to date.
+// readMirrors reads each target topic's mirror.source into ActualMirrorSource, and updates the state of each copy.
 //
 // It reads the config after the target's bounds. So if a topic still has the config, no producer could write there when
 // the bounds were read, and they cover only copied records.
@@ -49,11 +49,17 @@ func (o *Observer) mirrorSourceOf(name string, configs cluster.Description) Fact
 	source := configs.Effective[mirror.SourceConfig]
 	switch {
 	case configs.Err != nil:
-		return Fact[string]{Certainty: o.unknownTimes.unknown("mirror "+name, configs.Err)}
+		return Fact[string]{Certainty: o.unknownMirrorSource(name, configs.Err)}
 	case source != "":
 		return PresentFact(source, o.unknownTimes.roundBeganAt)
 	}
 	return Fact[string]{Certainty: absent(o.unknownTimes.roundBeganAt)}
+}
+
+// unknownMirrorSource says that a topic's mirror.source is unknown, why, and since which snapshot.
+func (o *Observer) unknownMirrorSource(topic string, reason error) Certainty {
+	factKey := "mirror " + topic
+	return o.unknownTimes.unknown(factKey, reason)
 }
 
 // storeMirrorBounds puts the target's bounds into the state of each partition, in memory only.
@@ -75,7 +81,7 @@ func (o *Observer) recordPromotion(ctx context.Context, topic *Topic) error {
 		return err
 	}
 	if err != nil {
-		topic.ActualMirrorSource.Certainty = o.unknownTimes.unknown("mirror "+topic.Name, err)
+		topic.ActualMirrorSource.Certainty = o.unknownMirrorSource(topic.Name, err)
 		return nil
 	}
 	return o.pair.RecordPromotion(ctx, topic.Name, ends)

@@ -15,8 +15,7 @@ import (
 // This file handles a log that has lost its end, as after a power failure of the server. Examine is called when a response
 // does not fit what the gateway knows, for example if the log ends at 90 although it had reached 100.
 //
-// A truncation is handled in three steps: recordShortfall, findLostOffsets and continueOrRefuse. The error
-// stored.ErrTruncatedMeanwhile always means that the response is outdated, and that the caller has to poll again.
+// The error stored.ErrTruncatedMeanwhile always means that the response is outdated, and that the caller must poll again.
 
 // Examine handles a response that may show a truncated log. If it does, Examine refuses the partition and returns a
 // loss.Refusal, unless iggy.accept_truncation is set. If many responses show the same loss, it acts only once.
@@ -30,6 +29,7 @@ func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
 	case !l.AcceptTruncation:
 		return l.refuse(ctx, verdict.Finding)
 	}
+	// The setting consents to the loss in place of an operator.
 	accepted, err := l.Accept(ctx, verdict.Finding, settingAsPrincipal)
 	if err == nil && hasGrownAgain(accepted.Shortfall) {
 		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
@@ -59,18 +59,22 @@ func (l *LossHandler) refuse(ctx context.Context, finding loss.Finding) error {
 
 // recordShortfall notes a shortfall in the log's lineage, so that the loss is remembered even if the log grows again. It
 // returns the shortfall, extended by any earlier loss. The caller holds l.truncationLock.
+//
+// Say that the lineage already has a loss from position 80 on, and this shortfall begins at 90. Normally the two are
+// joined, and begin at 80. But if the records 80 to 89 are back, the log is partly restored, and the loss begins at 90.
 func (l *LossHandler) recordShortfall(shortfall loss.Shortfall) (loss.Shortfall, error) {
-	knownBefore := shortfall.BeforeRequest // what was known when the request began that has shown the shortfall
+	knownBefore := shortfall.BeforeRequest // what the gateway knew before it asked the server
 	if l.truncatedOrRestoredSince(knownBefore) {
 		return shortfall, stored.ErrTruncatedMeanwhile
 	}
 	if err := l.Partition.CheckServed(); err != nil { // the request may have reached a new topic of the same name
 		return shortfall, err
 	}
-	l.Bounds.ObserveDurable(knownBefore.Floor) // the floor is a position that the log had certainly reached
+	// The log had certainly reached the position Floor, so HighestEnd must be at least that.
+	l.Bounds.ObserveDurable(knownBefore.Floor)
 	logWasLonger := l.Bounds.HighestEnd() > shortfall.FirstLost
 	if logWasLonger {
-		if shortfall.PartlyRestored { // an earlier loss began before FirstLost, and those records are back
+		if shortfall.PartlyRestored {
 			l.Bounds.RestoreUpTo(knownBefore.Lineage, shortfall.FirstLost)
 		}
 		firstOfAllLosses := l.Bounds.RecordLoss(shortfall.FirstLost, shortfall.NoticedAt)
@@ -106,7 +110,7 @@ func (l *LossHandler) findLostOffsets(ctx context.Context, finding loss.Finding)
 	if err != nil || nothingLost {
 		return loss.Finding{Shortfall: finding.Shortfall, SurvivingEnd: survivingEnd}, err
 	}
-	return finding.ContinuedAt(survivingEnd, highestOffset), nil // the offsets between the two are lost
+	return finding.ContinuedAt(survivingEnd, highestOffset), nil // the loss is from survivingEnd up to highestOffset
 }
 
 // continueOrRefuse lets a truncated log continue if the earlier steps have ended without an error. Otherwise, or if the

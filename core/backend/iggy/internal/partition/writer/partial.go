@@ -13,7 +13,7 @@ import (
 // the producer retries, the writer recognizes them as a part of the retry, discards them, and stores the whole batch.
 
 // discardStoredParts discards the parts of these batches that are already in the log, and reports whether it has
-// discarded any. The table then has to be rebuilt without them.
+// discarded any. The table then has to be rebuilt without them. A part is discarded only if its content matches too.
 func (w *Writer) discardStoredParts(ctx context.Context, batches []*pendingBatch) (discardedAny bool, err error) {
 	for _, b := range batches {
 		messages, start := w.state.storedPart(b)
@@ -34,6 +34,9 @@ func (w *Writer) discardStoredParts(ctx context.Context, batches []*pendingBatch
 
 // storedPart checks whether the producer's last stored batch is only a part of b. If so, it returns those messages of
 // b, and their position in the log.
+//
+// If b has the sequence numbers 10 to 19 and the stored batch 10 to 14, the part is 5 messages from index 0 on. If the
+// stored batch has 0 to 9, and so simply precedes b, the index wraps around to a huge number, which lies outside b.
 func (s *appendState) storedPart(b *pendingBatch) (messages []message.Message, start message.Position) {
 	if !b.idempotent() {
 		return nil, 0
@@ -44,12 +47,12 @@ func (s *appendState) storedPart(b *pendingBatch) (messages []message.Message, s
 	}
 	storedBatches := producer.Sent()
 	latest := storedBatches[len(storedBatches)-1]
-	firstSequence, lastSequence := latest.First, latest.Last
-	indexInBatch := sequenceDistance(b.batch.BaseSequence, firstSequence)
-	storedCount := sequenceDistance(firstSequence, lastSequence) + 1
+	indexInBatch := sequenceDistance(b.batch.BaseSequence, latest.First)
+	storedCount := sequenceDistance(latest.First, latest.Last) + 1
 	messageCount := int64(len(b.encoded.Entries))
 	liesWithinBatch := indexInBatch+storedCount <= messageCount
-	if !liesWithinBatch || storedCount == messageCount {
+	isWholeBatch := storedCount == messageCount
+	if !liesWithinBatch || isWholeBatch {
 		return nil, 0
 	}
 	// Only the record format stores parts of batches, and there an offset is a position.

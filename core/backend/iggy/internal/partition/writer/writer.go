@@ -113,6 +113,7 @@ func (SharedProducerIDs) Issued(int64) bool { return false }
 
 // New returns a writer with an empty queue.
 func New(d Deps) *Writer {
+	// If this gateway has issued no producer ID so far, nothing that is now in the log can have one of its IDs.
 	w := &Writer{Deps: d, state: &appendState{Deps: &d, logPredatesIssuedIDs: d.ProducerIDs.Unused()}}
 	startWriter := func() bool { return d.Tasks.Go(w.writeLoop) }
 	w.queue = newQueue(d.SendBytes, d.queuedBytes, startWriter)
@@ -137,7 +138,7 @@ func (w *Writer) writeLoop(ctx context.Context) {
 		}
 		w.answerQueries(ctx, queries)
 		beganAt := time.Now()
-		hasBacklog := suggestBacklog(batches)
+		hasBacklog := suggestBacklog(batches) // a guess from their number and size that the producer has more waiting
 		w.storeAll(ctx, batches)
 		for _, b := range batches {
 			w.queue.release(b)

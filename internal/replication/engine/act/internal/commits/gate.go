@@ -114,8 +114,8 @@ func (r reading) hasSameOffsets(other reading) bool {
 // due returns the commits of a group that have passed, and that the target lacks. Where the target agrees with the
 // reading that has passed, due notes in the snapshot that the target is as recent as that reading.
 func (g *gate) due(snapshot *observe.Snapshot, group *observe.Group) (due []observe.Offset) {
-	for i, present := range group.Offsets {
-		key := observe.GroupPartition{Group: group.Name, Partition: present.Partition}
+	for i, current := range group.Offsets {
+		key := observe.GroupPartition{Group: group.Name, Partition: current.Partition}
 		passed, hasPassed := g.passed.offsets[key]
 		if !hasPassed {
 			if g.passed.allGroupsKnown { // the source had no commit then, so the target lacks nothing
@@ -123,23 +123,24 @@ func (g *gate) due(snapshot *observe.Snapshot, group *observe.Group) (due []obse
 			}
 			continue
 		}
-		if passed.At > present.Source.At { // the group has been reset since, or its topic recreated
-			passed = present.Source
+		if passed.At > current.Source.At { // after a reset of the group or a recreated topic, copy the lower offset
+			passed = current.Source
 		}
-		if present.Target.At == passed.At {
+		if current.Target.At == passed.At {
 			group.Offsets[i].TargetAsOf = g.passed.asOf
 		}
-		if present.TopicPromoted { // it has been opened to producers, and gets no more commits
+		if current.TopicPromoted { // it has been opened to producers, and gets no more commits
 			continue
 		}
 		// A commit must not lie beyond the end of its own mirror, and a mirror with checkpoints can still lag.
-		mirror := snapshot.Partition(present.Partition)
+		mirror := snapshot.Partition(current.Partition)
 		reached, found := g.unreached.newestReached(key, mirror, datedCommit{source: passed, asOf: g.passed.asOf})
 		if !found {
 			continue
 		}
+		// The result is current, but with the reached commit as its Source and targetOffset as its Translated.
 		targetOffset := reached.source.At // a mirror keeps the source's offsets
-		commit := reached.toCommit(present, targetOffset)
+		commit := reached.toCommit(current, targetOffset)
 		if !commit.NeedsNoCommit() {
 			due = append(due, commit)
 		}

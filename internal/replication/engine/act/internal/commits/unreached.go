@@ -10,13 +10,17 @@ import (
 
 // unreachedCommits makes sure that a mirror never gets a commit beyond its own log end offset.
 //
-// A commit passes the gate (gate.go) once the ordinary mirrors have the records that it depends on. But a group may
-// also read a partition with an application's checkpoints, such as the offsets of Kafka Connect, and those records wait
-// at the gate together with the commits. Say that such a group commits offset 5. The records below 5 are copied only
-// after that commit has passed. By the next sync the mirror has them, but the latest commit to have passed is now 6. In
-// a busy partition the latest commit is thus always ahead of the mirror, so the second sync must copy the earlier 5.
+// The gate (gate.go) holds each commit until the mirrors have all that the source had when the commit was read. The
+// exception is a partition in which an application such as Kafka Connect stores how far it has come. The gate holds its
+// records too, and lets them pass together with the commits. So the commit of a group that reads such a partition can
+// pass before the mirror has reached it:
+//
+//	sync 1  the mirror ends at 4; commit 5 passes, and record 4 is copied afterwards
+//	sync 2  the mirror ends at 5; commit 6 passes, and record 5 is copied afterwards
+//
+// In a busy partition the latest commit is always ahead of the mirror. So sync 1 remembers the 5, and sync 2 copies it.
 type unreachedCommits struct {
-	// waiting has, for each group and partition, the oldest commit that its mirror has not reached, and its date.
+	// waiting has, for each group and partition, the oldest commit that its mirror has not reached.
 	waiting map[observe.GroupPartition]datedCommit
 }
 
