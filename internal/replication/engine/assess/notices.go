@@ -118,13 +118,12 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 	for _, problem := range status.Problems {
 		onlyReplicaCompares := slices.Contains([]string{UserSubject, ConfigSubject, BrokerSubject}, problem.Subject)
 		commandCompares := problem.Subject == ACLSubject || problem.Subject == GroupsSubject
-		otherDifference := problem.Difference && !commandCompares // the sides differ in something else, such as a quota
 		// Sensitive marks the problems about ACLs, quotas, users and configs. That leaves out the commits that wait for
 		// the operator, which a command sees by itself.
 		waitsForOperator := problem.Sensitive && strings.HasSuffix(problem.Message, AwaitsAcceptMessage)
 		if waitsForOperator {
 			differences = append(differences, newProblem(Differs, Error, problem.Subject, "%s", problem.Message))
-		} else if onlyReplicaCompares || otherDifference {
+		} else if onlyReplicaCompares || (problem.Difference && !commandCompares) { // such as a different quota
 			differences = append(differences, newProblem(Differs, Warning, problem.Subject, "%s", problem.Message))
 		}
 	}

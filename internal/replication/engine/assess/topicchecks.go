@@ -66,10 +66,9 @@ func (a *assessor) checkIdentity(topic *observe.Topic, verdict *Topic) {
 // checkRunErrors adds the errors that a run has had with the topic, as silent problems.
 func (a *assessor) checkRunErrors(topic *observe.Topic, verdict *Topic) {
 	// A command finds the last run's error in the state. Its cause may have been repaired since, so it counts only while
-	// the copy is behind, and no other problem explains that.
+	// the copy is behind, and no other problem (one of unreliableKinds) explains that.
 	stored, failed := a.storedProblem(topic.Name)
-	explained := verdict.Has(unreliableKinds...)
-	if failed && !topic.ReachedSourceEnd() && !explained {
+	if failed && !topic.ReachedSourceEnd() && !verdict.Has(unreliableKinds...) {
 		verdict.add(storedKind(stored, Blocked), silent, "%s", storedMessage(stored))
 	}
 	for _, finding := range a.run.Findings {
