@@ -16,7 +16,7 @@ import (
 
 // problemEntries returns the entries that make the stored problems equal to the run's present ones.
 func (r recorder) problemEntries(snapshot *observe.Snapshot, verdict *assess.Verdict) (entries []state.Entry) {
-	// Every stored problem that the run has looked at is cleared, unless a later step finds it again.
+	// Start by clearing every stored problem in the run's scope. The steps below put back those that still apply.
 	wanted := map[string]state.Problem{}
 	for subject := range snapshot.State.Problems {
 		if r.inScope(subject) {
@@ -62,7 +62,8 @@ func (r recorder) inScope(subject string) bool {
 // isWorthStoring reports whether only a run can know of a problem: it has stopped a partition, or has been unable to read
 // a fact for a while. Any command can observe the other problems, and a stored one would outlive its cause.
 func isWorthStoring(p assess.Problem) bool {
-	// A fact that is being retried has no severity at first, is then a warning, and finally an error.
+	// A failed read that can be retried has no severity at first, is then a warning, and finally an error. So it has
+	// lasted a while once it has any severity. Any other failed read counts only as an error.
 	lasting := p.Severity == assess.Error || (p.Severity != "" && p.Retriable)
 	return p.Kind == assess.Stopped || (p.Kind == assess.Unknown && lasting)
 }

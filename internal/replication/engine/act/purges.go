@@ -16,7 +16,8 @@ import (
 // unless they were purged: an application has deleted them after every group had read them, as Kafka Streams does in
 // its repartition topics. This file tells the two cases apart.
 
-// storePurgedCounts judges the offsets that each job has skipped, and stores how many it has found purged in total.
+// storePurgedCounts judges the offsets that each job has skipped since the last judgment, and stores the partition's total
+// of purged offsets. If a job has skipped 100 in all, and 70 were purged, the verdict reports 30 as lost.
 func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.Snapshot, jobs []*copier.Job) error {
 	var entries []state.Entry
 	for _, job := range jobs {
@@ -27,7 +28,7 @@ func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.S
 		}
 		// Compaction and a size limit can delete a record of any age, so with them a purge cannot be proved.
 		configs := topic.SourceConfigs.Value.Effective
-		deletesOnlyByAge := !configs.Compacts() && configs.Retention("retention.bytes") < 0
+		deletesOnlyByAge := !configs.Compacts() && configs.Retention("retention.bytes") < 0 // -1 is no limit
 		if deletesOnlyByAge && m.allGroupsHaveRead(snapshot, job.Name(), job.Stored.SkippedBelow) {
 			// If the mirror was up to date a minute ago, the records that were skipped since are at most a minute old.
 			// With a retention of an hour they cannot have expired, so they were purged.
@@ -39,7 +40,7 @@ func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.S
 				purgedCount += job.UnjudgedSkipCount()
 			}
 		}
-		job.Handle(partition.SkipsJudged{})
+		job.Handle(partition.SkipsJudged{}) // resets UnjudgedSkipCount, so that no offset counts twice
 		if purgedCount > 0 {
 			note, value := state.PurgedCountNote(job.Name().Index), strconv.FormatInt(purgedCount, 10)
 			entries = append(entries, snapshot.State.EntriesToSetNote(topic.Name, note, value)...)
@@ -48,8 +49,9 @@ func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.S
 	return m.env.pair.StateLog.Append(ctx, entries...)
 }
 
-// canJudgeSkips reports whether the groups and configs are known, and the source has really deleted the skipped
-// offsets. They end at SkippedBelow. If the source's log now starts earlier again, they were only missing by accident.
+// canJudgeSkips reports whether the groups and configs are known, and the source has deleted the skipped offsets on
+// purpose, by retention or on request, rather than lost them in a failure. They end at SkippedBelow. If the source's log
+// now starts earlier again, they were only missing by accident.
 func canJudgeSkips(snapshot *observe.Snapshot, topic *observe.Topic, job *copier.Job) bool {
 	if !snapshot.AllGroupsKnown() || !topic.SourceConfigs.Known() || !deletedOnPurpose(snapshot, job) {
 		return false

@@ -36,6 +36,7 @@ type settingsSync struct {
 // settings that this pass has read.
 func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (settings observe.Settings, err error) {
 	// Only a replica syncs more than topics and their configs, and only until a failover makes its source out of date.
+	// The target has failed over once a topic is promoted, and no live mirror, one that follows the source, is left.
 	failedOver := s.env.hasFailedOver(snapshot)
 	syncAll := s.env.isReplica() && !failedOver
 	changed := true
@@ -56,6 +57,8 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 	if !s.env.pair.Options.InGateway() {
 		return settings, nil
 	}
+	// An in-gateway replica has two more duties. If the source has deleted a topic, the mirror stays, and the replica
+	// deletes its records as they pass retention.ms. And after a failover, it reports that it no longer copies access.
 	failures, err := expireMirrorsOfDeletedTopics(ctx, s.env.pair, snapshot)
 	s.failures = append(s.failures, failures...)
 	if failedOver && err == nil {
@@ -68,7 +71,8 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 }
 
 // read reads the topics, their configs, the ACLs and the quotas of both sides. With syncAll, it adds the users, and the
-// configs of groups, of brokers and of the cluster.
+// configs of groups, of brokers and of the cluster. The ACLs and quotas are needed even without syncAll, because every
+// run lists their differences in the state.
 func (s *settingsSync) read(ctx context.Context, snapshot *observe.Snapshot, syncAll bool) (observe.Settings, error) {
 	observer := s.env.observer
 	settings, err := observer.CompareSettings(ctx, snapshot.Scope, syncAll)
@@ -141,7 +145,7 @@ func (s *settingsSync) apply(ctx context.Context, changes assess.Changes, failur
 	toDisown := s.safeToDisown(changes.KeysToDisown)
 	own, disown := state.OwnershipEntries(changes.KeysToOwn, true), state.OwnershipEntries(toDisown, false)
 	entries := slices.Concat(own, changes.NoteEntries, disown)
-	for _, key := range toDisown { // an owned item also has a note with a hash of its value, which is cleared
+	for _, key := range toDisown { // also clear the note with the hash of the item's value, which belongs to no topic
 		entries = append(entries, s.env.pair.State().EntriesToSetNote(noTopic, state.CopiedValuesNote(key), "")...)
 	}
 	if err := s.env.pair.StateLog.Append(ctx, entries...); err != nil {

@@ -43,12 +43,13 @@ import (
 // Input is everything that a verdict depends on.
 type Input struct {
 	*observe.Snapshot
-	// EarlierSnapshot is an older snapshot, or nil. If offsets on the source have changed since, it still has clients.
+	// EarlierSnapshot is an older snapshot, or nil. Offsets that have moved since show that clients still use the source.
 	EarlierSnapshot *observe.Snapshot
 	// PreviousVerdict is the last verdict of the same operation, or nil.
 	PreviousVerdict *Verdict
 	Options         pair.Options
-	// ApprovesSwitch is true if the verdict is used to approve a switch. Selecting nothing is then an error.
+	// ApprovesSwitch is true if the verdict is used to approve the clients' switch to the target. It is then an error if
+	// the operator's options select no topic.
 	ApprovesSwitch bool
 	// Differences are the settings that a command knows to differ, from its own comparison or the replica's status.
 	Differences []Problem
@@ -108,6 +109,7 @@ func Assess(in Input) *Verdict {
 	}
 	// The state's notes are named strings. This one is missing until a run has compared all records.
 	verdict.RecordsComparedAsOf, _ = time.Parse(time.RFC3339, in.State.Notes[state.RecordsComparedNote])
+	// The exclusions are what the operator has left out of the copy, such as "the topic logs" or "the ACLs".
 	if in.TargetOnly { // the source was not asked, so rely on what the last run has stored
 		verdict.Exclusions = strings.FieldsFunc(in.State.Notes[state.ExclusionsNote], func(r rune) bool { return r == '\n' })
 		a.assessTargetOnly()

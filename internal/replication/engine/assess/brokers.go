@@ -130,6 +130,7 @@ func differenceOf(config brokerConfig, source, target brokerValue) BrokerDiffere
 		message += ", which lets clients delete records"
 	}
 	message += "; "
+	// The remedy is to give the target the source's value, which is a risk if that is the one that deletes more.
 	if config.isTopicDefault() && config.canDelete(source.value, target.value) {
 		message += "the source's value can delete records of the target's other topics, so check those and then "
 	}
@@ -142,7 +143,8 @@ func differenceOf(config brokerConfig, source, target brokerValue) BrokerDiffere
 // because a replica may well have other limits on purpose.
 func (r *reconciler) reportBrokers(settings observe.Settings) {
 	for _, difference := range CompareBrokers(settings.Brokers) {
-		// Skip the topic defaults that differ as dynamic configs, because Reconcile reports those in a later step.
+		// TopicDefaults pairs up the two sides' dynamic defaults for topics, which are set through the admin API.
+		// Reconcile reports the unequal pairs in a later step, so skip them here.
 		sameDifference := func(c configPair) bool { return !c.Equal && c.Either().Name == difference.Name }
 		if slices.ContainsFunc(settings.TopicDefaults.Value.Pairs, sameDifference) {
 			continue

@@ -24,14 +24,15 @@ func (a *assessor) assessTargetOnly() {
 func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored != nil {
 		a.setStoredRecency(topic, verdict)
-		// This sets verdict.SafeRetention. The promote command applies that, so the retention is no problem.
+		// If the retention is too low, the check puts higher limits in verdict.SafeRetention. The promote command sets
+		// those on the topic, so the operator needs no warning.
 		a.checkRetention(topic, verdict)
 		verdict.Problems = slices.DeleteFunc(verdict.Problems, func(p Problem) bool { return p.Kind == RetentionTooLow })
 	}
 	if !topic.Finished() && (verdict.RecordsAsOf.IsZero() || verdict.CommitsAsOf.IsZero()) {
 		verdict.add(Unknown, Warning, "it is unknown how recent its records or commits are")
 	}
-	verdict.adviseSavingOnlyCopy()
+	verdict.adviseSavingOnlyCopy() // no message may advise just deleting records that only the target has
 	for i := range verdict.Problems {
 		verdict.Problems[i].Severity = Warning
 	}
@@ -58,7 +59,7 @@ func (a *assessor) setStoredRecency(topic *observe.Topic, verdict *Topic) {
 			a.checkCommitsKept(partition, copied, verdict)
 		}
 	}
-	if verdict.recordsDiffer {
+	if verdict.recordsDiffer { // one of those stored problems is that the records differ from the source's
 		verdict.RecordsAsOf = time.Time{}
 	}
 }
@@ -82,6 +83,7 @@ func (a *assessor) checkRecordsKept(partition *observe.Partition, copied *state.
 }
 
 // checkCommitsKept clears the topic's CommitsAsOf unless the target still has the commits that the last run has copied.
+// It skips the groups that have switched to the target, because they make their own commits there.
 func (a *assessor) checkCommitsKept(partition *observe.Partition, copied *state.Partition, verdict *Topic) {
 	for _, group := range a.Groups {
 		lastCopied := copied.LastCopiedCommit(group.Name) // -1 if there is none
@@ -121,17 +123,19 @@ func (a *assessor) warnOfMissedGroups() {
 }
 
 // repeatStoredProblems warns of what the last run has left in the state: a lost tail that the operator has not accepted,
-// ACLs that only the target has, and the run's problems. Temporary ones matter only while a mirror is left to promote.
+// ACLs that only the target has, and the run's problems.
 func (a *assessor) repeatStoredProblems() {
 	mirrorsLeft := slices.ContainsFunc(a.Topics, func(topic *observe.Topic) bool { return !topic.Finished() })
 	if partition := a.State.Notes[state.LostTailNote]; partition != "" && mirrorsLeft {
 		a.addNotice(Warning, partition, "since the source lost records here, "+
 			"the replica has kept its ACLs, quotas and users, and has moved no commit back")
 	}
-	a.warnOfExtraACLs(a.State.SourceSummary.DeletedACLs)
+	onlyOnTarget := a.State.SourceSummary.DeletedACLs
+	a.warnOfExtraACLs(onlyOnTarget)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
 		problem := a.State.Problems[subject]
-		// Two reminders are stored as Retrying problems: that the quotas are yet to be set, and that the replica has ended.
+		// A failure that the run was still retrying matters only while a mirror is left to promote. Two reminders are also
+		// marked as Retrying, but are no failures: that the quotas are yet to be set, and that the replica has ended.
 		isReminder := subject == QuotaSubject || subject == state.ReplicaEndedSubject
 		if !problem.Retrying || (mirrorsLeft && !isReminder) {
 			a.addNotice(Warning, subject, "%s", storedMessage(problem))

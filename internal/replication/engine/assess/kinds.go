@@ -13,12 +13,14 @@ import (
 // of items, in which Source or Target is nil if that side lacks the item. It reports the differences, and returns changes.
 //
 // By default only a replica changes the target, and it touches an existing item only if it owns it, usually because it has
-// copied it. State.OwnedKeys lists those items. Four optional rules make exceptions:
+// copied it. State.OwnedKeys lists those items, each under the keyPrefix of its kind. Optional rules make exceptions:
 //
 //   - ignores: the difference is neither reported nor changed.
 //   - anyRunMayChange: the run need not be a replica.
 //   - whyLeave: the item stays as it is, and the difference is reported with this reason.
 //   - countsAsOwned: the item is owned, even if the state does not list it.
+//   - adoptionAdvice: an item that equals the source's is owned only once the operator has followed this advice.
+//   - waitsAfterLostTail: after a lost tail, the difference is an error, and stays until the operator accepts the loss.
 
 type (
 	aclPair    = observe.ItemPair[observe.ACL]
@@ -72,7 +74,7 @@ func (r *reconciler) whyLeaveUser(user userPair, users observe.UserComparison) s
 }
 
 // reportTopics reports the topics that only the target has, or that have more partitions there. It changes nothing: a run
-// creates topics and partitions before it copies, and never deletes any.
+// creates topics and partitions before it copies, and never deletes any. Every pair has a Target.
 func (r *reconciler) reportTopics(topics observe.Fact[observe.Comparison[observe.TopicShape]]) {
 	rules := itemRules[observe.TopicShape]{subject: TopicsSubject, whyLeave: explainExtraPartitions}
 	rules.ignores = func(topic topicPair) bool {
@@ -81,7 +83,8 @@ func (r *reconciler) reportTopics(topics observe.Fact[observe.Comparison[observe
 		}
 		return topic.Target.PartitionCount < topic.Source.PartitionCount // the run adds them
 	}
-	rules.anyRunMayChange = func(topicPair) bool { return true } // only so that every run shows the explanation
+	// Without this rule, a run that is no replica would never consult whyLeave, and so not show its explanation.
+	rules.anyRunMayChange = func(topicPair) bool { return true }
 	reconcileItems(r, rules, topics.Presence, topics.Value)
 }
 
@@ -136,6 +139,9 @@ func (r *reconciler) raisedOnTarget(config configPair) bool {
 	return keepsLonger && r.editedOnTarget(*config.Target)
 }
 
+// reconcileMirrorConfigs returns the changes of the mirrors' topic-level configs, which any run may make. It keeps a longer
+// retention that an operator has chosen, whether on the mirror itself or as a default of the target. TargetKeepsLonger
+// compares the values in effect on the two sides, so either half of a pair can tell it.
 func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configPair {
 	targetHasOwnRetention := slices.ContainsFunc(settings.TopicDefaults.Value.Pairs, func(config configPair) bool {
 		return !config.Equal && config.Target != nil && observe.IsRetention(config.Target.Name)
@@ -170,17 +176,20 @@ func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configP
 // differences between the commits of both sides, except those that already show as a group's lag.
 func ReconcileCommits(snapshot *observe.Snapshot, copiedByReplica bool) (removals []commitPair, differences []Problem) {
 	rules := itemRules[observe.Commit]{subject: GroupsSubject, waitsAfterLostTail: true}
+	// A commit on the target counts as copied if its group is not in use there, so that only a run can have made it.
 	rules.countsAsOwned = func(commit observe.Commit) bool { return commit.CountsAsCopied }
 	rules.ignores = func(commit commitPair) bool {
 		if commit.Source == nil { // in a migration, groups switch one by one, and then commit on the target
 			return !copiedByReplica && !commit.Target.CountsAsCopied
 		}
-		// Package commits copies the source's commit, except that it does not move a group back after a lost tail.
+		// The run copies the source's commits in another step. But after a lost tail it moves no group back until the
+		// operator accepts the loss, so only that difference is reported here.
 		movesBack := commit.Target != nil && commit.Target.CountsAsCopied && commit.Source.Offset < commit.Target.Offset
 		waitsForOperator := movesBack && snapshot.State.HasLostTail()
 		return !waitsForOperator
 	}
-	// This reconciler never counts as a replica, so the rule alone decides. Every run copies a commit that the source has.
+	// This reconciler never counts as a replica, so anyRunMayChange alone decides. It also allows a commit that
+	// would move back, only so that the reason reported for it is the lost tail.
 	r := &reconciler{SettingRules: SettingRules{State: snapshot.State}}
 	rules.anyRunMayChange = func(commit commitPair) bool { return copiedByReplica || commit.Source != nil }
 	removals = reconcileItems(r, rules, snapshot.CommitComparison.Presence, snapshot.CommitComparison.Value)
