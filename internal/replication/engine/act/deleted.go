@@ -40,7 +40,8 @@ func expireMirrorsOfDeletedTopics(
 		topicErr := description.Err
 		if stored != nil && mirrorSource != "" && retentionMs >= 0 {
 			cutoffMs := time.Now().UnixMilli() - retentionMs
-			copiedBeforeCutoff := 0 < stored.RecordsAsOfMs && stored.RecordsAsOfMs < cutoffMs
+			lastCaughtUpMs := stored.RecordsAsOfMs // 0 if the mirror has never caught up
+			copiedBeforeCutoff := 0 < lastCaughtUpMs && lastCaughtUpMs < cutoffMs
 			topicErr = expire(ctx, target, topic, mirrorSource, cutoffMs, copiedBeforeCutoff)
 		}
 		if cluster.IsFatal(ctx, topicErr) {
@@ -54,9 +55,8 @@ func expireMirrorsOfDeletedTopics(
 	return failures, err
 }
 
-// expire deletes a mirror's records up to the first whose timestamp has reached the cutoff. Records without a timestamp
-// have no known age, so a partition is only trimmed if one with a timestamp has expired, or if all were copied before
-// the cutoff. To trim it, expire sends an import request without records, which must name the mirror's source.
+// expire deletes a mirror's records that come before the first with a timestamp at or after the cutoff. It does so with
+// an import request that carries no records.
 func expire(
 	ctx context.Context, target *cluster.Cluster, topic cluster.Topic, mirrorSource string,
 	cutoffMs int64, copiedBeforeCutoff bool,
@@ -87,6 +87,7 @@ func expire(
 		if newStart < 0 { // no record has reached the cutoff
 			newStart = log.End
 		}
+		// If no record before newStart has a timestamp, only the time of copying can show that they are old.
 		hasExpiredTimestamp := 0 <= firstWithTimestamp[i].Offset && firstWithTimestamp[i].Offset < newStart
 		if newStart > log.Start && (hasExpiredTimestamp || copiedBeforeCutoff) {
 			imports = append(imports, cluster.Import{

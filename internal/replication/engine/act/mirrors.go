@@ -16,7 +16,7 @@ import (
 )
 
 // mirrorKeeper does the upkeep that only mirrors need. It raises their leader epochs and log start offsets, both with
-// import requests that carry no records. Such a request names the mirror's source (MirrorSource).
+// import requests that carry no records.
 type mirrorKeeper struct{ env *environment }
 
 // raiseLeaderEpochs keeps each mirror's leader epoch above its source's. A consumer remembers the epoch of the last
@@ -29,9 +29,10 @@ func (m mirrorKeeper) raiseLeaderEpochs(ctx context.Context, snapshot *observe.S
 			continue
 		}
 		for _, p := range topic.Partitions {
-			epoch := topic.Source.Value.LeaderEpochs[p.Name.Index]
-			if p.TargetBounds.Present() && epoch >= topic.Target.Value.LeaderEpochs[p.Name.Index] {
-				raise := cluster.Import{Ref: p.TargetRef(), MirrorSource: topic.MirrorSource, SourceEpoch: epoch}
+			sourceEpoch := topic.Source.Value.LeaderEpochs[p.Name.Index]
+			if p.TargetBounds.Present() && sourceEpoch >= topic.Target.Value.LeaderEpochs[p.Name.Index] {
+				// The gateway picks a new epoch above SourceEpoch.
+				raise := cluster.Import{Ref: p.TargetRef(), MirrorSource: topic.MirrorSource, SourceEpoch: sourceEpoch}
 				imports = append(imports, raise)
 			}
 		}
@@ -77,6 +78,7 @@ func (m mirrorKeeper) trim(ctx context.Context, snapshot *observe.Snapshot, jobs
 // forgetDeletedGroups drops the groups that neither side has from the state. A group that is gone only from the source
 // stays, or its copied commits would look like those of a group that has switched to the target.
 func (m mirrorKeeper) forgetDeletedGroups(ctx context.Context, snapshot *observe.Snapshot) error {
+	// Start with all groups that have copied commits, each with the entries that would drop it if they were appended.
 	entriesByGroup := snapshot.State.EntriesToForgetGroups()
 	for _, stillOnSource := range snapshot.Groups {
 		delete(entriesByGroup, stillOnSource.Name)

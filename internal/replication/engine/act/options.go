@@ -66,13 +66,15 @@ type environment struct {
 func (e *environment) isReplica() bool { return e.Following && e.pair.SameOffsets() }
 
 // hasFailedOver reports whether a topic has been promoted, and no mirror is left to follow. If the source comes
-// back after that, its access is out of date, and must not be copied. A rehearsal of a failover does not count.
+// back after that, its access is out of date, and must not be copied. The finish command is no failover, because it
+// still copies from the source.
 func (e *environment) hasFailedOver(snapshot *observe.Snapshot) bool {
 	if !snapshot.SameOffsets || e.Finishing {
 		return false
 	}
 	copies := slices.Collect(maps.Values(snapshot.State.Topics))
 	anyPromoted := slices.ContainsFunc(copies, func(t *state.Topic) bool { return t.FullyFinished })
+	// NothingToFollow is false if the operator has marked the last promotion as a drill.
 	return anyPromoted && e.pair.NothingToFollow(snapshot.TargetMetadata)
 }
 

@@ -12,7 +12,7 @@ import (
 // This file decides for each group whether its consumers can switch to the target without losing records. Assess calls
 // indexGroups and checkCommits before it assesses the topics, and assessGroup afterwards.
 //
-// A group is active on the target if it has members there, or an offset that no run has committed.
+// A group is active on the target if consumers use it there: it has members, or a commit that was not copied.
 
 // Group says whether a group's consumers can switch.
 type Group struct {
@@ -84,18 +84,23 @@ func committedSince(earlier, now *observe.Group) bool {
 // finds the copied commits that the source has deleted. Until a replica has removed those, their groups cannot switch, and
 // their topics cannot be promoted.
 func (a *assessor) checkCommits() {
-	// This is true in a replica, in the finish command that takes over from one, and in a command that finds one at work.
-	copiedByReplica := a.run.RemovesCommits || (a.inCommand() && a.State.Claim.ByGateway())
-	_, differences := ReconcileCommits(a.Snapshot, copiedByReplica)
+	// Only a replica removes commits, or the finish command that takes over from one. A command that does not copy looks
+	// in the state to see whether the last run was a replica.
+	lastRunWasReplica := a.inCommand() && a.State.Claim.ByGateway()
+	removalsAreCopied := a.run.RemovesCommits || lastRunWasReplica
+	_, differences := ReconcileCommits(a.Snapshot, removalsAreCopied)
 	a.generalProblems = append(a.generalProblems, differences...)
 	a.commitsToRemove = map[string]observe.Commit{}
 	for _, commit := range a.CommitComparison.Value.Pairs {
 		deletedOnSource := commit.Source == nil && commit.Target.CountsAsCopied
-		if copiedByReplica && deletedOnSource {
-			a.commitsToRemove[commit.Target.Partition.Topic] = *commit.Target
-			a.commitsToRemove[observe.GroupSubjectPrefix+commit.Target.Group] = *commit.Target
+		if removalsAreCopied && deletedOnSource {
+			// The checks of the topic and of the group each look it up under their own subject. One example is enough.
+			topicSubject, groupSubject := commit.Target.Partition.Topic, observe.GroupSubjectPrefix+commit.Target.Group
+			a.commitsToRemove[topicSubject] = *commit.Target
+			a.commitsToRemove[groupSubject] = *commit.Target
 		}
 	}
+	// For a run, this is ordinary lag. It is an error only for an operator who asks whether clients can switch now.
 	if len(a.commitsToRemove) > 0 && a.ApprovesSwitch {
 		a.addNotice(Error, GroupsSubject, "the replica has yet to delete commits that the source has deleted")
 	}
@@ -116,15 +121,16 @@ func (a *assessor) assessGroup(group *observe.Group) Group {
 		verdict.markUnsafe("behind", "the replica has yet to delete its offsets for "+commit.Partition.Topic)
 	}
 	late := lateCommits(group)
-	stored, lastRunFailed := a.storedProblem(group.Subject())
+	lastRunError, lastRunFailed := a.storedProblem(group.Subject())
 	switch {
 	case len(late) > 0:
 		verdict.markUnsafe("diverged", "the source has a commit that the promoted topic lacks: "+strings.Join(late, ", "))
 		verdict.Problems = append(verdict.Problems, newProblem(Diverged, Error, group.Subject(), "%s", verdict.Detail))
 	case lastRunFailed && verdict.State == "behind":
-		verdict.Detail = storedMessage(stored)
+		verdict.Detail = storedMessage(lastRunError)
 	case a.SameOffsets && verdict.State == "behind":
-		verdict.Detail += ", which it does once all topics have caught up" // "it" is the run
+		// This continues a detail such as "a run has yet to commit its latest offsets".
+		verdict.Detail += ", which it does once all topics have caught up"
 	case verdict.Safe:
 		a.checkNeeds(group, &verdict)
 	}
@@ -135,7 +141,7 @@ func (a *assessor) assessGroup(group *observe.Group) Group {
 func (a *assessor) judgeOffsets(group *observe.Group) Group {
 	verdict := Group{Name: group.Name, Offsets: []Offset{}}
 	var anyDiffers, anyBehind, anyNeverCopied bool
-	advice := "delete it on the target to get those" // "it" is the group, and "those" its offsets on the source
+	advice := "delete it on the target to get those" // follows a detail such as "it is behind its offsets on the source"
 	for _, o := range group.Offsets {
 		verdict.Offsets = append(verdict.Offsets,
 			Offset{o.Partition.Topic, o.Partition.Index, o.Source.At, o.Translated, o.Target.At})
@@ -226,6 +232,7 @@ func (a *assessor) checkNeeds(group *observe.Group, verdict *Group) {
 	case strings.HasPrefix(group.Name, sinkPrefix) && a.needsUnfinishedTopic(group, a.ConnectTopics):
 		verdict.markUnsafe("waiting", "it is a sink connector of Kafka Connect; start the workers on the target after finish")
 	case group.IsStreamsApp:
+		// The names of an application's internal topics begin with that of its group.
 		isUnrelated := func(topic string) bool { return !strings.HasPrefix(topic, group.Name+"-") }
 		internalTopics := slices.DeleteFunc(slices.Collect(maps.Keys(a.State.Topics)), isUnrelated)
 		verdict.needsFinish = a.needsUnfinishedTopic(group, internalTopics)
@@ -252,7 +259,8 @@ func (a *assessor) whyIncomplete(group *observe.Group) string {
 	}
 	for _, offset := range group.Offsets {
 		partition := a.Partition(offset.Partition)
-		if partition != nil && partition.TargetDeletedBelow > 0 && offset.Target.At < partition.TargetDeletedBelow {
+		targetDeletedEarly := partition != nil && partition.TargetDeletedBelow > 0 // the source still has those records
+		if targetDeletedEarly && offset.Target.At < partition.TargetDeletedBelow {
 			return fmt.Sprintf("the target has deleted records of %s that it has yet to read, and that the source still has",
 				offset.Partition)
 		}

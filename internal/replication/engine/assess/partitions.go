@@ -30,7 +30,9 @@ func (a *assessor) checkContents(name cluster.Partition, copied *state.Partition
 	}
 	// A finished topic cannot be copied again, so its problems are only warnings.
 	mismatch := storedTopic.Notes[state.MismatchNote(name.Index)]
-	noRunWillCompare := verdict.Finished || a.TargetOnly
+	sourceNotAsked := a.TargetOnly
+	noRunWillCompare := verdict.Finished || sourceNotAsked
+	mayHaveMissedTombstone := copied.KeysUnknown()
 	switch {
 	case mismatch != "" && verdict.Finished:
 		verdict.addFor(name, Notice, Warning, "%s", mismatch)
@@ -45,10 +47,10 @@ func (a *assessor) checkContents(name cluster.Partition, copied *state.Partition
 		verdict.addFor(name, Stale, Warning, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case copied.HasStaleKeys:
 		verdict.addFor(name, Stale, Error, "%s; %s", staleKeys, observe.SaveAndRecopyAdvice)
-	case copied.KeysUnknown() && noRunWillCompare:
+	case mayHaveMissedTombstone && noRunWillCompare:
 		verdict.addFor(name, Stale, Warning,
 			"the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
-	case copied.KeysUnknown():
+	case mayHaveMissedTombstone:
 		verdict.addFor(name, Unknown, Warning,
 			"the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides")
 	}
@@ -79,18 +81,21 @@ func (a *assessor) checkStopCause(partition *observe.Partition, verdict *Topic) 
 	case !partition.TargetBounds.Known():
 		verdict.addProblem(a.unknownProblem(subject, "its offsets cannot be listed", partition.TargetBounds.Certainty))
 	case copied == nil: // it has not begun, and so cannot have stopped
-	case partition.StopCause.Err != nil:
+	case partition.StopCause.Err != nil: // the search for a cause has failed
 		verdict.addProblem(a.unknownProblem(subject, "", partition.StopCause.Certainty))
 	case !partition.StopCause.Known():
 		verdict.addFor(partition.Name, Unknown, silent, "it has yet to be checked for truncation")
 	case partition.StopCause.Present():
 		a.addStopCause(partition, verdict)
 	}
-	// A command also shows the last run's error, but only while records are left to copy and no stop cause explains that.
-	stored, failed := a.storedProblem(subject)
+	// A command does not try to copy. So if records are left for no known cause, it shows the error that the
+	// last run has stored.
+	lastRunError, lastRunFailed := a.storedProblem(subject)
+	recordsLeft := copied != nil && copied.SourcePosition < partition.SourceBounds.Value.LastStable
 	hasStopCause := stoppedForGood || partition.StopCause.Present()
-	if failed && copied != nil && !hasStopCause && copied.SourcePosition < partition.SourceBounds.Value.LastStable {
-		verdict.addFor(partition.Name, storedKind(stored, Stopped), silent, "%s", storedMessage(stored))
+	if lastRunFailed && recordsLeft && !hasStopCause {
+		kind := storedKind(lastRunError, Stopped) // Retrying, or Stopped if the run had given up
+		verdict.addFor(partition.Name, kind, silent, "%s", storedMessage(lastRunError))
 	}
 }
 
@@ -133,16 +138,19 @@ func (a *assessor) checkPosition(partition *observe.Partition, verdict *Topic) {
 			"the target has deleted the offsets %d to %d, which the source has; trim them there, or %s",
 			source.Start, target.Start-1, observe.RecopyAdvice)
 	}
-	if a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, name) != source.End {
+	sourceHasGrown := a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, name) != source.End
+	if sourceHasGrown {
 		verdict.addFor(name, ProducersActive, silent, "the source is still receiving records; stop its producers")
 	}
-	runCopiesRestLater := a.run.Following || a.run.QuietRule != nil // it goes on, or waits before it finishes
+	// An open transaction matters once a run has copied up to it, and waits. That is an error if the run is about to end.
+	runAwaitsIdleProducers := a.run.QuietRule != nil
+	runCopiesRestLater := a.run.Following || runAwaitsIdleProducers
 	switch {
 	case partition.WaitsForTransaction && runCopiesRestLater:
 		verdict.addFor(name, TransactionOpen, Warning, "%s", OpenTransactionMessage(source))
 	case partition.WaitsForTransaction:
 		verdict.addFor(name, TransactionOpen, Error, "%s", OpenTransactionMessage(source))
-	case partition.HasOpenTransaction(): // it does not hold up a run yet
+	case partition.HasOpenTransaction():
 		verdict.addFor(name, TransactionOpen, silent, "%s", OpenTransactionMessage(source))
 	case !partition.ReachedSourceEnd():
 		verdict.addFor(name, RecordsBehind, silent, "the source is still receiving records, or a run has yet to copy them")

@@ -37,16 +37,17 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored == nil || verdict.recordsDiffer {
 		return
 	}
-	// If the topic is being copied again from the start, it has a new entry in the state, and the old marks do not apply.
+	// The previous verdict's marks apply only to the same copy. One that has started over has a new *state.Topic.
 	previous := a.previousTopics[topic.Name]
-	if previous == nil || previous.stored != topic.Stored {
+	isSameCopy := previous != nil && previous.stored == topic.Stored
+	if !isSameCopy {
 		verdict.nextMark = storedMark(topic.Stored)
 	} else {
 		verdict.nextMark = previous.nextMark
-		reached := &topicMark{at: previous.RecordsAsOf, ends: previous.SourceEnds}
-		// Keep the previous verdict's RecordsAsOf, unless the target has lost records and fallen below that mark.
-		if reached.reachedBy(topic.Stored) {
-			verdict.setRecordsAsOf(reached)
+		// Keep the mark that the copy had reached by the previous verdict, unless the target has lost records since.
+		lastReached := &topicMark{at: previous.RecordsAsOf, ends: previous.SourceEnds}
+		if lastReached.reachedBy(topic.Stored) {
+			verdict.setRecordsAsOf(lastReached)
 		}
 	}
 	// The position of a faulty copy does not prove that all earlier records are there, so its time must not advance.
@@ -114,12 +115,13 @@ func (a *assessor) commitsAsOf() time.Time {
 			if offset.TopicPromoted || offset.InSync() || switched || a.Topic(offset.Partition.Topic).RecreatedOnSource() {
 				continue // there is nothing to copy
 			}
+			targetLostCopiedCommit := offset.BelowLastCopied && !group.ActiveOnTarget()
 			switch {
-			case offset.BelowLastCopied && !group.ActiveOnTarget(): // the target has lost a commit
+			case targetLostCopiedCommit:
 				return time.Time{}
 			case wasRecreated[offset.Partition.Topic]: // the previous time ignored that topic's commits
 				return time.Time{}
-			case offset.TargetAsOf.After(previous): // at that time, the source had the same commit
+			case offset.TargetAsOf.After(previous): // the target has the commit that the source had at TargetAsOf
 				limitTo(offset.TargetAsOf)
 			default:
 				limitTo(previous)
