@@ -11,8 +11,8 @@ import (
 )
 
 // beginCopies turns the target's new topics and partitions into copies, by adding them to the state. A topic gets an
-// Adopt entry, and each partition a Begin entry. The preparer calls it in each review, after it has created and
-// configured the topics on the target.
+// Adopt entry, and each partition a Begin entry. Each review calls it after it has created and configured the topics
+// on the target.
 func (p *preparer) beginCopies(ctx context.Context, snapshot *observe.Snapshot) error {
 	var entries []state.Entry
 	var adopted []*observe.Topic
@@ -48,7 +48,8 @@ func (p *preparer) isReadyOnTarget(topic *observe.Topic) bool {
 	if !p.isUsable(topic) || !topic.Target.Present() || topic.Promoted() {
 		return false
 	}
-	return topic.Stored != nil || p.configuredFrom[topic.Name] != nil
+	configuredByThisRun := p.configuredFrom[topic.Name] != nil
+	return topic.Stored != nil || configuredByThisRun
 }
 
 // isNewCopy reports whether the state lacks the target topic. If the target has no topic IDs, Stored may describe a
@@ -59,11 +60,12 @@ func (p *preparer) isNewCopy(topic *observe.Topic) bool {
 }
 
 // adoptEntries returns the entries that add a topic to the state. If the summary lists an earlier topic of that name as
-// deleted, it is taken off that list, because the operator's discard command deletes the copies of the listed topics.
+// deleted, adoptEntries takes the name off that list. Otherwise the operator's discard command, which deletes the copies
+// of the listed topics, would delete the new copy.
 func adoptEntries(topic *observe.Topic, summary *state.SourceSummary) (entries []state.Entry) {
 	if i := slices.Index(summary.DeletedTopics, topic.Name); i >= 0 {
 		summary.DeletedTopics = slices.Delete(slices.Clone(summary.DeletedTopics), i, i+1)
-		updated := *summary
+		updated := *summary // the entry is a copy, because a later call may change summary again
 		entries = append(entries, &updated)
 	}
 	return append(entries, &state.Adopt{Topic: topic.Name, SourceID: topic.Source.Value.ID, TargetID: topic.Target.Value.ID})
@@ -83,18 +85,21 @@ func (p *preparer) beginEntries(snapshot *observe.Snapshot, partition *observe.P
 		begin.SourcePosition, begin.TargetEnd, begin.ProducerID = source.Start, target.Start, p.producerID
 		return []state.Entry{begin}
 	}
-	// A mirror continues at its own end. It may have records from before the state knew of it, even some that the source
-	// has since deleted. The Trimmed entry stores the offset below which it has none.
+	// A mirror may have records from before the state knew of it, so it continues at its own end.
 	begin.SourcePosition, begin.TargetEnd = target.End, target.End
+	// The Trimmed entry stores below which offset the mirror is not expected to have records. If the source starts at 100,
+	// that is 100 for an empty mirror, but 40 for one that still has records from offset 40 on.
 	firstOffset := source.Start
-	if target.Start < target.End {
+	targetHasRecords := target.Start < target.End
+	if targetHasRecords {
 		firstOffset = min(source.Start, target.Start)
 	}
 	return []state.Entry{begin, &state.Trimmed{Partition: partition.Name, SkippedBelow: firstOffset}}
 }
 
 // awaitsNewPartition reports whether the copy of a partition has not begun although both sides have responded, which
-// means that a broker does not show the partition yet. It fails once that has lasted for the timeout.
+// means that a broker does not show the partition yet. That counts as a temporary outage of the target,
+// and becomes an error only once it has lasted for the timeout.
 func (p *preparer) awaitsNewPartition(snapshot *observe.Snapshot) (bool, error) {
 	for _, topic := range snapshot.Topics {
 		if !p.isUsable(topic) || topic.Promoted() || !topic.SourceConfigs.Known() {
@@ -106,6 +111,6 @@ func (p *preparer) awaitsNewPartition(snapshot *observe.Snapshot) (bool, error) 
 			}
 		}
 	}
-	p.partitionOutage = cluster.Outage{}
+	p.partitionOutage = cluster.Outage{} // no partition is missing, so the next outage gets the full timeout
 	return false, nil
 }

@@ -17,18 +17,18 @@ import (
 // promote command takes over, and neither is an error. The summary is nil if the run could not start.
 func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, error) {
 	r := New(sides, options)
-	source, target, unnecessary, err := r.awaitSides(ctx)
+	source, target, endedByCommand, err := r.awaitSides(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if unnecessary {
+	if endedByCommand {
 		r.reportEndByCommand()
 		return r.summary(), nil
 	}
 	if err := r.takeOver(ctx, source, target, sides.ScopeOfOptions(), sides.Options.Selection); err != nil {
 		return nil, err
 	}
-	if r.env.isReplica() {
+	if r.env.isReplica() { // only a replica can be promoted while it waits for the source
 		err = r.catchUpUntilSuperseded(ctx)
 	} else {
 		err = r.CatchUp(ctx)
@@ -48,9 +48,10 @@ func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, err
 	return r.Result(err)
 }
 
-// awaitSides reads the metadata of both sides, and the state. A following run waits until the source responds, unless
-// it becomes unnecessary: finish or promote starts meanwhile, or every mirror has been promoted already.
-func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, unnecessary bool, err error) {
+// awaitSides reads the metadata of both sides, and the state. A following run waits until the source responds. It
+// stops waiting, and returns endedByCommand, if finish or promote takes over the mirrors meanwhile, or if every mirror
+// has been promoted already.
+func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, endedByCommand bool, err error) {
 	if _, err = r.pair.ReadTarget(ctx); err != nil { // this also loads the state
 		return source, target, false, err
 	}
@@ -65,18 +66,19 @@ func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, 
 		target, targetErr = r.pair.ReadTarget(ctx)
 		stored := r.pair.State()
 		nothingLeft := targetErr == nil && sourceErr != nil && r.pair.AllPromoted(target)
-		takenOver := stored.Generation() > generationBefore && stored.Claim.SameOffsets && stored.Claim.ByFinishOrPromote
-		unnecessary = nothingLeft || takenOver
-		if unnecessary || targetErr != nil {
+		hasNewClaim := stored.Generation() > generationBefore
+		mirrorsTakenOver := hasNewClaim && stored.Claim.SameOffsets && stored.Claim.ByFinishOrPromote
+		endedByCommand = nothingLeft || mirrorsTakenOver
+		if endedByCommand || targetErr != nil {
 			return nil // stop retrying
 		}
 		return sourceErr
 	})
 	err = cmp.Or(err, targetErr)
-	if err == nil && !unnecessary {
+	if err == nil && !endedByCommand {
 		err = r.pair.ReadStateAndCheckSides(ctx, source, target)
 	}
-	return source, target, unnecessary, err
+	return source, target, endedByCommand, err
 }
 
 // probeSource makes one attempt to read the source's metadata. ReadSource would retry for ever if the source went down

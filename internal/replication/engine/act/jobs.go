@@ -3,6 +3,7 @@ package act
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
@@ -16,8 +17,8 @@ import (
 // This file tells the jobs what a review's snapshot shows, and adds what they know to that snapshot. A job is a state
 // machine, and its method Handle takes an event.
 
-// jobSet keeps the job of each partition from one review to the next. If a topic is deleted and copied again, the state
-// has new objects for its partitions, so they get new jobs.
+// jobSet keeps the job of each partition from one review to the next. Its key is the partition's pointer in the state,
+// and not its name, so that a topic that is deleted and copied again gets new jobs.
 type jobSet struct {
 	env      *environment
 	byStored map[*state.Partition]*copier.Job
@@ -41,19 +42,20 @@ func (s *jobSet) jobFor(snapshot *observe.Snapshot, p *observe.Partition) *copie
 }
 
 // contentOf decides whether a topic holds an application's checkpoints, which must be held back until the target has
-// the records that they refer to. Only a replica does that, because it can be promoted at any moment. A run that ends
-// by itself stops at about the same moment in all topics.
+// the records that they refer to. Only a replica needs that, because it can be promoted at any moment, while one topic
+// is still far behind another.
 //
 // The operator can name such topics by patterns. For any other, the job decides by the first record.
 func (s *jobSet) contentOf(topic *observe.Topic) partition.Content {
 	isReplica := s.env.Following && topic.SameOffsets()
 	patterns := s.env.pair.Options.CheckpointTopics
+	matchesTopic := func(pattern string) bool { return pair.Match(pattern, topic.Name) }
 	switch {
 	case !isReplica:
 		return partition.OrdinaryRecords
 	case topic.Name == assess.SchemasTopic: // a schema registry's topic must be ahead of the records that need its schemas
 		return partition.OrdinaryRecords
-	case len(patterns) > 0 && pair.Selected(patterns, nil, topic.Name):
+	case slices.ContainsFunc(patterns, matchesTopic):
 		return partition.Checkpoints
 	}
 	return partition.Undecided
@@ -96,16 +98,16 @@ func (r *Run) addJobStatusTo(snapshot *observe.Snapshot) {
 	now := time.Now()
 	for _, job := range r.jobs {
 		p := snapshot.Partition(job.Name())
-		end := job.ReadableAim() // the part of the aim that no open transaction hides
+		copyUpTo := job.ReadableAim() // the aim, or an earlier offset if a transaction is open there
 		if r.Following {
-			end = p.SourceBounds.Value.LastStable
+			copyUpTo = p.SourceBounds.Value.LastStable
 		}
 		p.StopCause = job.StopCause(now, snapshot.BeganAt)
 		// An open transaction matters only if the run needs the records after it. A following run always does.
 		p.WaitsForTransaction = job.WaitsForTransaction(snapshot.BeganAt) && (r.Following || job.ShortOfAim())
 		_, p.HasCheckpoints = job.CheckpointLimit()
 		if job.StopErr() == nil {
-			remainingCount += max(0, end-job.Stored.SourcePosition)
+			remainingCount += max(0, copyUpTo-job.Stored.SourcePosition)
 		}
 	}
 	r.Progress.Remaining.Store(remainingCount)

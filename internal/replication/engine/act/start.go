@@ -33,7 +33,7 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 func (r *Run) takeOver(
 	ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection,
 ) (err error) {
-	r.Profile, err = r.Target.Profile(ctx, target)
+	r.Profile, err = r.Target.Profile(ctx, target) // reads the target's limits and default configs
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,8 @@ func (r *Run) takeOver(
 			"they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
 				"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
 	}
-	// Translated batches must be so small that the consumers' quotas on the target let them through.
+	// The run builds translated batches itself, and must keep them small: Kafka never delivers a batch that exceeds ten
+	// seconds' worth of the consumer's quota.
 	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
 	if err != nil {
 		return err
@@ -82,6 +83,8 @@ func (r *Run) takeOver(
 
 // buildParts builds the parts that a review uses. producerID is for the translated copies that begin in this run.
 func (r *Run) buildParts(scope pair.Scope, producerID int64) error {
+	// Two comparisons run in the background, each with its own clients. The key comparison looks for keys whose tombstones
+	// the source removed before they were copied. The audit compares the records of each mirror with the source's.
 	keySource, keyTarget, err := r.newComparisonClients()
 	if err != nil {
 		return err
@@ -90,7 +93,7 @@ func (r *Run) buildParts(scope pair.Scope, producerID int64) error {
 	if err != nil {
 		return err
 	}
-	// The audit compares the records of both sides. Its bytes per second are limited, so that it does not slow the copy.
+	// The audit's bytes per second are limited, so that it does not slow the copy.
 	const defaultAuditRate = 2 << 20
 	copyRate := cmp.Or(r.Rate, math.MaxInt64) // zero is no limit
 	auditRate := cmp.Or(r.CompareRate, min(defaultAuditRate, copyRate/2))
@@ -125,9 +128,9 @@ func (r *Run) newComparisonClients() (source, target *cluster.Cluster, err error
 	return source.WithRetryLimit(retryLimit), target.WithRetryLimit(retryLimit), nil
 }
 
-// tailGuardTimeout returns how long a change is held back because some partition cannot be checked for a lost tail. In
-// a replica, the timeout ends just before the next comparison of settings, which then makes the change. Other
-// runs do not wait, so only a loss that was found holds back their changes.
+// tailGuardTimeout returns how long a change waits if some partition cannot be checked for a lost tail. After that, the
+// change is made without the check. Only a replica waits. By default it compares settings every 10 seconds and reviews
+// every 2, so it waits for 8, and the next comparison makes the change.
 func (r *Run) tailGuardTimeout() time.Duration {
 	if !r.env.isReplica() {
 		return 0

@@ -13,10 +13,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-const (
-	noTopic    = "" // stands for the topic in a note that concerns the whole copy
-	minAdvance = 2  // by how many intervals a time must advance before it is stored again, to keep the state topic small
-)
+// noTopic stands for the topic in a note that concerns the whole copy.
+const noTopic = ""
+
+// minAdvance keeps the state topic small. The time up to which a mirror is complete is stored again only once it has
+// advanced by this many review intervals, which is 4 seconds by default.
+const minAdvance = 2
 
 // recorder writes the results of reviews to the state. The status and promote commands run in other processes, often
 // after the source has become unreachable, and learn from it which errors the run had and how recent the copy was.
@@ -29,18 +31,20 @@ func (r recorder) storeVerdict(
 	entries := r.problemEntries(snapshot, verdict)
 	switched := switchedGroupsByTopic(snapshot)
 	for i, topic := range snapshot.Topics {
-		if snapshot.SameOffsets && followsSource(topic) {
+		isActiveMirror := snapshot.SameOffsets && followsSource(topic)
+		if isActiveMirror {
 			entries = append(entries, r.recordsAsOfEntries(topic, &verdict.Topics[i])...)
 			entries = append(entries, r.commitStatusEntries(topic, verdict.CommitsAsOf, switched[topic.Name])...)
 		}
 	}
-	// This note lists what the operator has excluded from the continuous copy, so the finish command leaves it alone.
+	// This note lists the topics and other things that the operator has excluded from the copy. The finish command must
+	// not replace that list with what its own options exclude.
 	if snapshot.SameOffsets && !r.env.Finishing {
 		exclusions := strings.Join(verdict.Exclusions, "\n")
 		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.ExclusionsNote, exclusions)...)
 	}
-	// After a lost tail, a note holds back changes. Each damaged copy and each waiting change is reported as an error, so
-	// the note can be cleared once a complete review finds no error.
+	// While LostTailNote is set, changes of access wait, and no commit moves back. Each waiting change and each copy with
+	// a lost tail is reported as an error. So the note is cleared once a review has checked everything and found no error.
 	completeAndClean := comparedAllSettings && snapshot.AllGroupsKnown() && !assess.HasErrors(verdict.Findings)
 	if r.env.Following && completeAndClean {
 		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.LostTailNote, "")...)
@@ -92,12 +96,13 @@ func switchedGroupsByTopic(snapshot *observe.Snapshot) map[string][]string {
 	}
 	// snapshot.Groups lacks the groups that the source has deleted since they switched, so they are found by their commits.
 	for _, commit := range snapshot.CommitComparison.Value.Pairs {
-		inUseOnlyOnTarget := commit.Source == nil && !commit.Target.CountsAsCopied
+		inUseOnlyOnTarget := commit.Source == nil && !commit.Target.CountsAsCopied // only an idle group's commit counts so
 		if !inUseOnlyOnTarget {
 			continue
 		}
 		group, topic := commit.Target.Group, commit.Target.Partition.Topic
 		stored := snapshot.State.Partition(commit.Target.Partition)
+		// A group to which no run has ever copied a commit is the target's own, and has not switched.
 		if stored != nil && !slices.Contains(switched[topic], group) && stored.HasCopiedCommit(group) {
 			switched[topic] = append(switched[topic], group)
 		}

@@ -17,8 +17,9 @@ const retentionRemedy = "; raise it on the source, or use --accept retention"
 // checkRetention adds a problem for each limit that would delete records that the source still has. It also sets
 // verdict.SafeRetention to higher limits, with which the target would keep those records.
 func (a *assessor) checkRetention(topic *observe.Topic, verdict *Topic) {
-	// Usage is the size and age of the copy. It is measured only if a limit could delete something, and the caller asks.
-	if topic.Usage.Present() || topic.Usage.Err != nil {
+	// Usage is the size and age of the copy. If nobody has tried to measure it, there is nothing to check.
+	triedToMeasure := topic.Usage.Present() || topic.Usage.Err != nil
+	if triedToMeasure {
 		a.checkSizeLimit(topic, verdict)
 		checkTimeLimit(topic, verdict)
 	}
@@ -53,7 +54,8 @@ func (a *assessor) checkSizeLimit(topic *observe.Topic, verdict *Topic) {
 func checkTimeLimit(topic *observe.Topic, verdict *Topic) {
 	configs := topic.SourceConfigs.Value.Effective
 	limit := configs.Retention("retention.ms")
-	// UnreadAge is how long the target has held the oldest such record. It is 0 except on Iggy.
+	// UnreadAge is how long the target has held the oldest unread record. It is measured only on Iggy, which counts a
+	// record's age from when it was copied, and is 0 on any other target.
 	unreadAge := topic.Usage.Value.UnreadAge.Milliseconds()
 	if limit < 0 || unreadAge <= limit {
 		return

@@ -73,11 +73,12 @@ func Reconcile(settings observe.Settings, rules SettingRules) Changes {
 	r.Quotas = reconcileItems(r, quotaRules, quotas.Presence, quotas.Value.Comparison)
 	r.Users = r.reconcileUsers(settings.Users)
 	r.reportTopics(settings.Topics)
+	// A dynamic default that only the target lists is no difference if the source's brokers have the same value anyway.
 	settings.TopicDefaults.Value.Pairs = r.withoutMatchedDefaults(settings)
 	r.reportBrokers(settings)
 	r.Configs = r.reconcileAllConfigs(settings)
 	if r.isReplica() {
-		r.dropChangesThatWait(acls.Value.Pairs)
+		r.dropChangesThatWait(acls.Value.Pairs) // for example, a new permission waits for its user's new password
 	}
 	return r.Changes
 }
@@ -141,7 +142,8 @@ func reconcileItems[T observe.Item](
 
 // handleEqual takes ownership of an item that is equal on both sides, unless the operator has to hand it over first.
 func (r *itemReconciler[T]) handleEqual(item observe.ItemPair[T], key string) {
-	mayOwn := r.owns(item, key) || (r.sourceListed && r.rules.adoptionAdvice == "")
+	needsHandover := r.rules.adoptionAdvice != ""
+	mayOwn := r.owns(item, key) || (r.sourceListed && !needsHandover)
 	if mayOwn && r.runMayChange(item) {
 		r.own(key, fingerprint(*item.Target))
 	}
@@ -155,13 +157,14 @@ func (r *itemReconciler[T]) handleDifferent(item observe.ItemPair[T], key string
 	if r.rules.ignores != nil && r.rules.ignores(item) {
 		return
 	}
-	why, severity := r.whyNotChange(item, key)
-	if why == "" {
-		why = "the change has yet to be made, has failed, or waits for another"
+	whyItDiffers, severity := r.whyNotChange(item, key)
+	mayChange := whyItDiffers == ""
+	if mayChange {
+		whyItDiffers = "the change has yet to be made, has failed, or waits for another"
 		r.changes = append(r.changes, item)
 		r.own(key, r.fingerprintsForChange(item))
 	}
-	message := describeDifference(item) + "; " + why
+	message := describeDifference(item) + "; " + whyItDiffers
 	if !r.reported[message] {
 		r.reported[message] = true
 		r.Differences = append(r.Differences, newProblem(Differs, severity, r.rules.subject, "%s", message))
@@ -214,6 +217,8 @@ func (r *itemReconciler[T]) owns(item observe.ItemPair[T], key string) bool {
 	return r.ownsByRule(item) || (r.rules.keyPrefix != "" && r.State.OwnedKeys[key])
 }
 
+// ownsByRule reports whether an item is owned without being listed in the state. One example is a config of a new mirror,
+// whose configs the state does not list yet.
 func (r *itemReconciler[T]) ownsByRule(item observe.ItemPair[T]) bool {
 	return item.Target != nil && r.rules.countsAsOwned != nil && r.rules.countsAsOwned(*item.Target)
 }
@@ -254,7 +259,8 @@ func (r *itemReconciler[T]) fingerprintsForChange(item observe.ItemPair[T]) stri
 }
 
 // copyWasEdited reports whether somebody has changed the target's item since it was copied. An item that is owned by rule
-// never counts as edited: the state has no fingerprints for it yet, or only those of a deleted mirror of the same name.
+// never counts as edited, because no fingerprint was stored for it. Any under its key are left from an earlier topic of
+// the same name.
 func (r *itemReconciler[T]) copyWasEdited(item observe.ItemPair[T]) bool {
 	return !r.ownsByRule(item) && r.editedOnTarget(*item.Target)
 }
