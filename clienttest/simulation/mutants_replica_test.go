@@ -21,7 +21,7 @@ var replicaMutants = []mutant{
 		always, "false signal: .* the record",
 	},
 	{
-		"replica: a lost start is followed", "deletedOnPurpose",
+		"replica: a lost start is followed", "noLossBeforeLogStart",
 		"FirstRecordsLost.Absent()", "FirstRecordsLost.Known()",
 		always, "lost: the replica has deleted the only copy",
 	},

@@ -56,7 +56,7 @@ func (a *accessCopier) quotasDue(caughtUp bool) bool {
 // addQuotas sets the quotas that the target lacks. While a topic is unfinished, it leaves out those that may apply to
 // the run's own client.
 func (a *accessCopier) addQuotas(ctx context.Context, snapshot *observe.Snapshot) error {
-	findings, target := a.env.findings, a.env.target
+	findings, provisioner := a.env.findings, a.env.provisioner
 	quotas, err := a.env.observer.CompareQuotas(ctx)
 	if err != nil {
 		return err
@@ -66,7 +66,8 @@ func (a *accessCopier) addQuotas(ctx context.Context, snapshot *observe.Snapshot
 	}
 	toAdd := quotas.Value.MissingOnTarget
 	if a.env.pair.HasUnfinishedTopics(snapshot.SourceMetadata) {
-		toAdd = slices.DeleteFunc(toAdd, func(q kadm.AlterClientQuotaEntry) bool { return target.MayThrottleCopy(q.Entity) })
+		mayThrottle := func(quota kadm.AlterClientQuotaEntry) bool { return provisioner.MayThrottleCopy(quota.Entity) }
+		toAdd = slices.DeleteFunc(toAdd, mayThrottle)
 	}
 	leftOutCount := len(quotas.Value.MissingOnTarget) - len(toAdd)
 	if leftOutCount > 0 {
@@ -77,7 +78,7 @@ func (a *accessCopier) addQuotas(ctx context.Context, snapshot *observe.Snapshot
 	if !allowed {
 		return err
 	}
-	addedCount, err := target.AlterQuotas(ctx, a.env.pair.Target.Admin.AlterClientQuotas, toAdd, findings)
+	addedCount, err := provisioner.AlterQuotas(ctx, a.env.pair.Target.Admin.AlterClientQuotas, toAdd, findings)
 	a.quotaCount += addedCount
 	a.quotasUpToDate = !findings.HasError(assess.QuotaSubject)
 	return err
@@ -96,7 +97,7 @@ func (a *accessCopier) addACLs(ctx context.Context, snapshot *observe.Snapshot) 
 	if !allowed {
 		return err
 	}
-	addedCount, err := a.env.target.AddACLs(ctx, acls.Value.MissingOnTarget, a.env.findings)
+	addedCount, err := a.env.provisioner.AddACLs(ctx, acls.Value.MissingOnTarget, a.env.findings)
 	a.aclCount += addedCount
 	a.aclsUpToDate = !a.env.findings.HasError(assess.ACLSubject)
 	return err

@@ -87,14 +87,18 @@ func (p *preparer) beginEntries(snapshot *observe.Snapshot, partition *observe.P
 	}
 	// A mirror may have records from before the state knew of it, so it continues at its own end.
 	begin.SourcePosition, begin.TargetEnd = target.End, target.End
-	// The Trimmed entry stores below which offset the mirror is not expected to have records. If the source starts at 100,
-	// that is 100 for an empty mirror, but 40 for one that still has records from offset 40 on.
-	firstOffset := source.Start
+	return []state.Entry{begin, &state.Trimmed{Partition: partition.Name, SkippedBelow: firstExpectedOffset(partition)}}
+}
+
+// firstExpectedOffset returns the offset below which a new mirror is not expected to have records. If the source starts
+// at 100, that is 100 for an empty mirror, but 40 for one that still has records from offset 40 on.
+func firstExpectedOffset(partition *observe.Partition) int64 {
+	source, target := partition.SourceBounds.Value, partition.TargetBounds.Value
 	targetHasRecords := target.Start < target.End
 	if targetHasRecords {
-		firstOffset = min(source.Start, target.Start)
+		return min(source.Start, target.Start)
 	}
-	return []state.Entry{begin, &state.Trimmed{Partition: partition.Name, SkippedBelow: firstOffset}}
+	return source.Start
 }
 
 // awaitsNewPartition reports whether the copy of a partition has not begun although both sides have responded, which

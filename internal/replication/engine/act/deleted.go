@@ -23,15 +23,9 @@ import (
 func expireMirrorsOfDeletedTopics(
 	ctx context.Context, sides *pair.Pair, snapshot *observe.Snapshot,
 ) ([]assess.Finding, error) {
-	names := slices.Clone(snapshot.DeletedOnSource)
-	for _, topic := range snapshot.Topics {
-		if topic.RecreatedOnSource() {
-			names = append(names, topic.Name)
-		}
-	}
 	var failures []assess.Finding
 	target := sides.Target.WithRetryLimit(briefRetryLimit)
-	descriptions, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
+	descriptions, err := target.Describe(ctx, kmsg.ConfigResourceTypeTopic, namesOfDeletedTopics(snapshot))
 	for name, description := range descriptions {
 		topic := snapshot.TargetMetadata.Topics[name]
 		mirrorSource := description.Effective[mirror.SourceConfig]     // empty unless the topic is still a mirror
@@ -55,6 +49,17 @@ func expireMirrorsOfDeletedTopics(
 	return failures, err
 }
 
+// namesOfDeletedTopics returns the names of the copies whose source topic has been deleted, and perhaps recreated.
+func namesOfDeletedTopics(snapshot *observe.Snapshot) []string {
+	names := slices.Clone(snapshot.DeletedOnSource)
+	for _, topic := range snapshot.Topics {
+		if topic.RecreatedOnSource() {
+			names = append(names, topic.Name)
+		}
+	}
+	return names
+}
+
 // expire deletes a mirror's records that come before the first with a timestamp at or after the cutoff. It does so with
 // an import request that carries no records.
 func expire(
@@ -66,16 +71,8 @@ func expire(
 	if err != nil || cutoffMs <= 0 { // no record has expired if the retention reaches back before 1970
 		return err
 	}
-	// firstFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.
-	firstFrom := func(timestamp int64) []cluster.Listed {
-		lookups := make([]cluster.Lookup, len(partitions))
-		for i, partition := range partitions {
-			lookups[i] = cluster.Lookup{Partition: partition, Timestamp: timestamp}
-		}
-		return target.ListOffsets(ctx, lookups, cluster.Uncommitted)
-	}
-	firstWithTimestamp := firstFrom(0)
-	firstToKeep := firstFrom(cutoffMs)
+	firstWithTimestamp := firstOffsetsFrom(ctx, target, partitions, 0)
+	firstToKeep := firstOffsetsFrom(ctx, target, partitions, cutoffMs)
 	var imports []cluster.Import
 	for i, partition := range partitions {
 		if readErr := errors.Join(boundsErrs[partition], firstWithTimestamp[i].Err, firstToKeep[i].Err); readErr != nil {
@@ -84,7 +81,7 @@ func expire(
 		}
 		log := bounds[partition]
 		newStart := firstToKeep[i].Offset
-		if newStart < 0 { // no record has reached the cutoff
+		if newStart < 0 { // there is no record to keep
 			newStart = log.End
 		}
 		// If no record before newStart has a timestamp, only the time of copying can show that they are old.
@@ -100,4 +97,15 @@ func expire(
 		err = errors.Join(err, result.Err)
 	}
 	return err
+}
+
+// firstOffsetsFrom returns, for each partition, the offset of the first record at or after a timestamp, or -1.
+func firstOffsetsFrom(
+	ctx context.Context, side *cluster.Cluster, partitions []cluster.Partition, timestampMs int64,
+) []cluster.Listed {
+	lookups := make([]cluster.Lookup, len(partitions))
+	for i, partition := range partitions {
+		lookups[i] = cluster.Lookup{Partition: partition, Timestamp: timestampMs}
+	}
+	return side.ListOffsets(ctx, lookups, cluster.Uncommitted)
 }

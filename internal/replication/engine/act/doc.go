@@ -7,6 +7,7 @@
 //
 // A run ends once it has caught up, unless it is following the source. The operator then opens the target to producers
 // with one of two commands: finish, which copies the last records, or promote, which does not need the source.
+// A drill is a promotion that the operator has marked as a test, so that a replica goes on even if no mirror is left.
 //
 // Runs keep their progress, the state, in a topic on the target. They change it by appending entries, some of which set
 // a named value, a note. A run takes over by storing a claim, and any earlier run then fails with state.ErrSuperseded.

@@ -33,17 +33,8 @@ func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, err
 	} else {
 		err = r.CatchUp(ctx)
 	}
-	if r.Following && ctx.Err() != nil {
-		err = nil
-	}
-	// If finish or promote has taken over, the run must not fail. A service manager would restart it, and the new run
-	// would then take over from that command.
-	if r.Following && errors.Is(err, state.ErrSuperseded) && sides.State().Claim.ByFinishOrPromote {
-		r.reportEndByCommand()
-		if sides.SameOffsets() { // a replica succeeds even if its findings include errors, for which Result would fail
-			return r.summary(), nil
-		}
-		err = nil
+	if r.Following {
+		return r.resultOfFollowing(ctx, err)
 	}
 	return r.Result(err)
 }
@@ -123,6 +114,23 @@ func (r *Run) catchUpUntilSuperseded(ctx context.Context) error {
 		return watchErr
 	}
 	return r.pair.StateLog.Refresh(ctx) // it finds the later claim, and returns state.ErrSuperseded
+}
+
+// resultOfFollowing returns the result of a following run that has ended with err. If finish or promote has taken over,
+// the run must not fail. A service manager would restart it, and the new run would then take over from that command.
+func (r *Run) resultOfFollowing(ctx context.Context, err error) (*Summary, error) {
+	if ctx.Err() != nil {
+		return r.Result(nil)
+	}
+	endedByCommand := errors.Is(err, state.ErrSuperseded) && r.pair.State().Claim.ByFinishOrPromote
+	if !endedByCommand {
+		return r.Result(err)
+	}
+	r.reportEndByCommand()
+	if r.pair.SameOffsets() { // a replica succeeds even if its findings include errors, for which Result would fail
+		return r.summary(), nil
+	}
+	return r.Result(nil)
 }
 
 // reportEndByCommand tells the operator why a following run ends although nobody has stopped it.

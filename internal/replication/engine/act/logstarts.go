@@ -21,7 +21,7 @@ func (m mirrorKeeper) raiseLogStarts(ctx context.Context, snapshot *observe.Snap
 	var due []*copier.Job
 	for _, job := range jobs {
 		isHealthy := job.CheckedAndRunning() // it has not stopped, and has checked its source for a lost tail
-		mayDelete := isHealthy && deletedOnPurpose(snapshot, job)
+		mayDelete := isHealthy && noLossBeforeLogStart(snapshot, job)
 		if mayDelete && wantedLogStart(snapshot, job, outdatedCommits) > job.Stored.TargetStart {
 			due = append(due, job)
 		}
@@ -36,13 +36,8 @@ func (m mirrorKeeper) raiseLogStarts(ctx context.Context, snapshot *observe.Snap
 	imports := make([]cluster.Import, len(due))
 	for i, job := range due {
 		start := wantedLogStart(snapshot, job, outdatedCommits)
-		slowest, hasReader := slowestReaders[job.Name()]
-		// If the mirror's records begin at 100, a reader whose commit is 30 goes on at 100.
-		firstUnread := max(slowest.commit, job.Stored.FirstPossibleOffset())
-		if hasReader && firstUnread < start {
-			start = firstUnread
-			m.env.findings.Add(assess.Warning, observe.GroupSubjectPrefix+slowest.group,
-				"it is active on the target, which keeps the records of %s that it has yet to read", job.Target.Topic)
+		if slowest, hasReader := slowestReaders[job.Name()]; hasReader {
+			start = m.limitToReader(start, job, slowest)
 		}
 		imports[i] = cluster.Import{
 			Ref: job.Target, MirrorSource: job.MirrorSource, ExpectedEnd: job.Stored.TargetEnd, NewLogStart: start,
@@ -76,8 +71,8 @@ func lowestOutdatedCommits(snapshot *observe.Snapshot) map[cluster.Partition]int
 	return lowest
 }
 
-// deletedOnPurpose reports whether the source is known not to have lost the records before its log start offset.
-func deletedOnPurpose(snapshot *observe.Snapshot, job *copier.Job) bool {
+// noLossBeforeLogStart reports whether the source is known not to have lost the records before its log start offset.
+func noLossBeforeLogStart(snapshot *observe.Snapshot, job *copier.Job) bool {
 	return snapshot.Partition(job.Name()).FirstRecordsLost.Absent()
 }
 
@@ -128,4 +123,16 @@ func (m mirrorKeeper) slowestReaders(
 		}
 	}
 	return slowest, allKnown, err
+}
+
+// limitToReader lowers a new log start offset to the first record that a reader has yet to read, and warns if it does.
+// If the mirror's records begin at 100, a reader whose commit is 30 goes on at 100.
+func (m mirrorKeeper) limitToReader(start int64, job *copier.Job, slowest reader) int64 {
+	firstUnread := max(slowest.commit, job.Stored.FirstPossibleOffset())
+	if firstUnread >= start {
+		return start
+	}
+	m.env.findings.Add(assess.Warning, observe.GroupSubjectPrefix+slowest.group,
+		"it is active on the target, which keeps the records of %s that it has yet to read", job.Target.Topic)
+	return firstUnread
 }

@@ -25,7 +25,7 @@ type mirrorKeeper struct{ env *environment }
 func (m mirrorKeeper) raiseLeaderEpochs(ctx context.Context, snapshot *observe.Snapshot) {
 	var imports []cluster.Import
 	for _, topic := range snapshot.Topics {
-		if !snapshot.SameOffsets || !followsSource(topic) {
+		if !isUpdatableMirror(snapshot, topic) {
 			continue
 		}
 		for _, p := range topic.Partitions {
@@ -43,6 +43,11 @@ func (m mirrorKeeper) raiseLeaderEpochs(ctx context.Context, snapshot *observe.S
 				"its leader epoch cannot be raised, so consumers that store the source's may rewind: %v", result.Err)
 		}
 	}
+}
+
+// isUpdatableMirror reports whether a topic has a mirror that is not promoted, and that the run can work on now.
+func isUpdatableMirror(snapshot *observe.Snapshot, topic *observe.Topic) bool {
+	return snapshot.SameOffsets && topic.Stored != nil && !topic.Promoted() && assess.Copyable(topic)
 }
 
 // isLastingImportError reports whether an import has failed in a way that the next review will not repair.

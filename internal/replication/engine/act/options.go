@@ -54,36 +54,30 @@ const (
 // environment holds the options and dependencies that all parts of a run share. Its fields never change.
 type environment struct {
 	Options
-	pair     *pair.Pair         // the clients of both sides, and the state
-	scope    pair.Scope         // the topics and groups that the operator has selected
-	observer *observe.Observer  // reads both sides
-	target   provision.Target   // changes the target's topics and access
-	profile  *provision.Profile // the target's limits and default configs
-	findings *assess.Findings
+	pair        *pair.Pair         // the clients of both sides, and the state
+	scope       pair.Scope         // the topics and groups that the operator has selected
+	observer    *observe.Observer  // reads both sides
+	provisioner provision.Target   // changes the target's topics and access
+	profile     *provision.Profile // the target's limits and default configs
+	findings    *assess.Findings
 }
 
 // isReplica reports whether the run follows the source, and keeps the offsets.
 func (e *environment) isReplica() bool { return e.Following && e.pair.SameOffsets() }
 
 // hasFailedOver reports whether a topic has been promoted, and no mirror is left to follow. If the source comes
-// back after that, its access is out of date, and must not be copied. The finish command is no failover, because it
-// still copies from the source.
+// back after that, its access is out of date, and must not be copied. Neither a drill nor the finish command is a
+// failover, because the copying from the source goes on.
 func (e *environment) hasFailedOver(snapshot *observe.Snapshot) bool {
 	if !snapshot.SameOffsets || e.Finishing {
 		return false
 	}
 	copies := slices.Collect(maps.Values(snapshot.State.Topics))
 	anyPromoted := slices.ContainsFunc(copies, func(t *state.Topic) bool { return t.FullyFinished })
-	// NothingToFollow is false if the operator has marked the last promotion as a drill.
 	return anyPromoted && e.pair.NothingToFollow(snapshot.TargetMetadata)
 }
 
 // EndsRun reports whether an error ends the whole run or command. Any other error ends only the work on one topic.
 func EndsRun(ctx context.Context, err error) bool {
 	return cluster.IsFatal(ctx, err) || errors.Is(err, state.ErrSuperseded)
-}
-
-// followsSource reports whether a topic has a copy that the run can keep up to date now.
-func followsSource(t *observe.Topic) bool {
-	return t.Stored != nil && !t.Promoted() && assess.Copyable(t)
 }

@@ -100,7 +100,7 @@ func (p *preparer) provisionTopics(ctx context.Context) (*observe.Snapshot, erro
 	if err != nil || len(newPartitionCounts) == 0 {
 		return snapshot, err
 	}
-	if _, err := p.env.target.AwaitTopics(ctx, newPartitionCounts); err != nil {
+	if _, err := p.env.provisioner.AwaitTopics(ctx, newPartitionCounts); err != nil {
 		return nil, err
 	}
 	return p.env.observer.Snapshot(ctx, p.env.scope)
@@ -126,7 +126,7 @@ func (p *preparer) provisionTopic(ctx context.Context, topic *observe.Topic) (ad
 	if len(topic.Partitions) <= topic.Target.Value.PartitionCount() {
 		return false, nil
 	}
-	if err := p.env.target.GrowTopic(ctx, topic.Name, topic.MirrorSource, len(topic.Partitions)); err != nil {
+	if err := p.env.provisioner.GrowTopic(ctx, topic.Name, topic.MirrorSource, len(topic.Partitions)); err != nil {
 		return false, fmt.Errorf("partitions cannot be added: %w", err)
 	}
 	return true, nil
@@ -138,7 +138,7 @@ func (p *preparer) createTopic(ctx context.Context, topic *observe.Topic) (creat
 	if err != nil {
 		return false, err
 	}
-	created, err = p.env.target.CreateTopic(ctx, topic.Name, len(topic.Partitions), configs.WhileCopying)
+	created, err = p.env.provisioner.CreateTopic(ctx, topic.Name, len(topic.Partitions), configs.WhileCopying)
 	if err != nil {
 		return false, err
 	}
@@ -168,7 +168,7 @@ func (p *preparer) setCopyConfigs(ctx context.Context, topic *observe.Topic) err
 	configs, err := p.env.profile.ConfigsFor(ctx, topic, p.env.findings)
 	err = cmp.Or(topic.SourceConfigs.Err, err)
 	if err == nil {
-		err = p.env.target.SetConfigs(ctx, topic.Name, configs.WhileCopying)
+		err = p.env.provisioner.SetConfigs(ctx, topic.Name, configs.WhileCopying)
 	}
 	if err != nil {
 		return fmt.Errorf("the configs cannot be set: %w", err)

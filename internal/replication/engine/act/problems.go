@@ -16,7 +16,17 @@ import (
 
 // problemEntries returns the entries that make the stored problems equal to the run's present ones.
 func (r recorder) problemEntries(snapshot *observe.Snapshot, verdict *assess.Verdict) (entries []state.Entry) {
-	// Start by clearing every stored problem in the run's scope. The steps below put back those that still apply.
+	for subject, problem := range r.wantedProblems(snapshot, verdict) {
+		if problem != snapshot.State.Problems[subject] {
+			entries = append(entries, &problem)
+		}
+	}
+	return entries
+}
+
+// wantedProblems returns the problems that the state should have, by subject. Each stored problem in the run's scope
+// starts as cleared, and the later steps put back those that still apply.
+func (r recorder) wantedProblems(snapshot *observe.Snapshot, verdict *assess.Verdict) map[string]state.Problem {
 	wanted := map[string]state.Problem{}
 	for subject := range snapshot.State.Problems {
 		if r.inScope(subject) {
@@ -38,12 +48,7 @@ func (r recorder) problemEntries(snapshot *observe.Snapshot, verdict *assess.Ver
 			wanted[finding.Subject] = state.Problem{Subject: finding.Subject, Message: finding.Message}
 		}
 	}
-	for subject, problem := range wanted {
-		if problem != snapshot.State.Problems[subject] {
-			entries = append(entries, &problem)
-		}
-	}
-	return entries
+	return wanted
 }
 
 // inScope reports whether a subject is among the topics, groups and settings that this run copies.

@@ -22,24 +22,11 @@ func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.S
 	var entries []state.Entry
 	for _, job := range jobs {
 		topic := snapshot.Topic(job.Source.Topic)
-		skippedCount, purgedCount := job.Stored.DeletedBeforeCopy, topic.Stored.PurgedCount(job.Name().Index)
-		if purgedCount == skippedCount || !canJudgeSkips(snapshot, topic, job) {
+		allSkipsArePurges := topic.Stored.PurgedCount(job.Name().Index) == job.Stored.DeletedBeforeCopy
+		if allSkipsArePurges || !canJudgeSkips(snapshot, topic, job) {
 			continue
 		}
-		// Compaction and a size limit can delete a record of any age, so with them a purge cannot be proved.
-		configs := topic.SourceConfigs.Value.Effective
-		deletesOnlyByAge := !configs.Compacts() && configs.Retention("retention.bytes") < 0 // -1 is no limit
-		if deletesOnlyByAge && m.allGroupsHaveRead(snapshot, job.Name(), job.Stored.SkippedBelow) {
-			// If the mirror was up to date a minute ago, the records that were skipped since are at most a minute old.
-			// With a retention of an hour they cannot have expired, so they were purged.
-			lagMs := snapshot.BeganAt.UnixMilli() - topic.Stored.RecordsAsOfMs
-			retentionMs := configs.Retention("retention.ms")
-			if retentionMs < 0 { // records never expire, so all skipped ones were purged
-				purgedCount = skippedCount
-			} else if lagMs < retentionMs {
-				purgedCount += job.UnjudgedSkipCount()
-			}
-		}
+		purgedCount := m.totalPurgedCount(snapshot, topic, job)
 		job.Handle(partition.SkipsJudged{}) // resets UnjudgedSkipCount, so that no offset counts twice
 		if purgedCount > 0 {
 			note, value := state.PurgedCountNote(job.Name().Index), strconv.FormatInt(purgedCount, 10)
@@ -49,14 +36,36 @@ func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.S
 	return m.env.pair.StateLog.Append(ctx, entries...)
 }
 
-// canJudgeSkips reports whether the groups and configs are known, and the source has deleted the skipped offsets on
-// purpose, by retention or on request, rather than lost them in a failure. They end at SkippedBelow. If the source's log
-// now starts earlier again, they were only missing by accident.
+// canJudgeSkips reports whether the groups and configs are known, and the source has deleted the skipped offsets rather
+// than lost them in a failure. If they are back in the source's log, they were only missing by accident.
 func canJudgeSkips(snapshot *observe.Snapshot, topic *observe.Topic, job *copier.Job) bool {
-	if !snapshot.AllGroupsKnown() || !topic.SourceConfigs.Known() || !deletedOnPurpose(snapshot, job) {
+	if !snapshot.AllGroupsKnown() || !topic.SourceConfigs.Known() || !noLossBeforeLogStart(snapshot, job) {
 		return false
 	}
-	return snapshot.Partition(job.Name()).SourceBounds.Value.Start >= job.Stored.SkippedBelow
+	sourceLogStart := snapshot.Partition(job.Name()).SourceBounds.Value.Start
+	return sourceLogStart >= job.Stored.SkippedBelow
+}
+
+// totalPurgedCount returns how many of a job's skipped offsets are known to have been purged. Compaction and a size limit
+// can delete a record of any age, so with them no further purge can be proved.
+func (m mirrorKeeper) totalPurgedCount(snapshot *observe.Snapshot, topic *observe.Topic, job *copier.Job) int64 {
+	storedCount := topic.Stored.PurgedCount(job.Name().Index)
+	configs := topic.SourceConfigs.Value.Effective
+	hasSizeLimit := configs.Retention("retention.bytes") >= 0
+	if configs.Compacts() || hasSizeLimit || !m.allGroupsHaveRead(snapshot, job.Name(), job.Stored.SkippedBelow) {
+		return storedCount
+	}
+	retentionMs := configs.Retention("retention.ms")
+	if retentionMs < 0 { // records never expire, so all skipped ones were purged
+		return job.Stored.DeletedBeforeCopy
+	}
+	// If the mirror was up to date a minute ago, the records that were skipped since are at most a minute old. With a
+	// retention of an hour they cannot have expired, so they were purged.
+	lagMs := snapshot.BeganAt.UnixMilli() - topic.Stored.RecordsAsOfMs
+	if lagMs < retentionMs {
+		return storedCount + job.UnjudgedSkipCount()
+	}
+	return storedCount
 }
 
 // allGroupsHaveRead reports whether every group that reads a partition has committed at least end on the source. If no

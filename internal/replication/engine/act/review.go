@@ -17,42 +17,49 @@ import (
 // also names the clients that have used the source since that snapshot, which the finish command needs to know.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	r.copyTimeThisReview = 0
-	// With mirrors, all settings are compared periodically, and in every review of the finish command.
-	settingsDue := r.pair.SameOffsets() && (r.Finishing || time.Since(r.settingsAsOf) >= r.settingsInterval())
-	r.Observer.ConfigsMaxAge = r.settingsInterval()
-	if settingsDue || r.Finishing {
-		r.Observer.ConfigsMaxAge = 0 // read the topic configs now, instead of reusing those of an earlier snapshot
-	}
-	// RefreshErrors drops the errors of earlier reviews that these steps do not report again.
+	settingsDue := r.scheduleSettings()
 	var snapshot *observe.Snapshot
-	err := r.Findings.RefreshErrors(func() (err error) {
-		snapshot, r.jobs, err = r.preparer.prepare(ctx)
-		if err != nil {
-			return err
-		}
-		r.tailGuard.Watch(r.jobs)
-		if err := r.reviewRecords(ctx, snapshot); err != nil {
-			return err
-		}
-		r.addJobStatusTo(snapshot)
-		if err := r.reviewCommitsAndMirrors(ctx, snapshot, settingsDue); err != nil {
-			return err
-		}
-		return r.reviewProgressAndSettings(ctx, snapshot, settingsDue)
+	err := r.Findings.RefreshErrors(func() (err error) { // drops the earlier errors that these steps do not report again
+		snapshot, err = r.runReviewSteps(ctx, settingsDue)
+		return err
 	})
 	if err != nil {
 		return err
 	}
 	r.publish(snapshot, r.verdictOn(snapshot, earlier))
-	// Comparing the settings sets settingsAsOf to when the oldest config was read. That is earlier than this snapshot if
-	// the steps above have compared nothing, or have reused configs.
-	comparedFreshConfigs := r.settingsAsOf.Equal(snapshot.BeganAt)
-	comparedAllSettings := comparedFreshConfigs && r.settings.usersCompared
-	if err := r.recorder.storeVerdict(ctx, snapshot, r.Verdict, comparedAllSettings); err != nil {
+	if err := r.recorder.storeVerdict(ctx, snapshot, r.Verdict, r.comparedAllSettings(snapshot)); err != nil {
 		return err
 	}
 	// A run that stores nothing for a while counts as dead, and an in-gateway replica would take over from it.
 	return r.pair.StateLog.KeepAlive(ctx)
+}
+
+// scheduleSettings reports whether this review must compare all settings. With mirrors, that is due periodically, and
+// in every review of the finish command. It also tells the observer how old the topic configs that it reuses may be.
+func (r *Run) scheduleSettings() (due bool) {
+	due = r.pair.SameOffsets() && (r.Finishing || time.Since(r.settingsAsOf) >= r.settingsInterval())
+	r.Observer.ConfigsMaxAge = r.settingsInterval()
+	if due || r.Finishing {
+		r.Observer.ConfigsMaxAge = 0
+	}
+	return due
+}
+
+// runReviewSteps takes a snapshot, and copies everything but records.
+func (r *Run) runReviewSteps(ctx context.Context, settingsDue bool) (snapshot *observe.Snapshot, err error) {
+	snapshot, r.jobs, err = r.preparer.prepare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.tailGuard.Watch(r.jobs)
+	if err := r.reviewRecords(ctx, snapshot); err != nil {
+		return nil, err
+	}
+	r.addJobStatusTo(snapshot)
+	if err := r.reviewCommitsAndMirrors(ctx, snapshot, settingsDue); err != nil {
+		return nil, err
+	}
+	return snapshot, r.reviewProgressAndSettings(ctx, snapshot, settingsDue)
 }
 
 // reviewRecords starts the background comparisons of both sides' keys and records that are due, and stores the results
@@ -188,4 +195,10 @@ func (r *Run) publish(snapshot *observe.Snapshot, verdict *assess.Verdict) {
 	}
 	r.Snapshot, r.Verdict = snapshot, verdict
 	r.Progress.Verdict.Store(verdict)
+}
+
+// comparedAllSettings reports whether the review of a snapshot has compared the users, and configs that it has read
+// itself. If it has compared nothing, or has reused configs, settingsAsOf is earlier than the snapshot.
+func (r *Run) comparedAllSettings(snapshot *observe.Snapshot) bool {
+	return r.settingsAsOf.Equal(snapshot.BeganAt) && r.settings.usersCompared
 }

@@ -72,6 +72,9 @@ func New(sides *pair.Pair, options Options) *Run {
 	}
 }
 
+// provisioner returns the part that reads the target's limits, and changes its topics and access.
+func (r *Run) provisioner() provision.Target { return r.Target }
+
 // CatchUp alternates reviews and copying until each job has reached its aim, or cannot get further. A following run
 // goes on until ctx ends. An existing job aims at the source's log end offset in the last review before this call. A
 // new job takes its aim from the review that creates it.

@@ -36,7 +36,6 @@ type settingsSync struct {
 // settings that this pass has read.
 func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (settings observe.Settings, err error) {
 	// Only a replica syncs more than topics and their configs, and only until a failover makes its source out of date.
-	// The target has failed over once a topic is promoted, and no live mirror, one that follows the source, is left.
 	failedOver := s.env.hasFailedOver(snapshot)
 	syncAll := s.env.isReplica() && !failedOver
 	changed := true
@@ -57,17 +56,20 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 	if !s.env.pair.Options.InGateway() {
 		return settings, nil
 	}
-	// An in-gateway replica has two more duties. If the source has deleted a topic, the mirror stays, and the replica
-	// deletes its records as they pass retention.ms. And after a failover, it reports that it no longer copies access.
+	// If the source has deleted a topic, the mirror stays, so an in-gateway replica applies its retention.
 	failures, err := expireMirrorsOfDeletedTopics(ctx, s.env.pair, snapshot)
 	s.failures = append(s.failures, failures...)
 	if failedOver && err == nil {
-		const message = "no live mirror is left beside the promoted topics, so ACLs, quotas and users are not copied; " +
-			"run migrate promote, or create a topic on the source"
-		failure := assess.Finding{Severity: assess.Error, Subject: assess.TopicsSubject, Message: message}
-		s.failures = append(s.failures, failure)
+		s.reportAccessNotCopied()
 	}
 	return settings, err
+}
+
+// reportAccessNotCopied tells the operator that the replica has stopped copying access after a failover.
+func (s *settingsSync) reportAccessNotCopied() {
+	const message = "no live mirror is left beside the promoted topics, so ACLs, quotas and users are not copied; " +
+		"run migrate promote, or create a topic on the source"
+	s.failures = append(s.failures, assess.Finding{Severity: assess.Error, Subject: assess.TopicsSubject, Message: message})
 }
 
 // read reads the topics, their configs, the ACLs and the quotas of both sides. With syncAll, it adds the users, and the
@@ -152,7 +154,7 @@ func (s *settingsSync) apply(ctx context.Context, changes assess.Changes, failur
 		return false, err
 	}
 	// Apply adds the configs that the target rejects to refusedConfigs, and its errors to failures.
-	changed, err := s.env.target.Apply(ctx, changes, s.refusedConfigs, failures)
+	changed, err := s.env.provisioner.Apply(ctx, changes, s.refusedConfigs, failures)
 	if err == nil && slices.ContainsFunc(changes.Configs, isClusterDefault) {
 		err = s.env.profile.ReadDefaults(ctx) // the defaults decide which configs a new topic must override
 	}

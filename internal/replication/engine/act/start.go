@@ -33,29 +33,42 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 func (r *Run) takeOver(
 	ctx context.Context, source, target cluster.Metadata, scope pair.Scope, selection pair.Selection,
 ) (err error) {
-	r.Profile, err = r.Target.Profile(ctx, target) // reads the target's limits and default configs
+	r.Profile, err = r.provisioner().Profile(ctx, target)
 	if err != nil {
 		return err
 	}
+	r.warnIfTranslatingByDefault()
+	// The run builds translated batches itself, and must keep them small: Kafka never delivers a batch that exceeds ten
+	// seconds' worth of the consumer's quota.
+	batchBytes, err := r.provisioner().BatchLimit(ctx, MaxBatchBytes, &r.Findings)
+	if err != nil {
+		return err
+	}
+	// Whether offsets are kept is read before CreateState reloads the state. If another run has started meanwhile and has
+	// chosen differently, storeClaim then fails, instead of silently adopting that choice.
+	sameOffsets := r.pair.SameOffsets()
+	if err := r.provisioner().CreateState(ctx); err != nil {
+		return err
+	}
+	if err := r.buildParts(ctx, scope, sameOffsets, batchBytes); err != nil {
+		return err
+	}
+	return r.storeClaim(ctx, source.ID, selection, sameOffsets)
+}
+
+// warnIfTranslatingByDefault warns if a new copy will translate the offsets although the operator has not asked for that.
+func (r *Run) warnIfTranslatingByDefault() {
 	translatesByDefault := r.pair.Options.Offsets == "" && !r.pair.State().Started()
 	if translatesByDefault {
 		r.Findings.Add(assess.Warning, assess.OffsetsSubject,
 			"they will differ on the target, so applications that store their own, such as Kafka Streams, Flink and Spark, "+
 				"skip or repeat records; --offsets same keeps them, and --offsets translated turns this warning off")
 	}
-	// The run builds translated batches itself, and must keep them small: Kafka never delivers a batch that exceeds ten
-	// seconds' worth of the consumer's quota.
-	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
-	if err != nil {
-		return err
-	}
-	// Whether offsets are kept is read before CreateState reloads the state. If another run has started meanwhile and has
-	// chosen differently, the claim below then fails, instead of silently adopting that choice.
-	sameOffsets := r.pair.SameOffsets()
-	if err := r.Target.CreateState(ctx); err != nil {
-		return err
-	}
-	producerID, err := r.pair.Target.NewProducerID(ctx)
+}
+
+// buildParts builds the workers, and the parts that a review uses.
+func (r *Run) buildParts(ctx context.Context, scope pair.Scope, sameOffsets bool, batchBytes int) error {
+	producerID, err := r.pair.Target.NewProducerID(ctx) // for the translated copies that begin in this run
 	if err != nil {
 		return err
 	}
@@ -66,25 +79,29 @@ func (r *Run) takeOver(
 	if err != nil {
 		return err
 	}
-	if err := r.buildParts(scope, producerID); err != nil {
+	if err := r.buildComparisons(); err != nil {
 		return err
 	}
-	host, _ := os.Hostname()
-	claim := state.Claim{
-		SourceClusterID: source.ID, Host: host, Selection: selection,
-		ByFinishOrPromote: r.Finishing, SameOffsets: sameOffsets,
+	r.env = &environment{
+		Options: r.Options, pair: r.pair, scope: scope,
+		observer: r.Observer, provisioner: r.provisioner(), profile: r.Profile, findings: &r.Findings,
 	}
-	if r.pair.Options.InGateway() {
-		// An in-gateway replica must not interrupt a command, so this fails if any claim was stored since New was called.
-		return r.pair.StateLog.ClaimForGateway(ctx, claim, r.generationAtNew)
+	r.tailGuard = tailguard.New(r.workers, r.tailGuardTimeout())
+	r.preparer = newPreparer(r.env, producerID)
+	r.commits = commits.New(r.pair, r.Observer, r.tailGuard, &r.Findings, r.RemovesCommits)
+	r.mirrors = mirrorKeeper{env: r.env}
+	r.access = &accessCopier{env: r.env, tailGuard: r.tailGuard}
+	r.settings = &settingsSync{env: r.env, tailGuard: r.tailGuard, refusedConfigs: map[observe.Config]error{}}
+	r.recorder = recorder{env: r.env}
+	if r.env.isReplica() { // a replica keeps copying records during slow requests, so that it does not fall behind
+		r.Observer.RunSlowRequests = r.copyDuring
 	}
-	return r.pair.StateLog.Claim(ctx, claim)
+	return nil
 }
 
-// buildParts builds the parts that a review uses. producerID is for the translated copies that begin in this run.
-func (r *Run) buildParts(scope pair.Scope, producerID int64) error {
-	// Two comparisons run in the background, each with its own clients. The key comparison looks for keys whose tombstones
-	// the source removed before they were copied. The audit compares the records of each mirror with the source's.
+// buildComparisons builds the two comparisons that run in the background. The key comparison looks for keys whose
+// tombstones the source removed before they were copied. The audit compares the records of each mirror with the source's.
+func (r *Run) buildComparisons() error {
 	keySource, keyTarget, err := r.newComparisonClients()
 	if err != nil {
 		return err
@@ -98,22 +115,8 @@ func (r *Run) buildParts(scope pair.Scope, producerID int64) error {
 	copyRate := cmp.Or(r.Rate, math.MaxInt64) // zero is no limit
 	auditRate := cmp.Or(r.CompareRate, min(defaultAuditRate, copyRate/2))
 	auditReader := observe.Comparer{Source: auditSource.RateLimited(auditRate), Target: auditTarget.RateLimited(auditRate)}
-	r.env = &environment{
-		Options: r.Options, pair: r.pair, scope: scope,
-		observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings,
-	}
-	r.tailGuard = tailguard.New(r.workers, r.tailGuardTimeout())
-	r.preparer = newPreparer(r.env, producerID)
 	r.keyComparer = keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, r.pair.StateLog, r.Following)
 	r.auditor = audit.New(auditReader.AdvancePass)
-	r.commits = commits.New(r.pair, r.Observer, r.tailGuard, &r.Findings, r.RemovesCommits)
-	r.mirrors = mirrorKeeper{env: r.env}
-	r.access = &accessCopier{env: r.env, tailGuard: r.tailGuard}
-	r.settings = &settingsSync{env: r.env, tailGuard: r.tailGuard, refusedConfigs: map[observe.Config]error{}}
-	r.recorder = recorder{env: r.env}
-	if r.env.isReplica() { // a replica keeps copying records during slow requests, so that it does not fall behind
-		r.Observer.RunSlowRequests = r.copyDuring
-	}
 	return nil
 }
 
@@ -136,4 +139,18 @@ func (r *Run) tailGuardTimeout() time.Duration {
 		return 0
 	}
 	return r.settingsInterval() - r.Interval
+}
+
+// storeClaim takes over from any other run.
+func (r *Run) storeClaim(ctx context.Context, sourceID string, selection pair.Selection, sameOffsets bool) error {
+	host, _ := os.Hostname()
+	claim := state.Claim{
+		SourceClusterID: sourceID, Host: host, Selection: selection,
+		ByFinishOrPromote: r.Finishing, SameOffsets: sameOffsets,
+	}
+	if r.pair.Options.InGateway() {
+		// An in-gateway replica must not interrupt a command, so this fails if any claim was stored since New was called.
+		return r.pair.StateLog.ClaimForGateway(ctx, claim, r.generationAtNew)
+	}
+	return r.pair.StateLog.Claim(ctx, claim)
 }

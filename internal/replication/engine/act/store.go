@@ -29,14 +29,7 @@ func (r recorder) storeVerdict(
 	ctx context.Context, snapshot *observe.Snapshot, verdict *assess.Verdict, comparedAllSettings bool,
 ) error {
 	entries := r.problemEntries(snapshot, verdict)
-	switched := switchedGroupsByTopic(snapshot)
-	for i, topic := range snapshot.Topics {
-		isActiveMirror := snapshot.SameOffsets && followsSource(topic)
-		if isActiveMirror {
-			entries = append(entries, r.recordsAsOfEntries(topic, &verdict.Topics[i])...)
-			entries = append(entries, r.commitStatusEntries(topic, verdict.CommitsAsOf, switched[topic.Name])...)
-		}
-	}
+	entries = append(entries, r.recencyEntries(snapshot, verdict)...)
 	// This note lists the topics and other things that the operator has excluded from the copy. The finish command must
 	// not replace that list with what its own options exclude.
 	if snapshot.SameOffsets && !r.env.Finishing {
@@ -50,6 +43,18 @@ func (r recorder) storeVerdict(
 		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.LostTailNote, "")...)
 	}
 	return r.env.pair.StateLog.Append(ctx, entries...)
+}
+
+// recencyEntries returns the entries that store how recent the records and commits of each mirror are.
+func (r recorder) recencyEntries(snapshot *observe.Snapshot, verdict *assess.Verdict) (entries []state.Entry) {
+	switched := switchedGroupsByTopic(snapshot)
+	for i, topic := range snapshot.Topics {
+		if isUpdatableMirror(snapshot, topic) {
+			entries = append(entries, r.recordsAsOfEntries(topic, &verdict.Topics[i])...)
+			entries = append(entries, r.commitStatusEntries(topic, verdict.CommitsAsOf, switched[topic.Name])...)
+		}
+	}
+	return entries
 }
 
 // recordsAsOfEntries returns the entries that store how recent the records of a mirror are. For example, they say that
@@ -78,45 +83,6 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 		return nil
 	}
 	return []state.Entry{&state.CommitStatus{Topic: topic.Name, AsOfMs: asOfMs, SwitchedGroups: switchedGroups}}
-}
-
-// switchedGroupsByTopic returns the groups whose consumers have switched to the target. Their commits there are newer
-// than the source's, so no run may overwrite them, and promote must not report the copied ones as lost.
-func switchedGroupsByTopic(snapshot *observe.Snapshot) map[string][]string {
-	switched := map[string][]string{}
-	for _, group := range snapshot.Groups {
-		if group.Known() && !group.ActiveOnTarget() {
-			continue // it reads no topic on the target
-		}
-		for _, topic := range snapshot.Topics {
-			if hasSwitched(group, topic) {
-				switched[topic.Name] = append(switched[topic.Name], group.Name)
-			}
-		}
-	}
-	// snapshot.Groups lacks the groups that the source has deleted since they switched, so they are found by their commits.
-	for _, commit := range snapshot.CommitComparison.Value.Pairs {
-		inUseOnlyOnTarget := commit.Source == nil && !commit.Target.CountsAsCopied // only an idle group's commit counts so
-		if !inUseOnlyOnTarget {
-			continue
-		}
-		group, topic := commit.Target.Group, commit.Target.Partition.Topic
-		stored := snapshot.State.Partition(commit.Target.Partition)
-		// A group to which no run has ever copied a commit is the target's own, and has not switched.
-		if stored != nil && !slices.Contains(switched[topic], group) && stored.HasCopiedCommit(group) {
-			switched[topic] = append(switched[topic], group)
-		}
-	}
-	return switched
-}
-
-// hasSwitched reports whether a group reads a topic on the target. If the group could not be read in this review, the
-// stored answer still holds.
-func hasSwitched(group *observe.Group, topic *observe.Topic) bool {
-	if group.Known() {
-		return group.ActiveOnTarget() && group.Reads(topic.Name)
-	}
-	return topic.Stored != nil && slices.Contains(topic.Stored.CommitStatus.SwitchedGroups, group.Name)
 }
 
 // storeSourceSummary stores what promote needs to know of the source: the quotas that it must set, and the ACLs and

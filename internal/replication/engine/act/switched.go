@@ -1,0 +1,53 @@
+package act
+
+import (
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+)
+
+// switchedGroupsByTopic returns the groups whose consumers have switched to the target. Their commits there are newer
+// than the source's, so no run may overwrite them, and promote must not report the copied ones as lost.
+func switchedGroupsByTopic(snapshot *observe.Snapshot) map[string][]string {
+	switched := map[string][]string{}
+	for _, group := range snapshot.Groups {
+		if group.Known() && !group.ActiveOnTarget() {
+			continue // it reads no topic on the target
+		}
+		for _, topic := range snapshot.Topics {
+			if hasSwitched(group, topic) {
+				switched[topic.Name] = append(switched[topic.Name], group.Name)
+			}
+		}
+	}
+	addGroupsGoneFromSource(switched, snapshot)
+	return switched
+}
+
+// hasSwitched reports whether a group reads a topic on the target. If the group could not be read in this review, the
+// stored answer still holds.
+func hasSwitched(group *observe.Group, topic *observe.Topic) bool {
+	if group.Known() {
+		return group.ActiveOnTarget() && group.Reads(topic.Name)
+	}
+	return topic.Stored != nil && slices.Contains(topic.Stored.CommitStatus.SwitchedGroups, group.Name)
+}
+
+// addGroupsGoneFromSource adds the groups that the source has deleted since they switched. snapshot.Groups lacks them, so
+// they are found by their commits. A group to which no run has copied a commit is the target's own, and has not switched.
+func addGroupsGoneFromSource(switched map[string][]string, snapshot *observe.Snapshot) {
+	for _, commit := range snapshot.CommitComparison.Value.Pairs {
+		if commit.Source != nil || groupIsIdle(commit.Target) {
+			continue
+		}
+		group, topic := commit.Target.Group, commit.Target.Partition.Topic
+		stored := snapshot.State.Partition(commit.Target.Partition)
+		if stored != nil && !slices.Contains(switched[topic], group) && stored.HasCopiedCommit(group) {
+			switched[topic] = append(switched[topic], group)
+		}
+	}
+}
+
+// groupIsIdle reports whether the group of a commit on the target is not in use there. Only a run can have made the
+// commits of such a group, so exactly those count as copied.
+func groupIsIdle(commit *observe.Commit) bool { return commit.CountsAsCopied }
