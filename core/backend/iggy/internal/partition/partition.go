@@ -115,7 +115,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Bounds: b, LeaderEpochs: b.History, TimestampSkew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
 		Deps: recovery.Deps{
 			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, IggyLog: p.log, Scanner: p.scanner, Suspension: suspension,
-			Gate: p.gate, Cache: p.cache, EnsureFence: p.fencer.fence, StampsEpoch: t.term.Stamps(), SoleAppender: env.cfg.SoleWriter && !t.term.Fences(), TornResendCount: &env.resent,
+			Gate: p.gate, Cache: p.cache, EnsureFence: p.fencer.fence, StampsFenceEpoch: t.term.Stamps(), SoleAppender: env.cfg.SoleWriter && !t.term.Fences(), TornResendCount: &env.resent,
 		},
 	})
 	return p

@@ -122,13 +122,15 @@ func (l *LossHandler) padToKeepBase(ctx context.Context, finding loss.Finding) (
 		afterPadding := remaining.FirstLost
 		keptBase.Cut = int64(afterPadding) // the padding has no records, so the log takes over only after it
 		l.Hidden.Compaction.Store(l.Hidden.Compaction.Load().WithBase(keptBase))
-		// padAndTruncate commits the truncation only if the log ends before the highest end that it has ever reached.
-		// Padding can hide that: a log that had reached 100 and was truncated to 90 now ends at 100 again. So raise the
-		// highest end to at least one beyond the padding, here 101. commitTruncation lowers it again.
-		l.Bounds.ObserveDurable(afterPadding + 1)
+		l.countAsLost(afterPadding)
 	}
 	return remaining, err
 }
+
+// countAsLost makes a position count as lost, even if the log has never had a message there. A log that had reached 100,
+// was truncated to 90 and is padded to 100 seems to have lost nothing. But its truncation must still be committed, so
+// position 100 counts as lost. That raises the log's highest known end to 101, until commitTruncation lowers it again.
+func (l *LossHandler) countAsLost(position message.Position) { l.Bounds.ObserveDurable(position + 1) }
 
 func (l *LossHandler) warnOfReusedOffsets(finding loss.Finding, principal string) {
 	log := l.Partition.Log.With(zap.Int64("end", finding.From), zap.Int64("had_reached", finding.To))

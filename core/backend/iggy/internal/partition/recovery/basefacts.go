@@ -42,23 +42,23 @@ func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFact
 	compaction := l.Hidden.Compaction.Load()
 	trimmedStart := l.Hidden.TrimmedStart.Load() // the log start offset that DeleteRecords or retention has set
 	topic := l.Partition.Topic()
+	visibleStart := compaction.LogStart(trimmedStart, snapshot.Head.Offset)
+	deletedOnPurposeBefore := max(trimmedStart, compaction.Start())
+	endSeenByCompaction := compaction.ReachedOffset()
+	earlierChecks := &l.baseCheck
+	iggyHasRetentionLimit := topic != nil && !catalog.Unlimited(topic.Retention)
 	return loss.BaseFacts{
-		Base:         compaction.Base(),
-		Positions:    bounds.Extent{Start: snapshot.Start, End: snapshot.End},
-		HeadOffset:   snapshot.Head.Offset,
-		TailOffset:   snapshot.Tail.Offset,
-		VisibleStart: compaction.LogStart(trimmedStart, snapshot.Head.Offset),
-		// The offsets below DeletedBefore were deleted on purpose.
-		DeletedBefore: max(trimmedStart, compaction.Start()),
-		// Compaction has seen the log reach this offset, so a log that ends before it has lost records.
-		CompactionReached: compaction.ReachedOffset(),
-
-		// Earlier checks may have listed the bases in Iggy, and found that the offsets before the head need no base.
-		BasesListed:        l.baseCheck.basesListed.Load(),
-		NoBaseNeededBefore: l.baseCheck.noBaseNeededBefore.Load(),
-
-		CanPad:        l.canPad(), // whether filler messages can advance the log to a given offset
-		IggyMayDelete: topic != nil && !catalog.Unlimited(topic.Retention),
+		Base:               compaction.Base(),
+		Positions:          bounds.Extent{Start: snapshot.Start, End: snapshot.End},
+		HeadOffset:         snapshot.Head.Offset,
+		TailOffset:         snapshot.Tail.Offset,
+		VisibleStart:       visibleStart,
+		DeletedBefore:      deletedOnPurposeBefore,
+		CompactionReached:  endSeenByCompaction,
+		BasesListed:        earlierChecks.basesListed.Load(),
+		NoBaseNeededBefore: earlierChecks.noBaseNeededBefore.Load(),
+		CanPad:             l.canPad(),
+		IggyMayDelete:      iggyHasRetentionLimit,
 	}, compaction
 }
 

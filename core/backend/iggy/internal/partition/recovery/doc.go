@@ -14,6 +14,9 @@
 // readers skip the messages of earlier sends. It then searches the log. If only a part of the send was stored, that part
 // is discarded: it stays in the log, but readers skip it.
 //
+// Fences are numbered, and a fence's number is its epoch. A gateway may stamp each message with the latest epoch. Readers
+// then recognize even that gateway's own late send: it lies after a fence, but has an older epoch.
+//
 // Some servers have three more faults, after a crash or on a full disk:
 //
 //	torn        a message that the server has acknowledged, but cannot return (verify.go)
@@ -29,6 +32,10 @@
 //   - A hole is a range in the middle of the log that the server cannot read.
 //   - A compacted partition keeps its older records in a copy, the base, and its log takes over at an offset called the
 //     cut. The base can be damaged, or no longer fit the log (bases.go).
+//
+// One sign of a truncation is a response that falls short of the floor: the position that the log had certainly reached
+// before the request. If the log then ends before the cut, it can be padded with messages that readers skip, so that new
+// records do not take the base's offsets (padding.go).
 //
 // The LossHandler gathers facts, and package loss returns a verdict on them. If records are lost, the verdict has a
 // finding, with the cause and the lost offsets. The partition is then usually refused: its requests fail until the

@@ -21,8 +21,8 @@ func (s *Sender) storeFenceIfDue(ctx context.Context) error {
 }
 
 // FinishFence repeats the failed commit of a fence, however long that takes. The writer calls it after its sends.
-// From the first attempt until the fence is stored, the bounds are in the state Fencing, in which readers see no new
-// records. The next send would store the fence too, but may never come.
+// From the first attempt until the fence is stored, readers see no new records. The next send would store the fence too,
+// but may never come.
 func (s *Sender) FinishFence(ctx context.Context) {
 	commitUnfinished := s.fenceDue && s.Bounds.Snapshot().Fencing
 	if !commitUnfinished {
@@ -38,13 +38,14 @@ func (s *Sender) FinishFence(ctx context.Context) {
 }
 
 // FenceFirstRecords stores a fence after the first records of a log, to prove that the log is not empty. The writer calls
-// it before it acknowledges any send. It does nothing unless this gateway stamps its messages with their fence's epoch.
+// it before it acknowledges any send. It does nothing unless this gateway stamps its messages with fence epochs.
 //
 // The proof is for the next gateway, which stores its own fence at the log's end. A server that has not loaded the
 // partition, or fails to read it, describes the log as empty. A gateway that believed this would put its fence at
 // position 0, and so hide every record. A checkpoint is a proof too, but comes seconds later.
 func (s *Sender) FenceFirstRecords(ctx context.Context, logEnd message.Position) error {
-	if !s.StampsEpoch || s.latestFenceProvesRecords(logEnd) {
+	needsProof := s.StampsFenceEpoch && !s.latestFenceProvesRecords(logEnd)
+	if !needsProof {
 		return nil
 	}
 	s.Bounds.ConfirmEnd(logEnd) // so that the fence lies after these records

@@ -45,13 +45,34 @@ func (l *LossHandler) paddingTarget(ctx context.Context, finding loss.Finding) (
 	return verdict.PadTo, err
 }
 
-// pad appends padding until the log reaches the target. It returns the shortfall with FirstLost moved to the target, and
-// with the log's new end. So if the positions from 90 on were lost and the target is 100, only those from 100 on still are.
-//
-// Two rules make sure that any skipped positions lie before padding, and not before a record:
-//   - A log that has got no message since its loss gets one, even if it is at the target already.
-//   - If the server puts a send beyond the target, the start of that send becomes the target. With the target 100 and
-//     a send that lands at 120, the remaining shortfall begins at 120.
+// paddingProgress is how far a log has been padded.
+type paddingProgress struct {
+	survivingEnd message.Position // where the log ended right after its loss
+	logEnd       message.Position // where it ends now
+	target       message.Position // where it has to end, at least
+}
+
+// nextCount returns how many messages the next send has, or 0 if the padding is complete.
+func (p *paddingProgress) nextCount() message.Position {
+	switch {
+	case p.logEnd < p.target:
+		return min(p.target-p.logEnd, maxPaddingPerSend)
+	case p.logEnd == p.survivingEnd: // the server may skip positions before its next message, so that must not be a record
+		return 1
+	}
+	return 0
+}
+
+// noteSend takes a send of count messages that the server has put at reportedStart. If the server has skipped positions
+// beyond the target, the target follows: it moves from 100 to 120 for a send that lands at 120.
+func (p *paddingProgress) noteSend(reportedStart message.Position, count int) {
+	sendStart := max(p.logEnd, reportedStart)
+	p.target = max(p.target, sendStart)
+	p.logEnd = sendStart + message.Position(count)
+}
+
+// pad appends padding until the log reaches the target, and returns the shortfall that remains. If the positions from 90
+// on were lost and the target is 100, only those from 100 on still are.
 func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target message.Position) (loss.Shortfall, error) {
 	server := l.IggyLog.Server
 	wireFormat := server.Capabilities().Layout
@@ -59,10 +80,8 @@ func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target 
 	if err != nil {
 		return shortfall, err
 	}
-	logEnd := shortfall.LogEnd
-	noMessageSinceLoss := func() bool { return logEnd == shortfall.FirstLost }
-	for logEnd < target || noMessageSinceLoss() {
-		count := min(max(target-logEnd, 1), maxPaddingPerSend)
+	progress := paddingProgress{survivingEnd: shortfall.FirstLost, logEnd: shortfall.LogEnd, target: target}
+	for count := progress.nextCount(); count > 0; count = progress.nextCount() {
 		messages := driver.NewRun(wireFormat)
 		for range count {
 			padding.Header.Id = message.RandomID()
@@ -75,17 +94,14 @@ func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target 
 		if err != nil {
 			return shortfall, part.TranslateUnsent(err)
 		}
-		// The send begins at logEnd, unless the server's response shows that it has skipped positions.
-		sendStart := max(logEnd, message.Position(receipt.BaseOffset)) // #nosec G115 -- drivers check offsets
-		target = max(target, sendStart)
-		logEnd = sendStart + message.Position(len(messages.Entries))
+		progress.noteSend(message.Position(receipt.BaseOffset), len(messages.Entries)) // #nosec G115 -- drivers check offsets
 	}
-	shortfall.FirstLost, shortfall.LogEnd = target, logEnd
+	shortfall.FirstLost, shortfall.LogEnd = progress.target, progress.logEnd
 	return shortfall, nil
 }
 
-// padEmptyLog appends one message of padding to an empty log, by the first rule of pad. It then polls where the log
-// starts, because the server may have skipped positions before that message.
+// padEmptyLog appends one message of padding to an empty log. It then polls where the log starts, because the
+// server may have skipped positions before that message.
 func (l *LossHandler) padEmptyLog(ctx context.Context, logEnd message.Position) error {
 	nothingLost := loss.Shortfall{FirstLost: logEnd, LogEnd: logEnd}
 	if _, err := l.pad(ctx, nothingLost, logEnd); err != nil {

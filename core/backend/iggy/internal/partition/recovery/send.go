@@ -59,9 +59,8 @@ type Deps struct {
 	Cache      *batchcache.Partition
 	// EnsureFence stores a fence if this gateway has none for the partition yet, or if the caller asks for another.
 	EnsureFence func(ctx context.Context, another bool) error
-	// StampsEpoch is true if each message carries the number of the latest fence, its epoch. Readers can then recognize a
-	// late send of this gateway, which lies after a fence but has an older epoch.
-	StampsEpoch bool
+	// StampsFenceEpoch is true if each message carries the epoch of the latest fence.
+	StampsFenceEpoch bool
 	// SoleAppender is true if nothing else can append, not even a late send.
 	SoleAppender bool
 	// TornResendCount counts the batches that were sent again because their first copy was torn.
@@ -71,6 +70,7 @@ type Deps struct {
 // SendBounds is what a Sender needs of a bounds.Tracker.
 type SendBounds interface {
 	Snapshot() bounds.Snapshot
+	// BeginPoll returns the floor and the lineage as they are now. It sends nothing, and precedes a send as well as a poll.
 	BeginPoll() logend.PollStart
 	ConfirmEnd(message.Position)
 	ObserveDurable(message.Position)
@@ -182,8 +182,7 @@ type transmitFunc func() (driver.Receipt, error)
 
 // storeUnverified sends a request that need not be read back, and returns where it is.
 func (s *Sender) storeUnverified(ctx context.Context, request *Request, transmit transmitFunc) (Placement, error) {
-	// As with a poll, the response reveals a truncation if it contradicts what was known when the request began.
-	knownBeforeSend := s.Bounds.BeginPoll()
+	knownBeforeSend := s.Bounds.BeginPoll() // a response that contradicts it reveals a truncation
 	receipt, err := s.sendOnce(request, request.PlannedFirst, transmit)
 	if err != nil {
 		return s.handleSendError(ctx, request, err)
@@ -208,16 +207,13 @@ func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transm
 		return driver.Receipt{}, err
 	}
 	s.Bounds.FreezeEnd(s.serverReturnsUnsaved)
-	if s.StampsEpoch {
-		for _, run := range request.Runs {
-			latestEpoch := s.Hidden.FenceList().LatestWriter()
-			run.Stamp(latestEpoch)
-		}
+	if s.StampsFenceEpoch {
+		s.stampFenceEpoch(request)
 	}
 	receipt, err := transmit()
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
 		// The send may still arrive. A new fence hides it then, but only if its messages carry an epoch.
-		s.fenceDue = s.StampsEpoch
+		s.fenceDue = s.StampsFenceEpoch
 		lowestEnd := request.endFrom(lowestFirst)
 		s.failedSend = unanswered.FailedSend(request.lastID(), uint64(lowestEnd))
 		return receipt, err
@@ -225,4 +221,12 @@ func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transm
 	s.Bounds.FreezeEnd(false)
 	s.Gate.endSend()
 	return receipt, err
+}
+
+// stampFenceEpoch writes the epoch of the latest fence into each message of a request.
+func (s *Sender) stampFenceEpoch(request *Request) {
+	for _, messages := range request.Runs {
+		epochStamp := s.Hidden.FenceList().LatestWriter()
+		messages.Stamp(epochStamp)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // This file handles a log that has lost its end, as after a power failure of the server. Examine is called when a response
@@ -59,9 +60,6 @@ func (l *LossHandler) refuse(ctx context.Context, finding loss.Finding) error {
 
 // recordShortfall notes a shortfall in the log's lineage, so that the loss is remembered even if the log grows again. It
 // returns the shortfall, extended by any earlier loss. The caller holds l.truncationLock.
-//
-// Say that the lineage already has a loss from position 80 on, and this shortfall begins at 90. Normally the two are
-// joined, and begin at 80. But if the records 80 to 89 are back, the log is partly restored, and the loss begins at 90.
 func (l *LossHandler) recordShortfall(shortfall loss.Shortfall) (loss.Shortfall, error) {
 	knownBefore := shortfall.BeforeRequest // what the gateway knew before it asked the server
 	if l.truncatedOrRestoredSince(knownBefore) {
@@ -70,17 +68,24 @@ func (l *LossHandler) recordShortfall(shortfall loss.Shortfall) (loss.Shortfall,
 	if err := l.Partition.CheckServed(); err != nil { // the request may have reached a new topic of the same name
 		return shortfall, err
 	}
-	// The log had certainly reached the position Floor, so HighestEnd must be at least that.
-	l.Bounds.ObserveDurable(knownBefore.Floor)
+	certainlyReached := knownBefore.Floor
+	l.Bounds.ObserveDurable(certainlyReached) // raises HighestEnd to it
 	logWasLonger := l.Bounds.HighestEnd() > shortfall.FirstLost
 	if logWasLonger {
-		if shortfall.PartlyRestored {
-			l.Bounds.RestoreUpTo(knownBefore.Lineage, shortfall.FirstLost)
-		}
-		firstOfAllLosses := l.Bounds.RecordLoss(shortfall.FirstLost, shortfall.NoticedAt)
-		shortfall.FirstLost = firstOfAllLosses
+		shortfall.FirstLost = l.joinWithEarlierLoss(shortfall)
 	}
 	return l.readyForAccept(shortfall), nil
+}
+
+// joinWithEarlierLoss adds a shortfall to the lineage, and returns the first position of the joined loss.
+//
+// Say that the lineage already has a loss from position 80 on, and this shortfall begins at 90. Normally the two are
+// joined, and begin at 80. But if the records 80 to 89 are back, the log is partly restored, and the loss begins at 90.
+func (l *LossHandler) joinWithEarlierLoss(shortfall loss.Shortfall) message.Position {
+	if shortfall.PartlyRestored {
+		l.Bounds.RestoreUpTo(shortfall.BeforeRequest.Lineage, shortfall.FirstLost)
+	}
+	return l.Bounds.RecordLoss(shortfall.FirstLost, shortfall.NoticedAt)
 }
 
 // truncatedOrRestoredSince reports whether a truncation has been accepted since then, or lost records have come back.
@@ -94,7 +99,7 @@ func (l *LossHandler) truncatedOrRestoredSince(then logend.PollStart) bool {
 //
 // Accept records the shortfall again, and must notice then if the records have come back meanwhile. It can do so only by
 // comparing with a lineage that has the loss, so the present lineage replaces the one from before the request. Accept
-// also needs the cut, to keep the records of the base.
+// also needs the offset at which the base ends, its cut, to keep the base's records.
 func (l *LossHandler) readyForAccept(shortfall loss.Shortfall) loss.Shortfall {
 	shortfall.BeforeRequest.Lineage = l.Bounds.Snapshot().Lineage
 	shortfall.Cut = l.Hidden.Base().Cut
