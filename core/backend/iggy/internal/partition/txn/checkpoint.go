@@ -20,23 +20,6 @@ import (
 // maxLogStartAge is how old the known log start offset may be before NeedsRefresh asks for a new one.
 const maxLogStartAge = time.Minute
 
-// savedState is what an Index knows about its checkpoint in the journal.
-type savedState struct {
-	exists     bool  // there is a checkpoint, or a journal commit of unknown outcome may have stored one
-	active     bool  // the journal certainly has the partition as active
-	appliedEnd int64 // the offset before which the checkpoint has applied the log
-	outdated   bool  // it has to be written even if the index has reached no further offset
-	// abortedMayDiffer is true if the index's list of changes does not suffice to update the journal's aborted
-	// transactions, as after a failed commit. The next save then compares all of them.
-	abortedMayDiffer bool
-	// predatesStartOver is true if the index has been emptied to read the log again, but the journal may still have a
-	// checkpoint from before that.
-	predatesStartOver bool
-	// truncating is true while a truncation is being accepted. The journal may then have it already, while the index
-	// still describes the longer log.
-	truncating bool
-}
-
 // Expire removes idle producers. It reports whether the partition has a checkpoint, because only then does the caller
 // have to refresh and save the index.
 func (t *Index) Expire() (checkpointed bool) {
@@ -44,9 +27,9 @@ func (t *Index) Expire() (checkpointed bool) {
 	defer t.mu.Unlock()
 	removedAny := t.index.Expire(t.Now().UnixMilli(), t.ProducerExpiration.Milliseconds())
 	if removedAny {
-		t.saved.outdated = true
+		t.saved.noteProducersExpired()
 	}
-	return t.saved.exists
+	return t.saved.hasCheckpoint
 }
 
 // NeedsRefresh reports whether the caller should poll the log's bounds and call CatchUp before the next Save. An active
@@ -95,7 +78,7 @@ func (t *Index) SaveUpTo(ctx context.Context, offset int64) error {
 	t.saveLock.Lock()
 	defer t.saveLock.Unlock()
 	t.mu.Lock()
-	hasHadTransactions := t.saved.exists
+	hasHadTransactions := t.saved.hasCheckpoint
 	lags := t.active && t.appliedEnd < offset
 	t.mu.Unlock()
 	switch {
@@ -122,22 +105,23 @@ func (t *Index) saveIfChanged(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
-		t.saved.abortedMayDiffer = true // the index's list of changes went into the copy, and is lost with it
+		t.saved.noteSaveFailed()
 		return err
 	}
-	t.saved.active, t.saved.appliedEnd = copied.Active, copied.AppliedEnd
-	t.saved.abortedMayDiffer, t.saved.predatesStartOver = false, false
+	t.saved.noteSaved(copied.TransactionCheckpoint)
 	return nil
 }
 
 // indexCopy is a checkpoint that is about to be stored.
 type indexCopy struct {
 	metastore.TransactionCheckpoint
-	savedBefore savedState // Index.saved when the copy was made
-	aborted     []backend.AbortedTransaction
+	aborted []backend.AbortedTransaction
 	// added and removed are the changes of aborted since the previous copy.
 	added   []backend.AbortedTransaction
 	removed []int64 // the first offsets of those transactions
+
+	mustCompareAborted bool // added and removed are incomplete, as after a failed save
+	mustEmptyFirst     bool // the index has started over since the last save
 }
 
 // copyIfChanged copies the index, unless the journal is up to date.
@@ -150,17 +134,16 @@ func (t *Index) copyIfChanged() (copied indexCopy, changed bool, err error) {
 		return copied, false, refusal
 	}
 	t.forgetRemovedAborts()
-	copied.savedBefore = t.saved
+	copied.mustCompareAborted, copied.mustEmptyFirst = t.saved.mustCompareAborted, t.saved.mustEmptyFirst
 	copied.aborted = t.allAborted()
 	copied.added, copied.removed = t.index.TakeChanges()
-	abortedChanged := len(copied.added) > 0 || len(copied.removed) > 0 || t.saved.abortedMayDiffer
-	checkpointChanged := t.saved.appliedEnd != t.appliedEnd || t.saved.outdated
-	if !abortedChanged && !checkpointChanged {
+	abortedChanged := len(copied.added) > 0 || len(copied.removed) > 0
+	if !abortedChanged && !t.saved.needsSave(t.appliedEnd) {
 		return copied, false, nil
 	}
 	copied.Active, copied.AppliedEnd = t.active, t.appliedEnd
 	copied.Producers = t.index.AppendProducers(nil)
-	t.saved.outdated = false
+	t.saved.noteSaveBegun()
 	return copied, true, nil
 }
 
@@ -168,11 +151,13 @@ func (t *Index) copyIfChanged() (copied indexCopy, changed bool, err error) {
 // compaction has removed them. The caller holds mu.
 func (t *Index) forgetRemovedAborts() {
 	logStart := t.bounds.Visible().Start
-	// Compaction works in two ways. It copies the committed records before some offset, and readers get those instead.
-	rewrittenBefore := t.hidden.Base().Cut
-	t.index.Trim(max(logStart, rewrittenBefore))
+	cut := t.hidden.Base().Cut
+	t.index.Trim(max(logStart, cut))
+	t.forgetHiddenAborts()
+}
 
-	// It also keeps a set of removed offsets, which stay in the log but are hidden from readers.
+// forgetHiddenAborts forgets the aborted transactions whose markers are in the set of offsets that compaction hides.
+func (t *Index) forgetHiddenAborts() {
 	compaction := t.hidden.Compaction.Load()
 	if compaction == t.lastCompaction { // the set has not changed since the last call
 		return
@@ -180,8 +165,8 @@ func (t *Index) forgetRemovedAborts() {
 	t.lastCompaction = compaction
 	t.abortsForgottenBefore = max(t.abortsForgottenBefore, compaction.End()) // no later offset is in the set
 	const fromOffset = 0
-	removedOffsets := compaction.Cursor(fromOffset)
-	t.index.Hide(removedOffsets.Hides) // forgets each transaction whose marker is among them
+	hiddenOffsets := compaction.Cursor(fromOffset)
+	t.index.Hide(hiddenOffsets.Hides)
 }
 
 // commit writes a copy of the index to the journal.
@@ -190,11 +175,11 @@ func (t *Index) forgetRemovedAborts() {
 // emptied, the old checkpoint is replaced by an empty one first. Then the aborted transactions are changed. The
 // checkpoint that relies on them comes last.
 func (t *Index) commit(ctx context.Context, copied indexCopy) error {
-	if copied.savedBefore.abortedMayDiffer {
+	if copied.mustCompareAborted {
 		copied.added, copied.removed = t.partition.Journal.DiffAborted(t.partition.ID, copied.aborted)
 	}
 	var changes []journal.Change
-	if copied.savedBefore.predatesStartOver {
+	if copied.mustEmptyFirst {
 		changes = append(changes, t.emptyCheckpointChange())
 	}
 	changes = append(changes, metastore.ChangeAborted(t.partition.ID, copied.added, copied.removed)...)

@@ -9,6 +9,9 @@
 // after the checkpoint may have transactions. Only an active partition follows its log. The writer activates a partition
 // before a transactional send, and it stays so while transactions continue. So a commit need not write to the journal.
 //
+// Compaction removes records in two ways. It copies the committed records before some offset, the cut, into a base, which
+// readers get instead. It also hides offsets that stay in the log. The index forgets the aborted transactions so removed.
+//
 // Iggy can lose records. A truncation is the loss of a log's end, and a hole is an unreadable range within it. An
 // operator accepts such a loss by giving the records up (loss.go).
 package txn

@@ -93,7 +93,7 @@ func Load(partition *part.Identity, logBounds Bounds, hidden *bounds.Hidden, wat
 		t.index, err = txnindex.Restore(loaded.Producers, aborted)
 	}
 	t.lastTransactionAt = t.Now()
-	t.saved.exists = true
+	t.saved.noteCheckpointFound()
 	// An earlier gateway may have forgotten aborted transactions anywhere in the compacted part of the log.
 	t.abortsForgottenBefore = hidden.Compaction.Load().End()
 	if err != nil || t.compactionStateIsCorrupt() {
@@ -102,10 +102,7 @@ func Load(partition *part.Identity, logBounds Bounds, hidden *bounds.Hidden, wat
 		return t
 	}
 	t.active, t.appliedEnd = loaded.Active, loaded.AppliedEnd
-	t.saved = savedState{
-		exists: true, active: loaded.Active, appliedEnd: loaded.AppliedEnd,
-		abortedMayDiffer: true, // from the journal's, so the first save compares all aborted transactions
-	}
+	t.saved.noteLoaded(loaded)
 	t.loadLosses()
 	logBounds.RequireOffset(loaded.AppliedEnd) // a log that ends before it has lost records
 	return t
@@ -121,7 +118,7 @@ func (t *Index) compactionStateIsCorrupt() bool {
 // startOver empties the index, so that CatchUp applies the whole log again. It does nothing if the partition has never
 // had a transaction.
 func (t *Index) startOver() {
-	if !t.saved.exists {
+	if !t.saved.hasCheckpoint {
 		return
 	}
 	t.index = txnindex.Index{}
@@ -129,8 +126,7 @@ func (t *Index) startOver() {
 	t.appliedEnd = 0
 	t.writerHasSent = false // true would imply that the index has applied all that earlier gateways wrote
 	t.lastCompaction, t.abortsForgottenBefore = nil, 0
-	// The journal's checkpoint still describes the old index, so the next save must replace all of it.
-	t.saved = savedState{exists: true, outdated: true, abortedMayDiffer: true, predatesStartOver: true}
+	t.saved.noteStartedOver()
 	t.loadLosses()
 }
 

@@ -26,7 +26,7 @@ import (
 func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.saved.exists { // there is no checkpoint, so the partition has never had a transaction
+	if !t.saved.hasCheckpoint { // the partition has never had a transaction
 		return nil
 	}
 	isTruncation := !lost.Unreadable
@@ -41,7 +41,7 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.partition.ID), Value: value}}
 	if isTruncation {
 		changes = append(changes, t.emptyCheckpointChange()) // makes a later gateway apply the whole log
-		t.saved.truncating = true                            // no checkpoint of the longer log may replace that
+		t.saved.noteTruncating()                             // no checkpoint of the longer log may replace that
 	}
 	return changes
 }
@@ -58,20 +58,31 @@ func (t *Index) storedLosses() (losses []txnindex.Loss) {
 
 // knownOutcomes returns what the index knows of the transactions that were open where a loss begins. The caller holds mu.
 func (t *Index) knownOutcomes(lost backend.Loss) txnindex.Loss {
-	// The index lists only aborts, so a transaction that has ended and is not listed has committed. That conclusion is
-	// unsafe where the index has forgotten the aborts that compaction has removed.
-	inferCommitsBefore := t.appliedEnd
+	return t.index.Loss(lost.From, t.inferCommitsBefore(lost), t.hasAppliedAll(lost))
+}
+
+// inferCommitsBefore returns the offset before which a transaction counts as committed unless it is open or aborted. That
+// conclusion is unsafe if the index may have forgotten an abort at or after the loss, so it then returns 0.
+func (t *Index) inferCommitsBefore(lost backend.Loss) int64 {
 	if lost.From < t.abortsForgottenBefore {
-		inferCommitsBefore = 0 // infer none
+		return 0
 	}
-	// If the index has applied all lost batches, a transaction that is still open had no marker among them.
-	//
-	// A hole ends at lost.To, but a truncation may reach further. Say that the journal has the log's end at 30, and that
-	// an earlier gateway wrote up to 35. lost.To is then only 30. A gateway reads the log to its end before its first
-	// send, so if this one has sent anything, its index has also applied the offsets 30 to 34.
+	return t.appliedEnd
+}
+
+// hasAppliedAll reports whether the index applied every lost batch before it was lost. If so, a transaction that is still
+// open had no marker among them.
+func (t *Index) hasAppliedAll(lost backend.Loss) bool {
+	if t.appliedEnd < lost.To {
+		return false
+	}
 	isHole := lost.Unreadable
-	appliedAllLost := t.appliedEnd >= lost.To && (isHole || t.writerHasSent)
-	return t.index.Loss(lost.From, inferCommitsBefore, appliedAllLost)
+	if isHole {
+		return true
+	}
+	// A truncation may reach beyond lost.To: an earlier gateway may have written up to 35, but saved only 30 as the log's
+	// end. A gateway reads the log to its end before its first send, so after that its index has also applied 30 to 34.
+	return t.writerHasSent
 }
 
 // ReloadLosses loads the outcomes that LossChanges has stored for a hole, so that the index applies them when it passes

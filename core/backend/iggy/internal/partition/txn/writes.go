@@ -31,27 +31,34 @@ func (t *Index) Guard(write backend.TransactionalWrite) (backend.Guard, error) {
 	return t.index.Guard(write, t.Now().UnixMilli())
 }
 
+// Candidate is a batch that the writer wants to send.
+type Candidate struct {
+	Batch  *record.Batch
+	Marker *backend.Marker // set if the batch is a transaction marker
+	Guard  backend.Guard   // the permission of any other batch
+
+	// These are the results of the writer's check of the sequence number.
+	ProducerKnown bool
+	Duplicate     bool
+	SequenceErr   error
+}
+
 // Admit checks a batch against the rules for transactions, and returns the error with which the writer must reject it.
-// marker is set if the batch is a transaction marker. Otherwise guard is the batch's permission.
-//
-// producerKnown, duplicate and sequenceErr are the results of the writer's check of the sequence number. Admit passes
-// sequenceErr on, unless the batch has an outdated producer epoch. It then returns that error instead, with fenced set.
-func (t *Index) Admit(
-	batch *record.Batch, marker *backend.Marker, guard backend.Guard,
-	producerKnown, duplicate bool, sequenceErr error, nowMs int64,
-) (fenced bool, err error) {
+// It passes SequenceErr on, unless the batch has an outdated producer epoch. It then returns that error, with fenced set.
+func (t *Index) Admit(candidate Candidate, nowMs int64) (fenced bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if marker != nil {
-		return false, t.admitMarker(*marker, nowMs)
+	if candidate.Marker != nil {
+		return false, t.admitMarker(*candidate.Marker, nowMs)
 	}
+	batch := candidate.Batch
 	if err := t.index.CheckEpoch(batch.ProducerID, batch.ProducerEpoch); err != nil {
 		return true, err
 	}
-	if duplicate || sequenceErr != nil {
-		return false, sequenceErr
+	if candidate.Duplicate || candidate.SequenceErr != nil {
+		return false, candidate.SequenceErr
 	}
-	if err := t.index.Admit(batch, guard, producerKnown); err != nil {
+	if err := t.index.Admit(batch, candidate.Guard, candidate.ProducerKnown); err != nil {
 		return false, err
 	}
 	beginsTransaction := batch.Transactional() && !t.index.IsOpen(batch.ProducerID)
@@ -100,8 +107,7 @@ func (t *Index) activate(ctx context.Context, firstOffset int64) error {
 		t.active = true
 		t.appliedEnd = min(firstOffset, t.bounds.Visible().End)
 	}
-	t.saved.exists = true   // set before the save, which may store the checkpoint even if it returns an error
-	t.saved.outdated = true // makes saveIfChanged write
+	t.saved.noteActivating()
 	t.mu.Unlock()
 	return t.saveIfChanged(ctx)
 }
@@ -148,7 +154,6 @@ func (t *Index) DeactivateIfQuiet() {
 	allDecided := appliedWholeLog && len(t.index.Open(t.partition.ID)) == 0
 	if t.active && allDecided && t.Now().Sub(t.lastTransactionAt) > QuietTime {
 		t.active = false
-		t.saved.active = false // makes BeginRequest activate the partition again, even before the next Save
-		t.saved.outdated = true
+		t.saved.noteDeactivated()
 	}
 }

@@ -154,26 +154,14 @@ func (w *Writer) enqueue(ctx context.Context, b *pendingBatch, request *backend.
 	b.producerTimestamp = request.Batch.MaxTimestamp
 	b.guard, b.followsInFlight = request.Guard, request.Follows
 	config := &topic.Info.Config
-	// A filler, or a batch that is imported from another cluster, is stored as it is.
-	configApplies := b.imported == nil && !message.IsFiller(&b.batch)
-	if config.Recompress && configApplies {
-		if err := w.recompress(ctx, b, config); err != nil {
-			return err
-		}
-	}
-	// From here on, b.batch has its own bytes, which may be changed. They may be only the header, so the messages are
-	// encoded from withRecords, which combines the fields of b.batch with the original bytes.
-	originalBytes := b.batch.Bytes
-	w.copyForReaders(b)
-	if config.LogAppendTime && configApplies {
-		b.batch.SetLogAppendTime(w.Now().UnixMilli()) // finalizeAppendTime replaces this time later
-	}
-	withRecords := b.batch
-	withRecords.Bytes = originalBytes
-	if err := w.encode(ctx, b, withRecords, config.MaxDecompressedBytes); err != nil {
+	fullBytes, err := w.applyConfigAndCopy(ctx, b, config)
+	if err != nil {
 		return err
 	}
-	err := w.reserveMemory(ctx, b, withRecords, config.MaxDecompressedBytes)
+	if err := w.encode(ctx, b, fullBytes, config.MaxDecompressedBytes); err != nil {
+		return err
+	}
+	err = w.reserveMemory(ctx, b, fullBytes, config.MaxDecompressedBytes)
 	if err == nil {
 		err = w.queue.push(b)
 	}
@@ -181,6 +169,23 @@ func (w *Writer) enqueue(ctx context.Context, b *pendingBatch, request *backend.
 		w.queue.release(b)
 	}
 	return err
+}
+
+// applyConfigAndCopy applies the topic's compression and timestamp type, and gives b its own copy of the batch. That
+// copy may be only the header, so it returns the bytes with all records, for encode.
+func (w *Writer) applyConfigAndCopy(ctx context.Context, b *pendingBatch, config *topicconfig.Config) ([]byte, error) {
+	storedAsItIs := b.imported != nil || message.IsFiller(&b.batch)
+	if config.Recompress && !storedAsItIs {
+		if err := w.recompress(ctx, b, config); err != nil {
+			return nil, err
+		}
+	}
+	fullBytes := b.batch.Bytes
+	w.copyForReaders(b) // comes first, so that the timestamp is not written into the caller's bytes
+	if config.LogAppendTime && !storedAsItIs {
+		b.batch.SetLogAppendTime(w.Now().UnixMilli()) // finalizeAppendTime replaces this time later
+	}
+	return fullBytes, nil
 }
 
 // recompress applies the topic's compression.type.
@@ -205,12 +210,14 @@ func (w *Writer) copyForReaders(b *pendingBatch) {
 }
 
 // encode turns a batch into Iggy messages, and keeps them in b.
-func (w *Writer) encode(ctx context.Context, b *pendingBatch, withRecords record.Batch, maxRecordBytes int32) (err error) {
+func (w *Writer) encode(ctx context.Context, b *pendingBatch, fullBytes []byte, maxRecordBytes int32) (err error) {
 	if err := w.encodeSlots.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer w.encodeSlots.Release(1)
-	b.encoded, b.envelopeCount, err = w.Format.Encode(ctx, withRecords, maxRecordBytes)
+	fullBatch := b.batch
+	fullBatch.Bytes = fullBytes
+	b.encoded, b.envelopeCount, err = w.Format.Encode(ctx, fullBatch, maxRecordBytes)
 	if errors.Is(err, message.ErrTooLarge) {
 		return fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}
@@ -219,7 +226,7 @@ func (w *Writer) encode(ctx context.Context, b *pendingBatch, withRecords record
 
 // reserveMemory takes the queue's capacity for an encoded batch. If it has to wait, it frees the messages first, and
 // encodes the batch again afterwards. Otherwise any number of waiting callers could hold memory that no limit covers.
-func (w *Writer) reserveMemory(ctx context.Context, b *pendingBatch, withRecords record.Batch, maxRecordBytes int32) error {
+func (w *Writer) reserveMemory(ctx context.Context, b *pendingBatch, fullBytes []byte, maxRecordBytes int32) error {
 	size := b.buffer.Cost(len(b.batch.Bytes)) + b.encoded.Cost()
 	if w.queue.tryReserve(b, size) {
 		return nil
@@ -228,7 +235,7 @@ func (w *Writer) reserveMemory(ctx context.Context, b *pendingBatch, withRecords
 	if err := w.queue.reserve(ctx, b, size); err != nil {
 		return err
 	}
-	return w.encode(ctx, b, withRecords, maxRecordBytes)
+	return w.encode(ctx, b, fullBytes, maxRecordBytes)
 }
 
 func (b *pendingBatch) idempotent() bool { return b.batch.ProducerID >= 0 }

@@ -29,7 +29,7 @@ func TestConvertReusesMemory(t *testing.T) {
 	alloctest.Constant(t, func(n int) func() {
 		b := pendingBatch{batch: keyed(t, n, strings.Repeat("v", 100))}
 		return func() {
-			require.NoError(t, w.encode(t.Context(), &b, b.batch, 1<<30))
+			require.NoError(t, w.encode(t.Context(), &b, b.batch.Bytes, 1<<30))
 			b.releaseEncoded()
 		}
 	})

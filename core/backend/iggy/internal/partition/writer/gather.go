@@ -34,8 +34,8 @@ type lastSend struct {
 	hasBacklog bool // its producer seems to have more batches waiting
 }
 
-// suggestBacklog reports whether a send has several batches, of which at least one is large.
-func suggestBacklog(batches []*pendingBatch) bool {
+// producerSeemsToHaveMore guesses that more batches are waiting if a send has several, of which at least one is large.
+func producerSeemsToHaveMore(batches []*pendingBatch) bool {
 	isLarge := func(b *pendingBatch) bool { return len(b.encoded.Bytes) >= largeBatchBytes }
 	return len(batches) > 1 && slices.ContainsFunc(batches, isLarge)
 }

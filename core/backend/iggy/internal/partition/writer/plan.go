@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/internal/storage"
@@ -112,7 +113,10 @@ func (s *appendState) checkProducer(plan *sendPlan, b *pendingBatch, nowMs int64
 	if b.hasSequence() {
 		result, producerKnown = s.checkSequence(plan, b, nowMs)
 	}
-	fenced, err := s.Txns.Admit(&b.batch, b.marker, b.guard, producerKnown, result.duplicate, result.err, nowMs)
+	fenced, err := s.Txns.Admit(txn.Candidate{
+		Batch: &b.batch, Marker: b.marker, Guard: b.guard,
+		ProducerKnown: producerKnown, Duplicate: result.duplicate, SequenceErr: result.err,
+	}, nowMs)
 	if fenced { // the epoch is outdated whether or not the earlier batches get stored
 		return verdict{err: err}
 	}

@@ -22,6 +22,13 @@ import (
 //   - Writes wait for the read. A producer that got its ID from an earlier gateway, and has never written to a partition,
 //     is searched for in the whole tail. Over many long partitions, that can delay clients by seconds.
 
+// logTail is the tail, and how far the table has been rebuilt from it.
+type logTail struct {
+	tailReader
+	writtenByEarlierGateways bool // so it has no producer ID that this gateway has issued
+	savedProducersAdded      bool
+}
+
 // rebuildWhile makes the table reach the log's end, and then adds older batches for as long as needsMore returns true.
 // After an error, the next call continues where this one has stopped.
 func (s *appendState) rebuildWhile(ctx context.Context, needsMore func() bool) error {
@@ -33,7 +40,8 @@ func (s *appendState) rebuildWhile(ctx context.Context, needsMore func() bool) e
 			return part.TranslateUnsent(err) // tells the producer that nothing was stored
 		}
 	}
-	if s.tail.done && !s.tail.savedProducersAdded && needsMore() {
+	onlySavedProducersLeft := s.tail.done && !s.tail.savedProducersAdded
+	if onlySavedProducersLeft && needsMore() {
 		if err := s.addSavedProducers(ctx); err != nil {
 			return part.TranslateUnsent(err)
 		}
@@ -62,16 +70,19 @@ func (s *appendState) extendTableToEnd(ctx context.Context) error {
 		unreadFrom: from, unreadTo: end, done: from >= end,
 		format: s.Format, clock: s.Clock, expiredBefore: s.Now().Add(-s.ProducerExpiration),
 	}
-	if s.tableEnd != emptyTable {
-		return s.addNewestBatches(ctx, &reader, end)
+	if s.tableEnd == emptyTable {
+		s.beginRebuild(reader, end)
+		return nil
 	}
-	s.tail = reader
+	return s.addNewestBatches(ctx, &reader, end)
+}
+
+// beginRebuild makes the reader's range the tail, and reads none of it yet. Only the first rebuild can rule out this
+// gateway's producer IDs, because a later one may find the batches that this writer has sent meanwhile.
+func (s *appendState) beginRebuild(reader tailReader, end message.Position) {
+	s.tail = logTail{tailReader: reader, writtenByEarlierGateways: s.logPredatesIssuedIDs}
 	s.tableEnd = end
-	// In its first rebuild, the writer may know that the log has no producer ID that this gateway has issued (see
-	// isNewerThanTail). In any later one, the log may have batches that the writer itself has sent.
-	s.tail.predatesIssuedIDs = s.logPredatesIssuedIDs
 	s.logPredatesIssuedIDs = false
-	return nil
 }
 
 // addNewestBatches adds all batches of the reader's range to the table, in the order of the log.
@@ -95,16 +106,16 @@ func (s *appendState) addNewestBatches(ctx context.Context, reader *tailReader, 
 	return nil
 }
 
-// addNextChunk reads one more chunk of the tail into the table. The tail ends early where compaction has copied the
-// older records out of the log, because their producers are saved with that copy.
+// addNextChunk reads one more chunk of the tail into the table. The tail ends early at the base's cut, because the
+// producers of the older records are saved with the base.
 func (s *appendState) addNextChunk(ctx context.Context) error {
 	newestFirst, err := s.tail.readNextChunk(ctx, s.Scanner, s.rebuildSlots)
 	if err != nil {
 		return err
 	}
 	for _, found := range newestFirst {
-		copiedBefore := s.Scanner.Hidden.Base().Cut
-		if found.batch.BaseOffset < copiedBefore {
+		isInBase := found.batch.BaseOffset < s.Scanner.Hidden.Base().Cut
+		if isInBase {
 			s.tail.done = true
 			break
 		}
@@ -145,7 +156,7 @@ func (s *appendState) needsEarlierBatches(batches []*pendingBatch) bool {
 // isNewerThanTail reports whether a producer got its ID from this gateway, while the tail has only what earlier gateways
 // wrote. The tail then has no batch of that producer.
 func (s *appendState) isNewerThanTail(producerID int64) bool {
-	return s.tail.predatesIssuedIDs && s.ProducerIDs.Issued(producerID)
+	return s.tail.writtenByEarlierGateways && s.ProducerIDs.Issued(producerID)
 }
 
 // mayBeInHole reports whether b may be the retry of a batch in a hole of the tail, which the table would lack.

@@ -35,7 +35,7 @@ type appendState struct {
 	table           producerstate.Table
 	tableEnd        message.Position
 	truncationCount int              // how many truncations of the log the table reflects
-	tail            tailReader       // reads the older batches
+	tail            logTail          // reads the older batches
 	unsaved         unsavedProducers // the producers that may have to be saved in the journal
 	lastExpiryAt    time.Time        // when idle producers were last removed
 	// logPredatesIssuedIDs is true while the log cannot have a batch with a producer ID that this gateway has issued.
@@ -104,5 +104,5 @@ func (s *appendState) resetTable() {
 		Forgot:  s.unsaved.forget,
 	}
 	s.tableEnd = emptyTable
-	s.tail = tailReader{}
+	s.tail = logTail{}
 }

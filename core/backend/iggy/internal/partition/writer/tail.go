@@ -43,10 +43,6 @@ type tailReader struct {
 	lastHole                *datedHole  // the log's last hole whose loss is not accepted, once the reader has met it
 	reachedExpired          bool
 	done                    bool
-
-	// The reader does not use these two. They are notes of rebuild.go about this tail, and a new reader starts without them.
-	predatesIssuedIDs   bool // only earlier gateways wrote the tail, so it has no producer ID that this one has issued
-	savedProducersAdded bool // the table also has the producers that were saved outside the log
 }
 
 // foundBatch is a batch of an idempotent producer, or as much of it as has been read.
@@ -73,24 +69,20 @@ func (t *tailReader) readNextChunk(ctx context.Context, log *stored.Scanner, slo
 	}
 	defer slots.Release(1)
 	wasAtLimit := t.atLimit()
-	advanced := *t // a copy, which is dropped if the read fails
-	from, to := advanced.takeChunk(log)
-	batches, err := advanced.readChunk(ctx, log, from, to)
+	batches, err := t.advance(ctx, log)
 	if err != nil {
 		return nil, err
 	}
-	*t = advanced
-
 	batches = t.joinIncomplete(batches)
-	mustStop := t.unreadTo == t.unreadFrom || t.reachedExpired || t.atTwiceTheLimit()
-	if !mustStop {
+	if t.mustStop() {
+		t.done = true
+	} else {
 		batches = t.holdBackIncomplete(batches)
+		// If the limit falls within a batch, the reader goes on until that batch is complete, and no further.
+		limitFallsBetweenBatches := t.atLimit() && t.incomplete == nil
+		completedBatchAtLimit := wasAtLimit && len(batches) > 0
+		t.done = limitFallsBetweenBatches || completedBatchAtLimit
 	}
-	// At the limit, the reader is done unless it holds an incomplete batch. It then reads further chunks only until one
-	// returns a batch, which means that the incomplete one is no longer held back.
-	limitFallsBetweenBatches := t.atLimit() && t.incomplete == nil
-	foundStartPastLimit := wasAtLimit && len(batches) > 0
-	t.done = mustStop || limitFallsBetweenBatches || foundStartPastLimit
 	slices.Reverse(batches)
 	return batches, nil
 }
@@ -99,8 +91,23 @@ func (t *tailReader) atLimit() bool {
 	return t.byteCount >= RebuildBytes || t.messageCount >= rebuildMessages
 }
 
-func (t *tailReader) atTwiceTheLimit() bool {
-	return t.byteCount >= 2*RebuildBytes || t.messageCount >= 2*rebuildMessages
+// mustStop reports whether the reader ends here, even in the middle of a batch.
+func (t *tailReader) mustStop() bool {
+	allRead := t.unreadTo == t.unreadFrom
+	atTwiceTheLimit := t.byteCount >= 2*RebuildBytes || t.messageCount >= 2*rebuildMessages
+	return allRead || t.reachedExpired || atTwiceTheLimit
+}
+
+// advance reads one chunk, and returns its batches, oldest first. It works on a copy of t, which it drops after an error.
+func (t *tailReader) advance(ctx context.Context, log *stored.Scanner) ([]foundBatch, error) {
+	advanced := *t
+	from, to := advanced.takeChunk(log)
+	batches, err := advanced.readChunk(ctx, log, from, to)
+	if err != nil {
+		return nil, err
+	}
+	*t = advanced
+	return batches, nil
 }
 
 // takeChunk removes the next chunk from the unread range, and returns it. A chunk has as many messages as all before it,

@@ -46,18 +46,24 @@ type Writer struct {
 type Deps struct {
 	recovery.Deps // supplies Partition, IggyLog, Scanner, Cache and Gate
 	*Shared
-	Bounds        Bounds
-	LeaderEpochs  *bounds.History
-	TimestampSkew *bounds.Skew  // how far record timestamps have been ahead of the server's clock
-	Sizes         *bounds.Sizes // statistics on the sizes of messages
-	Watchers      *watch.List   // the consumers that wait for records
-	Format        format.Format
-	Bases         *base.Store         // the copies of compacted records
-	Caps          driver.Capabilities // what this kind of Iggy server can do
+	Tasks *tasks.Group // runs the writer's goroutine
+
+	// These decide how a batch is encoded and sent.
+	Format       format.Format
+	Caps         driver.Capabilities // what this kind of Iggy server can do
+	LeaderEpochs *bounds.History
+
+	// These serve to check a batch, and to rebuild the table.
 	Txns          *txn.Index
-	Envelopes     *Envelopes // counts the records that do not fit a plain Iggy message
-	Tasks         *tasks.Group
 	ProducerIDs   ProducerIDs
+	Bases         *base.Store
+	TimestampSkew *bounds.Skew // how far record timestamps have been ahead of the server's clock
+
+	// These are told what has been stored.
+	Bounds    Bounds
+	Watchers  *watch.List   // the consumers that wait for records
+	Sizes     *bounds.Sizes // statistics on the sizes of messages
+	Envelopes *Envelopes    // counts the records that do not fit a plain Iggy message
 }
 
 // Shared is what the writers of all partitions have in common.
@@ -138,7 +144,7 @@ func (w *Writer) writeLoop(ctx context.Context) {
 		}
 		w.answerQueries(ctx, queries)
 		beganAt := time.Now()
-		hasBacklog := suggestBacklog(batches) // a guess from their number and size that the producer has more waiting
+		hasBacklog := producerSeemsToHaveMore(batches)
 		w.storeAll(ctx, batches)
 		for _, b := range batches {
 			w.queue.release(b)
