@@ -42,7 +42,7 @@ var replicaMutants = []mutant{
 	},
 	{
 		"replica: a DENY is removed before its ALLOW", "dropChangesThatWait",
-		"return opens || overtakes || oldPassword", "return opens || overtakes && s.Source != nil || oldPassword",
+		"facts.waitsForNarrowing(change)", "facts.waitsForNarrowing(change) && change.Source != nil",
 		always, "exposed: ",
 	},
 	{

@@ -17,7 +17,7 @@
 // # Comparison
 //
 // Topics, configs, commits, ACLs, quotas and users are each an Item (observe/compare.go). They are read on both sides
-// and paired, and one function, reconcileItems (assess/settings.go), repairs or reports every pair that differs. For a
+// and paired, and one function, reconcileItems (assess/items.go), repairs or reports every pair that differs. For a
 // new kind of state, implement Item, describe its kind in assess/kinds.go, and add it to the simulator's oracle.
 // Records are compared in the background (act/internal/audit): by offset, or by key where either side may have
 // compacted them. The state remembers those offsets after cleanup.policy has changed.

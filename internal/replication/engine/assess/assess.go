@@ -15,6 +15,9 @@
 //   - To finish a copy is to open it to producers, and give it the source's configs. A finished mirror is promoted.
 //   - A replica is a run inside the target's gateway. It also repeats the source's changes and removals of ACLs, quotas
 //     and users.
+//   - An item is an ACL, a quota, a user, a config, a topic or a commit. A pair has the Source and the Target version of
+//     one item. One of them is nil if that side lacks the item, and Either returns one that is not.
+//   - A run owns the target's items that it has copied, or taken over as equal. It leaves the target's other items alone.
 //   - A lost tail is copied records that the source no longer has.
 //   - A finding is a problem that the operator sees as a warning or an error. Any other problem is silent, but
 //     can still keep a topic from being finished.
@@ -27,7 +30,7 @@
 //     target loses data. So whatever stays unknown, or is not copied, shows as lag, and is unhealthy after [MaxLag].
 //  4. Each problem has a [Kind] and names its subject, such as a topic, a partition or a group. None hides another.
 //
-// Most checks are methods of assessor, which embeds the snapshot. The scenarios in testdata show their verdicts.
+// Most checks are methods of assessor, which embeds the [Input]. The scenarios in testdata show their verdicts.
 package assess
 
 import (
@@ -140,11 +143,11 @@ func newAssessor(in Input) *assessor {
 func (a *assessor) assessBothSides(verdict *Verdict) {
 	a.indexGroups()
 	a.checkCommits()
-	for _, topic := range a.Topics {
+	for _, topic := range a.Snapshot.Topics {
 		a.assessTopic(topic, a.topicVerdicts[topic.Name])
 	}
 	a.unreliableTopics = topicsHaving(verdict.Topics, Recreated, Stopped, Stale, Unknown)
-	for _, group := range a.Groups {
+	for _, group := range a.Snapshot.Groups {
 		verdict.Groups = append(verdict.Groups, a.assessGroup(group))
 	}
 	verdict.CommitsAsOf = a.commitsAsOf()

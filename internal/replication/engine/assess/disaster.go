@@ -14,7 +14,7 @@ import (
 // warns of whatever the operator may lose by the promotion. Nothing can be repaired either, so there are no errors.
 
 func (a *assessor) assessTargetOnly() {
-	for _, topic := range a.Topics {
+	for _, topic := range a.Snapshot.Topics {
 		a.assessStoredTopic(topic, a.topicVerdicts[topic.Name])
 	}
 	a.warnOfMissedGroups()
@@ -23,7 +23,8 @@ func (a *assessor) assessTargetOnly() {
 
 func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored != nil {
-		a.setStoredRecency(topic, verdict)
+		verdict.setStoredRecency(topic.Stored)
+		a.checkStoredRecency(topic, verdict)
 		// If the retention is too low, the check puts higher limits in verdict.SafeRetention. The promote command sets
 		// those on the topic, so the operator needs no warning.
 		a.checkRetention(topic, verdict)
@@ -39,15 +40,17 @@ func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
 }
 
 // setStoredRecency sets the times up to which the copy has all records and all commits, as the last run has stored them.
-// It leaves a time zero if the target may have lost records or commits since.
-func (a *assessor) setStoredRecency(topic *observe.Topic, verdict *Topic) {
-	recordsAsOf, commitsAsOf := topic.Stored.RecordsAsOfMs, topic.Stored.CommitStatus.AsOfMs
-	if recordsAsOf > 0 {
-		verdict.RecordsAsOf = time.UnixMilli(recordsAsOf).UTC()
+func (v *Topic) setStoredRecency(stored *state.Topic) {
+	if stored.RecordsAsOfMs > 0 {
+		v.RecordsAsOf = time.UnixMilli(stored.RecordsAsOfMs).UTC()
 	}
-	if commitsAsOf > 0 {
-		verdict.CommitsAsOf = time.UnixMilli(commitsAsOf).UTC()
+	if stored.CommitStatus.AsOfMs > 0 {
+		v.CommitsAsOf = time.UnixMilli(stored.CommitStatus.AsOfMs).UTC()
 	}
+}
+
+// checkStoredRecency clears those times if the target may have lost records or commits since, or has wrong records.
+func (a *assessor) checkStoredRecency(topic *observe.Topic, verdict *Topic) {
 	for _, partition := range topic.Partitions {
 		copied := partition.Stored()
 		if copied == nil {
@@ -70,7 +73,7 @@ func (a *assessor) checkRecordsKept(partition *observe.Partition, copied *state.
 	switch {
 	case !target.Known():
 		verdict.RecordsAsOf = time.Time{}
-		verdict.addProblem(a.unknownProblem(partition.Name.String(), "its offsets cannot be listed", target.Certainty))
+		verdict.addProblem(a.readFailure(partition.Name.String(), "its offsets cannot be listed", target.Certainty))
 	case target.Value.End < copied.ConfirmedEnd:
 		verdict.RecordsAsOf = time.Time{}
 		verdict.addFor(partition.Name, LostOnTarget, Warning, "the target has lost the copies of offsets %d to %d",
@@ -85,7 +88,7 @@ func (a *assessor) checkRecordsKept(partition *observe.Partition, copied *state.
 // checkCommitsKept clears the topic's CommitsAsOf unless the target still has the commits that the last run has copied.
 // It skips the groups that have switched to the target, because they make their own commits there.
 func (a *assessor) checkCommitsKept(partition *observe.Partition, copied *state.Partition, verdict *Topic) {
-	for _, group := range a.Groups {
+	for _, group := range a.Snapshot.Groups {
 		lastCopied := copied.LastCopiedCommit(group.Name) // -1 if there is none
 		if lastCopied < 0 || slices.Contains(partition.Topic.Stored.CommitStatus.SwitchedGroups, group.Name) {
 			continue
@@ -107,15 +110,15 @@ func (a *assessor) checkCommitsKept(partition *observe.Partition, copied *state.
 // of a copy, and would miss theirs.
 func (a *assessor) warnOfMissedGroups() {
 	// A gateway may omit the groups without members from ListGroups, so their names are also read from the offsets topic.
-	if err := a.GroupListing.Value.OffsetsTopicErr; err != nil {
+	if err := a.Snapshot.GroupListing.Value.OffsetsTopicErr; err != nil {
 		a.addNotice(Warning, GroupsSubject,
 			"%s cannot be read on the target, so groups without members may be missed there: %v", observe.OffsetsTopic, err)
 	}
-	if !a.GroupListing.Known() {
+	if !a.Snapshot.GroupListing.Known() {
 		a.addNotice(Warning, GroupsSubject,
-			"they cannot all be listed, so some may be beyond the end of a topic: %v", a.GroupListing.Err)
+			"they cannot all be listed, so some may be beyond the end of a topic: %v", a.Snapshot.GroupListing.Err)
 	}
-	for _, group := range a.Groups {
+	for _, group := range a.Snapshot.Groups {
 		if !group.Known() {
 			a.addNotice(Warning, group.Subject(), "it may be beyond the end of a topic: %v", group.Err)
 		}
@@ -125,20 +128,21 @@ func (a *assessor) warnOfMissedGroups() {
 // repeatStoredProblems warns of what the last run has left in the state: a lost tail that the operator has not accepted,
 // ACLs that only the target has, and the run's problems.
 func (a *assessor) repeatStoredProblems() {
-	mirrorsLeft := slices.ContainsFunc(a.Topics, func(topic *observe.Topic) bool { return !topic.Finished() })
-	if partition := a.State.Notes[state.LostTailNote]; partition != "" && mirrorsLeft {
+	mirrorsLeft := slices.ContainsFunc(a.Snapshot.Topics, func(topic *observe.Topic) bool { return !topic.Finished() })
+	if partition := a.Snapshot.State.Notes[state.LostTailNote]; partition != "" && mirrorsLeft {
 		a.addNotice(Warning, partition, "since the source lost records here, "+
 			"the replica has kept its ACLs, quotas and users, and has moved no commit back")
 	}
-	onlyOnTarget := a.State.SourceSummary.DeletedACLs
+	onlyOnTarget := a.Snapshot.State.SourceSummary.DeletedACLs
 	a.warnOfExtraACLs(onlyOnTarget)
-	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
-		problem := a.State.Problems[subject]
-		// A failure that the run was still retrying matters only while a mirror is left to promote. Two reminders are also
-		// marked as Retrying, but are no failures: that the quotas are yet to be set, and that the replica has ended.
-		isReminder := subject == QuotaSubject || subject == state.ReplicaEndedSubject
-		if !problem.Retrying || (mirrorsLeft && !isReminder) {
-			a.addNotice(Warning, subject, "%s", storedMessage(problem))
+	for _, subject := range slices.Sorted(maps.Keys(a.Snapshot.State.Problems)) {
+		problem := a.Snapshot.State.Problems[subject]
+		if isReminder(subject, problem) { // of work that is left, such as setting the quotas, and not of a failure
+			continue
+		}
+		// A failure that the run was still retrying matters only while a mirror is left to promote.
+		if !problem.Retrying || mirrorsLeft {
+			a.addNotice(Warning, subject, "%s", describeRunProblem(problem))
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (a *assessor) checkHeldCommits() {
 		return
 	}
 	behind := BehindMark(a.Snapshot, a.run.CommitMark)
-	if a.BeganAt.Sub(a.run.CommitMark.TakenAt) <= MaxLag {
+	if a.Snapshot.BeganAt.Sub(a.run.CommitMark.TakenAt) <= MaxLag {
 		behind = slices.DeleteFunc(behind, func(subject string) bool { return !a.failing(subject) })
 	}
 	if len(behind) > 0 {

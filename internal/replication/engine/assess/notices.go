@@ -1,7 +1,6 @@
 package assess
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
@@ -19,19 +18,19 @@ const (
 
 // checkACLs reports the ACLs that differ. Missing ACLs are a warning, or an error if the last run has failed to copy them.
 func (a *assessor) checkACLs() {
-	if a.SameOffsets { // the target of mirrors is meant to equal the source; any other may well have ACLs of its own
-		a.warnOfExtraACLs(a.ACLs.Value.DescribeOnlyOnTarget())
+	if a.Snapshot.SameOffsets { // only a target of mirrors is meant to have no ACLs of its own
+		a.warnOfExtraACLs(a.Snapshot.ACLs.Value.DescribeOnlyOnTarget())
 	}
-	missingCount := len(a.ACLs.Value.MissingOnTarget)
-	stored, lastRunFailed := a.storedProblem(ACLSubject)
+	missingCount := len(a.Snapshot.ACLs.Value.MissingOnTarget)
+	stored, lastRunFailed := a.lastRunProblem(ACLSubject)
 	switch {
-	case lastRunFailed && (missingCount > 0 || a.ACLs.Err != nil):
-		a.addNotice(Error, ACLSubject, "%s", storedMessage(stored))
+	case lastRunFailed && (missingCount > 0 || a.Snapshot.ACLs.Err != nil):
+		a.addNotice(Error, ACLSubject, "%s", describeRunProblem(stored))
 	case missingCount > 0:
 		a.addNotice(Warning, ACLSubject,
 			"the target lacks %d of the source's; a run without --skip-acls copies them", missingCount)
-	case a.ACLs.Err != nil: // only a warning, because the operator may use --skip-acls for that very reason
-		a.addNotice(Warning, ACLSubject, "they cannot be compared: %v", a.ACLs.Err)
+	case a.Snapshot.ACLs.Err != nil: // only a warning, because the operator may use --skip-acls for that very reason
+		a.addNotice(Warning, ACLSubject, "they cannot be compared: %v", a.Snapshot.ACLs.Err)
 	}
 }
 
@@ -44,25 +43,22 @@ func (a *assessor) warnOfExtraACLs(names []string) {
 
 // checkQuotas repeats the error that a run has stored about quotas, unless the target is known to have them all by now.
 func (a *assessor) checkQuotas() {
-	stored, isStored := a.storedProblem(QuotaSubject)
-	mayLack := len(a.Quotas.Value.MissingOnTarget) > 0 || a.Quotas.Err != nil
+	stored, isStored := a.lastRunProblem(QuotaSubject)
+	mayLack := len(a.Snapshot.Quotas.Value.MissingOnTarget) > 0 || a.Snapshot.Quotas.Err != nil
 	if !isStored || !mayLack {
 		return
 	}
-	// Quotas could throttle the copy, so finish sets some only after the last topic. Until then it leaves a reminder in
-	// the state, in the form of a Retrying problem. The reminder becomes an error once all topics are finished.
-	isReminder := stored.Retrying
-	if isReminder && a.anyUnfinished() {
+	// Quotas could throttle the copy, so finish stores a reminder, and sets some only after the last topic.
+	if isReminder(QuotaSubject, stored) && a.anyUnfinished() {
 		return
 	}
-	stored.Retrying = false // or the message would say that a run is retrying
-	a.addNotice(Error, QuotaSubject, "%s", storedMessage(stored))
+	a.addNotice(Error, QuotaSubject, "%s", describeAsReported(stored))
 }
 
 // anyUnfinished reports whether finish has yet to be run for a copy whose topic the source may still have.
 func (a *assessor) anyUnfinished() bool {
-	for name, topic := range a.State.Topics {
-		if a.SourceMetadata.MayHave(name) && !topic.FullyFinished {
+	for name, topic := range a.Snapshot.State.Topics {
+		if a.Snapshot.SourceMetadata.MayHave(name) && !topic.FullyFinished {
 			return true
 		}
 	}
@@ -116,16 +112,29 @@ func ReplicaDifferences(status *replicastatus.Status) (differences []Problem) {
 		return nil
 	}
 	for _, problem := range status.Problems {
-		onlyReplicaCompares := slices.Contains([]string{UserSubject, ConfigSubject, BrokerSubject}, problem.Subject)
-		commandCompares := problem.Subject == ACLSubject || problem.Subject == GroupsSubject
-		// Sensitive marks the problems about ACLs, quotas, users and configs. That leaves out the commits that wait for
-		// the operator, which a command sees by itself.
-		waitsForOperator := problem.Sensitive && strings.HasSuffix(problem.Message, AwaitsAcceptMessage)
-		if waitsForOperator {
+		if settingWaitsForOperator(problem) {
 			differences = append(differences, newProblem(Differs, Error, problem.Subject, "%s", problem.Message))
-		} else if onlyReplicaCompares || (problem.Difference && !commandCompares) { // such as a different quota
+		} else if onlyReplicaFinds(problem) {
 			differences = append(differences, newProblem(Differs, Warning, problem.Subject, "%s", problem.Message))
 		}
 	}
 	return differences
+}
+
+// settingWaitsForOperator reports whether a problem is a change of a setting that waits after a lost tail. A commit can
+// wait too, but a command finds that by itself.
+func settingWaitsForOperator(problem replicastatus.Problem) bool {
+	namesSetting := problem.Sensitive // a status marks the messages that may name ACLs, quotas, users or configs
+	return namesSetting && strings.HasSuffix(problem.Message, AwaitsAcceptMessage)
+}
+
+// onlyReplicaFinds reports whether a problem comes from a comparison that a command does not make.
+func onlyReplicaFinds(problem replicastatus.Problem) bool {
+	switch problem.Subject {
+	case UserSubject, ConfigSubject, BrokerSubject:
+		return true
+	case ACLSubject, GroupsSubject:
+		return false
+	}
+	return problem.Difference // true if the two sides differ, as in a quota
 }

@@ -21,7 +21,7 @@ func (a *assessor) checkFirstRecordsLost(partition *observe.Partition, verdict *
 			partition.SourceBounds.Value.Start, observe.SaveAdvice)
 	case partition.FirstRecordsLost.Err != nil:
 		const text = "the target keeps its first records, because the source does not say whether it has deleted or lost them"
-		problem := a.unknownProblem(partition.Name.String(), text, partition.FirstRecordsLost)
+		problem := a.readFailure(partition.Name.String(), text, partition.FirstRecordsLost)
 		problem.Kind = FirstRecordsKept
 		// A command does not retry, so it cannot tell whether a temporary failure will last. It only warns of one.
 		if problem.Retriable && a.inCommand() {

@@ -17,9 +17,19 @@ import (
 // the DENY failed, the user could read "pay". So the ALLOW waits until the target has the DENY. A change waits only for
 // those that it could overtake in this way, so an ACL that the target refuses does not keep others from being revoked.
 //
-// A change is a pair of the source's and the target's item. A nil Source means a removal, and a nil Target an addition.
-// Either returns an item that is not nil. A change widens access if it adds an ALLOW or removes a DENY, and narrows it
-// otherwise.
+// A change is a pair, in which a nil Source means a removal, and a nil Target an addition. It widens access if it adds an
+// ALLOW or removes a DENY, and narrows it otherwise.
+
+// dropChangesThatWait removes those that must wait from the planned changes, r.ACLs and r.Users. For each principal,
+// permissions are taken away first. Then its password changes, and only then does it gain permissions.
+func (r *reconciler) dropChangesThatWait(allACLs []aclPair) {
+	facts := newACLFacts(allACLs, r.Gateway.AllowIfNoACL)
+	pendingACLs := slices.Clone(r.ACLs)
+	r.ACLs = slices.DeleteFunc(r.ACLs, func(change aclPair) bool {
+		return facts.waitsForMissingACL(change) || facts.waitsForNarrowing(change) || facts.waitsForPassword(change, r.Users)
+	})
+	r.Users = facts.userChangesAllowedNow(r.Users, pendingACLs)
+}
 
 // aclFacts is what the order of changes depends on.
 type aclFacts struct {
@@ -33,8 +43,8 @@ type aclFacts struct {
 	lasting map[observe.ACL]bool
 }
 
-func (r *reconciler) aclFacts(acls []aclPair) aclFacts {
-	facts := aclFacts{allowIfNoACL: r.Gateway.AllowIfNoACL, lasting: map[observe.ACL]bool{}}
+func newACLFacts(acls []aclPair, allowIfNoACL bool) aclFacts {
+	facts := aclFacts{allowIfNoACL: allowIfNoACL, lasting: map[observe.ACL]bool{}}
 	for _, item := range acls {
 		acl := item.Either()
 		if item.Equal {
@@ -49,53 +59,51 @@ func (r *reconciler) aclFacts(acls []aclPair) aclFacts {
 	return facts
 }
 
-// affectsAll reports whether a change can concern every principal. If the target allows access to resources without any
-// ACL, a resource's first ACL closes it to everyone else, and the removal of its last opens it.
-func (f aclFacts) affectsAll(change aclPair) bool {
-	return f.allowIfNoACL && !f.lasting[patternOf(change.Either())]
+// mayOpenToAll reports whether a change may remove a resource's last ACL, and so allow everyone to access it.
+func (f aclFacts) mayOpenToAll(change aclPair) bool {
+	return f.allowIfNoACL && change.Source == nil && !f.lasting[patternOf(change.Either())]
 }
 
-// dropChangesThatWait removes those that must wait from the planned changes, r.ACLs and r.Users. For each principal,
-// permissions are taken away first. Then its password changes, and only then does it gain permissions.
-func (r *reconciler) dropChangesThatWait(allACLs []aclPair) {
-	facts := r.aclFacts(allACLs)
-	mustWait := func(change aclPair) bool {
-		acl := change.Either()
-		mayOpen := change.Source == nil && facts.affectsAll(change) // it may remove the resource's last ACL
-		sameResource := func(other observe.ACL) bool { return shareResources(acl, other) }
-
-		// Removing a resource's last ACL may open it to everyone, so that waits until the target has the source's ACLs.
-		opens := mayOpen && slices.ContainsFunc(facts.missing, sameResource)
-
-		// A new ALLOW waits for the source's DENYs. And a DENY stays until the ALLOWs that the source lacks are removed,
-		// because only the DENY keeps those from taking effect.
-		overtakes := widens(change) && slices.ContainsFunc(facts.narrowing, func(other observe.ACL) bool {
-			return (acl.Denies() || other.Denies()) && sameResource(other) && sharePrincipals(acl.Principal, other.Principal)
-		})
-
-		// While a user's old password is about to be changed or removed, the user must not gain permissions, because
-		// whoever knows that password would gain them too.
-		oldPassword := slices.ContainsFunc(r.Users, func(user userPair) bool {
-			gains := mayOpen || (widens(change) && covers(acl, user))
-			return user.Target != nil && gains // a user that the target lacks has no old password
-		})
-		return opens || overtakes || oldPassword
-	}
-	pendingACLs := slices.Clone(r.ACLs)
-	r.ACLs = slices.DeleteFunc(r.ACLs, mustWait)
-	r.Users = facts.orderUsers(r.Users, pendingACLs)
+// mayCloseToOthers reports whether a change may add a resource's first ACL, and so lock everyone else out.
+func (f aclFacts) mayCloseToOthers(change aclPair) bool {
+	return f.allowIfNoACL && change.Source != nil && !f.lasting[patternOf(change.Either())]
 }
 
-// orderUsers returns the changes of users that can be made now. If a pending change takes permissions from a user, the new
-// password must wait, or it would come with the old permissions for a while. The old password must not stay valid either,
-// so the user is removed from the target, and a later call of Reconcile adds it again.
-func (f aclFacts) orderUsers(users []userPair, pendingACLs []aclPair) (allowed []userPair) {
-	for _, user := range users {
-		restricts := func(change aclPair) bool {
-			closes := change.Source != nil && f.affectsAll(change) // a resource's first ACL locks everyone else out
-			return closes || (!widens(change) && covers(change.Either(), user))
-		}
-		if slices.ContainsFunc(pendingACLs, restricts) {
+// waitsForMissingACL reports whether a removal could open a resource that the source protects with another ACL.
+func (f aclFacts) waitsForMissingACL(change aclPair) bool {
+	sameResource := func(missing observe.ACL) bool { return shareResources(change.Either(), missing) }
+	return f.mayOpenToAll(change) && slices.ContainsFunc(f.missing, sameResource)
+}
+
+// waitsForNarrowing reports whether a change that widens access could overtake one that narrows it. A new ALLOW waits for
+// the source's DENYs. A DENY stays until the ALLOWs that the source lacks are removed, because only it overrides them.
+func (f aclFacts) waitsForNarrowing(change aclPair) bool {
+	acl := change.Either()
+	return widens(change) && slices.ContainsFunc(f.narrowing, func(other observe.ACL) bool {
+		eitherDenies := acl.Denies() || other.Denies()
+		return eitherDenies && shareResources(acl, other) && sharePrincipals(acl.Principal, other.Principal)
+	})
+}
+
+// waitsForPassword reports whether a change gives permissions to a user whose old password is about to be changed or
+// removed. Whoever knows that password would gain them too.
+func (f aclFacts) waitsForPassword(change aclPair, userChanges []userPair) bool {
+	return slices.ContainsFunc(userChanges, func(user userPair) bool {
+		hasOldPassword := user.Target != nil
+		gainsPermissions := f.mayOpenToAll(change) || (widens(change) && covers(change.Either(), user))
+		return hasOldPassword && gainsPermissions
+	})
+}
+
+// userChangesAllowedNow returns the changes of users that need not wait. If a pending change takes permissions from a user,
+// the new password must wait, or it would come with the old permissions for a while. The old password must not stay valid
+// either, so the user is removed from the target, and a later call of Reconcile adds it again.
+func (f aclFacts) userChangesAllowedNow(userChanges []userPair, pendingACLs []aclPair) (allowed []userPair) {
+	for _, user := range userChanges {
+		losesPermissions := slices.ContainsFunc(pendingACLs, func(change aclPair) bool {
+			return f.mayCloseToOthers(change) || (!widens(change) && covers(change.Either(), user))
+		})
+		if losesPermissions {
 			user.Source = nil // this turns the change into a removal
 		}
 		if user.Source != nil || user.Target != nil { // if both are nil, there is no user to remove

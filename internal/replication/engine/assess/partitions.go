@@ -20,18 +20,26 @@ const (
 )
 
 // checkContents reports what runs have stored about a partition's records. Runs compare the records of both sides in the
-// background, and leave the results as notes in the topic's state. A copy whose records or keys differ is called stale.
+// background, and leave the results as notes in the topic's state.
 func (a *assessor) checkContents(name cluster.Partition, copied *state.Partition, verdict *Topic) {
-	storedTopic := verdict.stored
 	// Purged offsets are no loss: an application, such as Kafka Streams, deleted them after all groups had read them.
-	if lost := copied.DeletedBeforeCopy - storedTopic.PurgedCount(name.Index); lost > 0 {
+	if lost := copied.DeletedBeforeCopy - verdict.stored.PurgedCount(name.Index); lost > 0 {
 		verdict.DeletedBeforeCopy += lost
 		verdict.addFor(name, Notice, Warning, "the source deleted %d offsets before they were copied", lost)
 	}
-	// A finished topic cannot be copied again, so its problems are only warnings.
-	mismatch := storedTopic.Notes[state.MismatchNote(name.Index)]
-	sourceNotAsked := a.TargetOnly
-	noRunWillCompare := verdict.Finished || sourceNotAsked
+	a.checkStale(name, copied, verdict)
+	a.checkComparisonFailure(name, verdict)
+}
+
+// noRunWillCompare reports whether it is too late to compare a topic's records: it is finished, or the source is lost.
+func (a *assessor) noRunWillCompare(verdict *Topic) bool {
+	return verdict.Finished || a.Snapshot.TargetOnly
+}
+
+// checkStale adds a problem if a copy's records or keys differ from the source's, or may differ. A finished topic cannot
+// be copied again, so its problems are only warnings.
+func (a *assessor) checkStale(name cluster.Partition, copied *state.Partition, verdict *Topic) {
+	mismatch := verdict.stored.Notes[state.MismatchNote(name.Index)]
 	mayHaveMissedTombstone := copied.KeysUnknown()
 	switch {
 	case mismatch != "" && verdict.Finished:
@@ -47,18 +55,22 @@ func (a *assessor) checkContents(name cluster.Partition, copied *state.Partition
 		verdict.addFor(name, Stale, Warning, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case copied.HasStaleKeys:
 		verdict.addFor(name, Stale, Error, "%s; %s", staleKeys, observe.SaveAndRecopyAdvice)
-	case mayHaveMissedTombstone && noRunWillCompare:
+	case mayHaveMissedTombstone && a.noRunWillCompare(verdict):
 		verdict.addFor(name, Stale, Warning,
 			"the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
 	case mayHaveMissedTombstone:
 		verdict.addFor(name, Unknown, Warning,
 			"the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides")
 	}
-	failure := storedTopic.Notes[state.ComparisonErrorNote(name.Index)]
+}
+
+// checkComparisonFailure adds a problem if a run has failed to compare a partition's records.
+func (a *assessor) checkComparisonFailure(name cluster.Partition, verdict *Topic) {
+	failure := verdict.stored.Notes[state.ComparisonErrorNote(name.Index)]
 	if failure == "" {
 		return
 	}
-	if noRunWillCompare || slices.Contains(a.Options.AcceptedKinds, string(Stale)) {
+	if a.noRunWillCompare(verdict) || slices.Contains(a.Options.AcceptedKinds, string(Stale)) {
 		verdict.addFor(name, Notice, Warning, "its records could not be compared with the source's: %s", failure)
 	} else {
 		verdict.addFor(name, Unknown, Error, "its records cannot be compared: %s; a following run keeps trying; "+
@@ -77,25 +89,19 @@ func (a *assessor) checkStopCause(partition *observe.Partition, verdict *Topic) 
 	case stoppedForGood: // an earlier release may have stored advice to delete the copy without saving it
 		verdict.addFor(partition.Name, Stopped, Error, stoppedPrefix+"%s", observe.WithSaveAdvice(copied.StopReason))
 	case !partition.SourceBounds.Known():
-		verdict.addProblem(a.unknownProblem(subject, "its offsets cannot be listed", partition.SourceBounds.Certainty))
+		verdict.addProblem(a.readFailure(subject, "its offsets cannot be listed", partition.SourceBounds.Certainty))
 	case !partition.TargetBounds.Known():
-		verdict.addProblem(a.unknownProblem(subject, "its offsets cannot be listed", partition.TargetBounds.Certainty))
+		verdict.addProblem(a.readFailure(subject, "its offsets cannot be listed", partition.TargetBounds.Certainty))
 	case copied == nil: // it has not begun, and so cannot have stopped
 	case partition.StopCause.Err != nil: // the search for a cause has failed
-		verdict.addProblem(a.unknownProblem(subject, "", partition.StopCause.Certainty))
+		verdict.addProblem(a.readFailure(subject, "", partition.StopCause.Certainty))
 	case !partition.StopCause.Known():
 		verdict.addFor(partition.Name, Unknown, silent, "it has yet to be checked for truncation")
 	case partition.StopCause.Present():
 		a.addStopCause(partition, verdict)
 	}
-	// A command does not try to copy. So if records are left for no known cause, it shows the error that the
-	// last run has stored.
-	lastRunError, lastRunFailed := a.storedProblem(subject)
-	recordsLeft := copied != nil && copied.SourcePosition < partition.SourceBounds.Value.LastStable
-	hasStopCause := stoppedForGood || partition.StopCause.Present()
-	if lastRunFailed && recordsLeft && !hasStopCause {
-		kind := storedKind(lastRunError, Stopped) // Retrying, or Stopped if the run had given up
-		verdict.addFor(partition.Name, kind, silent, "%s", storedMessage(lastRunError))
+	if !stoppedForGood && !partition.StopCause.Present() {
+		a.repeatLastRunError(partition, verdict)
 	}
 }
 
@@ -111,6 +117,22 @@ func (a *assessor) addStopCause(partition *observe.Partition, verdict *Topic) {
 	default:
 		verdict.addFor(partition.Name, Stopped, Error, stoppedPrefix+"%v", partition.StopCause.Value)
 	}
+}
+
+// repeatLastRunError adds the error that the last run has stored for a partition, if records are left to copy. A command
+// does not try to copy, so it has no other explanation for that.
+func (a *assessor) repeatLastRunError(partition *observe.Partition, verdict *Topic) {
+	lastRunError, lastRunFailed := a.lastRunProblem(partition.Name.String())
+	copied := partition.Stored()
+	recordsLeft := copied != nil && copied.SourcePosition < partition.SourceBounds.Value.LastStable
+	if !lastRunFailed || !recordsLeft {
+		return
+	}
+	kind := Stopped
+	if lastRunError.Retrying {
+		kind = Retrying
+	}
+	verdict.addFor(partition.Name, kind, silent, "%s", describeRunProblem(lastRunError))
 }
 
 // checkPosition compares how far a partition is copied with the source's log. It adds a problem if records are left to
@@ -132,7 +154,7 @@ func (a *assessor) checkPosition(partition *observe.Partition, verdict *Topic) {
 		}
 		return
 	}
-	isMirror := a.SameOffsets && partition.Stored() != nil
+	isMirror := a.Snapshot.SameOffsets && partition.Stored() != nil
 	if isMirror && source.Start < target.Start && target.Start <= source.End {
 		verdict.addFor(name, Notice, Warning,
 			"the target has deleted the offsets %d to %d, which the source has; trim them there, or %s",
@@ -142,7 +164,13 @@ func (a *assessor) checkPosition(partition *observe.Partition, verdict *Topic) {
 	if sourceHasGrown {
 		verdict.addFor(name, ProducersActive, silent, "the source is still receiving records; stop its producers")
 	}
-	// An open transaction matters once a run has copied up to it, and waits. That is an error if the run is about to end.
+	a.checkRecordsLeft(partition, verdict)
+}
+
+// checkRecordsLeft adds a problem if the copy has not reached the source's log end. An open transaction becomes a finding
+// once a run has copied up to it, and waits. That is an error if the run is about to end.
+func (a *assessor) checkRecordsLeft(partition *observe.Partition, verdict *Topic) {
+	name, source := partition.Name, partition.SourceBounds.Value
 	runAwaitsIdleProducers := a.run.QuietRule != nil
 	runCopiesRestLater := a.run.Following || runAwaitsIdleProducers
 	switch {

@@ -124,14 +124,14 @@ func (a *assessor) addNotice(severity Severity, subject, format string, args ...
 // grace is how long a run says nothing of a fact that is unknown for a temporary reason.
 const grace = 5 * time.Second
 
-// unknownProblem returns the problem for a fact that cannot be read. Its message is the text, if any, and the reason.
+// readFailure returns the problem for a fact that cannot be read. Its message is the text, if any, and the reason.
 //
 // The problem is an error, unless the reason is temporary and a run is retrying. Then it is silent at first,
 // becomes a warning after grace, and an error after the run's UnknownTimeout.
-func (a *assessor) unknownProblem(subject, text string, fact observe.Certainty) Problem {
+func (a *assessor) readFailure(subject, text string, fact observe.Certainty) Problem {
 	message := strings.TrimPrefix(fmt.Sprint(text, ": ", fact.Err), ": ")
 	p := Problem{Kind: Unknown, Severity: Error, Subject: subject, Message: message, Retriable: cluster.IsTemporary(fact.Err)}
-	unknownFor := a.BeganAt.Sub(fact.Since)
+	unknownFor := a.Snapshot.BeganAt.Sub(fact.Since)
 	if !p.Retriable || a.inCommand() || unknownFor >= a.run.UnknownTimeout {
 		return p
 	}
@@ -143,25 +143,27 @@ func (a *assessor) unknownProblem(subject, text string, fact observe.Certainty) 
 	return p
 }
 
-// storedProblem returns the problem that a run has stored in the state for a subject, so that a command can report it. In a
+// lastRunProblem returns the problem that a run has stored for a subject, so that a command can report it. In a
 // run, exists is always false, because the run has its own, current findings.
-func (a *assessor) storedProblem(subject string) (p state.Problem, exists bool) {
-	p, exists = a.State.Problems[subject]
+func (a *assessor) lastRunProblem(subject string) (p state.Problem, exists bool) {
+	p, exists = a.Snapshot.State.Problems[subject]
 	return p, exists && a.inCommand()
 }
 
-// storedKind returns the kind for a stored problem: Retrying, or ifGivenUp if the run that stored it had given up.
-func storedKind(p state.Problem, ifGivenUp Kind) Kind {
-	if p.Retrying {
-		return Retrying
-	}
-	return ifGivenUp
-}
-
-// storedMessage returns the message with which a command shows a problem that a run has stored.
-func storedMessage(p state.Problem) string {
+// describeRunProblem returns the message with which a command shows a problem that a run has stored.
+func describeRunProblem(p state.Problem) string {
 	if p.Retrying {
 		return "the run is retrying: " + p.Message
 	}
+	return describeAsReported(p)
+}
+
+func describeAsReported(p state.Problem) string {
 	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix)
+}
+
+// isReminder reports whether a stored problem is no failure, but says that the quotas are yet to be set, or that the
+// replica has ended. The state has no flag for that, so runs store these two as Retrying.
+func isReminder(subject string, p state.Problem) bool {
+	return p.Retrying && (subject == QuotaSubject || subject == state.ReplicaEndedSubject)
 }

@@ -59,7 +59,7 @@ func (a *assessor) checkProducersQuiet(topic *observe.Topic, verdict *Topic) {
 	}
 	verdict.activity = verdict.activity.after(a.Snapshot, endSum)
 	needed, why := rule.neededQuiet(topic.Name, verdict.activity)
-	quietFor := a.BeganAt.Sub(verdict.activity.quietSince)
+	quietFor := a.Snapshot.BeganAt.Sub(verdict.activity.quietSince)
 	// A quiet time of up to rule.Min needs no check here, because any new record in that time is a problem itself.
 	if needed > rule.Min && quietFor < needed {
 		verdict.add(MaybePausing, silent, "%s, so it must be quiet for %v", why, needed)

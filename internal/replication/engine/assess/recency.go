@@ -37,24 +37,12 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored == nil || verdict.recordsDiffer {
 		return
 	}
-	// The previous verdict's marks apply only to the same copy. One that has started over has a new *state.Topic.
-	previous := a.previousTopics[topic.Name]
-	isSameCopy := previous != nil && previous.stored == topic.Stored
-	if !isSameCopy {
-		verdict.nextMark = storedMark(topic.Stored)
-	} else {
-		verdict.nextMark = previous.nextMark
-		// Keep the mark that the copy had reached by the previous verdict, unless the target has lost records since.
-		lastReached := &topicMark{at: previous.RecordsAsOf, ends: previous.SourceEnds}
-		if lastReached.reachedBy(topic.Stored) {
-			verdict.setRecordsAsOf(lastReached)
-		}
-	}
+	a.restoreMarks(topic, verdict)
 	// The position of a faulty copy does not prove that all earlier records are there, so its time must not advance.
 	if verdict.Has(unreliableKinds...) {
 		return
 	}
-	current := &topicMark{at: a.BeganAt}
+	current := &topicMark{at: a.Snapshot.BeganAt}
 	for _, p := range topic.Partitions {
 		current.ends = append(current.ends, p.SourceBounds.Value.End)
 	}
@@ -68,6 +56,21 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 	if current.reachedBy(topic.Stored) {
 		verdict.setRecordsAsOf(current)
 		verdict.nextMark = current
+	}
+}
+
+// restoreMarks takes over the previous verdict's next mark, and the mark that it had reached, unless the target has lost
+// records since. A copy that is new or has started over has another *state.Topic, and begins with the stored mark.
+func (a *assessor) restoreMarks(topic *observe.Topic, verdict *Topic) {
+	previous := a.previousTopics[topic.Name]
+	if previous == nil || previous.stored != topic.Stored {
+		verdict.nextMark = storedMark(topic.Stored)
+		return
+	}
+	verdict.nextMark = previous.nextMark
+	lastReached := &topicMark{at: previous.RecordsAsOf, ends: previous.SourceEnds}
+	if lastReached.reachedBy(topic.Stored) {
+		verdict.setRecordsAsOf(lastReached)
 	}
 }
 
@@ -96,24 +99,23 @@ func storedMark(stored *state.Topic) *topicMark {
 func (a *assessor) commitsAsOf() time.Time {
 	previous := a.PreviousVerdict.CommitsAsOf
 	wasRecreated := topicsHaving(a.PreviousVerdict.Topics, Recreated)
-	asOf := a.GroupListing.Since // when the groups were read
+	asOf := a.Snapshot.GroupListing.Since // when the groups were read
 	limitTo := func(limit time.Time) {
 		if limit.Before(asOf) {
 			asOf = limit
 		}
 	}
-	limitTo(a.BeganAt) // only commits for the topics that existed then were read
-	if !a.AllGroupsKnown() || len(a.commitsToRemove) > 0 {
+	limitTo(a.Snapshot.BeganAt) // only commits for the topics that existed then were read
+	if !a.Snapshot.AllGroupsKnown() || len(a.commitsToRemove) > 0 {
 		limitTo(previous) // a commit may be missing, or has yet to be removed
 	}
-	for _, group := range a.Groups {
+	for _, group := range a.Snapshot.Groups {
 		if lacksStartOffset(group) && !group.ActiveOnTarget() { // a share group that cannot be copied
 			limitTo(previous)
 		}
 		for _, offset := range group.Offsets {
-			switched := group.ActiveOnTarget() && targetHasReached(offset)
-			if offset.TopicPromoted || offset.InSync() || switched || a.Topic(offset.Partition.Topic).RecreatedOnSource() {
-				continue // there is nothing to copy
+			if !a.needsCopying(group, offset) {
+				continue
 			}
 			targetLostCopiedCommit := offset.BelowLastCopied && !group.ActiveOnTarget()
 			switch {
@@ -129,4 +131,13 @@ func (a *assessor) commitsAsOf() time.Time {
 		}
 	}
 	return asOf
+}
+
+// needsCopying reports whether the target lacks a commit of the source that still matters there.
+func (a *assessor) needsCopying(group *observe.Group, offset observe.Offset) bool {
+	switched := group.ActiveOnTarget() && targetHasReached(offset)
+	if offset.TopicPromoted || offset.InSync() || switched {
+		return false
+	}
+	return !a.Snapshot.Topic(offset.Partition.Topic).RecreatedOnSource()
 }

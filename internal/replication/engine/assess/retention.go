@@ -42,7 +42,7 @@ func (a *assessor) checkSizeLimit(topic *observe.Topic, verdict *Topic) {
 	}
 	// A mirror has the source's segment.bytes, and its retention never deletes the only segment. That does not help on
 	// Iggy, which deletes single records.
-	keptAsOnlySegment := a.SameOffsets && !usage.OnIggy && usage.Bytes <= segmentBytes
+	keptAsOnlySegment := a.Snapshot.SameOffsets && !usage.OnIggy && usage.Bytes <= segmentBytes
 	if usage.Bytes > limit && !keptAsOnlySegment {
 		verdict.raiseLimit("retention.bytes", usage.Bytes+segmentBytes)
 		verdict.add(RetentionTooLow, Warning, "retention.bytes=%d would delete records that the source still has, "+

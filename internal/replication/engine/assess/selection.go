@@ -13,20 +13,21 @@ import (
 
 // checkSelection checks the selection of topics.
 func (a *assessor) checkSelection() {
-	selectedOrDeleted := slices.AppendSeq(slices.Clone(a.DeletedOnSource), maps.Keys(a.topicVerdicts))
+	selectedOrDeleted := slices.AppendSeq(slices.Clone(a.Snapshot.DeletedOnSource), maps.Keys(a.topicVerdicts))
 	switch {
-	case a.TopicsDeniedErr != nil: // the source shows no topic, but may be hiding some
-		a.addGeneral(a.unknownProblem(TopicsSubject, "the source shows none", observe.Certainty{Err: a.TopicsDeniedErr}))
-	case a.ApprovesSwitch && len(a.Topics) == 0: // a command must not tell clients to switch after checking nothing
+	case a.Snapshot.TopicsDeniedErr != nil: // the source shows no topic, but may be hiding some
+		denied := observe.Certainty{Err: a.Snapshot.TopicsDeniedErr}
+		a.addGeneral(a.readFailure(TopicsSubject, "the source shows none", denied))
+	case a.ApprovesSwitch && len(a.Snapshot.Topics) == 0: // a command must not tell clients to switch after checking nothing
 		a.addNotice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
-	case len(selectedOrDeleted) == 0 && len(a.Scope.TopicPatterns) == 0: // a pattern gets its own warning below
+	case len(selectedOrDeleted) == 0 && len(a.Snapshot.Scope.TopicPatterns) == 0: // a pattern gets its own warning below
 		a.addNotice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
 	}
-	for _, pattern := range pair.UnmatchedPatterns(a.Scope.TopicPatterns, selectedOrDeleted) {
+	for _, pattern := range pair.UnmatchedPatterns(a.Snapshot.Scope.TopicPatterns, selectedOrDeleted) {
 		a.addNotice(Warning, TopicsSubject, "%q matches no topic that can be copied", pattern)
 	}
-	allTopics := slices.AppendSeq(slices.Clone(selectedOrDeleted), maps.Keys(a.SourceMetadata.Topics))
-	for _, pattern := range pair.UnmatchedPatterns(a.Scope.ExcludeTopics, allTopics) {
+	allTopics := slices.AppendSeq(slices.Clone(selectedOrDeleted), maps.Keys(a.Snapshot.SourceMetadata.Topics))
+	for _, pattern := range pair.UnmatchedPatterns(a.Snapshot.Scope.ExcludeTopics, allTopics) {
 		a.addNotice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
 	}
 	a.warnOfDeletedTopics()
@@ -37,10 +38,10 @@ func (a *assessor) warnOfDeletedTopics() {
 	fateOfCopy := "unless it was finished, its copy has no retention or compaction"
 	if a.Options.InGateway() {
 		fateOfCopy = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"
-	} else if a.SameOffsets {
+	} else if a.Snapshot.SameOffsets {
 		fateOfCopy = "its copy stays a mirror until you run migrate discard or promote"
 	}
-	for _, name := range a.DeletedOnSource {
+	for _, name := range a.Snapshot.DeletedOnSource {
 		a.addGeneral(newProblem(DeletedOnSource, Warning, name,
 			"the source no longer has this topic; %s; %s", observe.SaveAdvice, fateOfCopy))
 	}
@@ -59,21 +60,25 @@ func LeftoverMirrorFindings(topics []string) (findings []Finding) {
 // checkGroupListing checks the selection of groups.
 func (a *assessor) checkGroupListing() {
 	// A gateway may omit the groups without members from ListGroups, so their names are also read from the offsets topic.
-	if err := a.GroupListing.Value.OffsetsTopicErr; err != nil {
+	if err := a.Snapshot.GroupListing.Value.OffsetsTopicErr; err != nil {
 		a.addNotice(Warning, GroupsSubject, "%s cannot be read, so groups without members may be missed; "+
 			"name them with --groups: %v", observe.OffsetsTopic, err)
 	}
-	if a.GroupListing.Err != nil {
-		a.addGeneral(a.unknownProblem(GroupsSubject, "they cannot all be listed", a.GroupListing.Certainty))
+	if a.Snapshot.GroupListing.Err != nil {
+		a.addGeneral(a.readFailure(GroupsSubject, "they cannot all be listed", a.Snapshot.GroupListing.Certainty))
 	}
-	if !a.GroupListing.Known() {
-		return
+	if a.Snapshot.GroupListing.Known() {
+		a.checkGroupPatterns()
 	}
-	for _, pattern := range pair.UnmatchedPatterns(a.Scope.ExcludeGroups, a.GroupListing.Value.Names) {
+}
+
+// checkGroupPatterns reports each pattern that matches no group.
+func (a *assessor) checkGroupPatterns() {
+	for _, pattern := range pair.UnmatchedPatterns(a.Snapshot.Scope.ExcludeGroups, a.Snapshot.GroupListing.Value.Names) {
 		a.addNotice(Warning, GroupsSubject, "the exclusion %q matches no group", pattern)
 	}
 	var selected []string
-	for _, group := range a.Groups {
+	for _, group := range a.Snapshot.Groups {
 		selected = append(selected, group.Name)
 	}
 	// A pattern that matches no group may be a typing error. A command must not approve a switch if it was given that
@@ -82,7 +87,7 @@ func (a *assessor) checkGroupListing() {
 	if a.ApprovesSwitch && len(a.Options.Selection.GroupPatterns) > 0 {
 		severity = Error
 	}
-	for _, pattern := range pair.UnmatchedPatterns(a.Scope.GroupPatterns, selected) {
+	for _, pattern := range pair.UnmatchedPatterns(a.Snapshot.Scope.GroupPatterns, selected) {
 		a.addNotice(severity, GroupsSubject, "%q matches no group with offsets for the selected topics", pattern)
 	}
 }

@@ -25,7 +25,7 @@ func (a *assessor) assessTopic(topic *observe.Topic, verdict *Topic) {
 		}
 	}
 	verdict.adviseSavingOnlyCopy() // the problems above may advise deleting records that only the target still has
-	if a.SameOffsets && !topic.Finished() {
+	if a.Snapshot.SameOffsets && !topic.Finished() {
 		a.checkReaders(verdict)
 	}
 	a.checkRetention(topic, verdict)
@@ -40,7 +40,7 @@ func (a *assessor) assessTopic(topic *observe.Topic, verdict *Topic) {
 func (a *assessor) checkIdentity(topic *observe.Topic, verdict *Topic) {
 	obstacle := WhyBlocked(topic)
 	addUnknown := func(text string, fact observe.Certainty) {
-		verdict.addProblem(a.unknownProblem(topic.Name, text, fact))
+		verdict.addProblem(a.readFailure(topic.Name, text, fact))
 	}
 	switch {
 	case !topic.Source.Known():
@@ -67,9 +67,13 @@ func (a *assessor) checkIdentity(topic *observe.Topic, verdict *Topic) {
 func (a *assessor) checkRunErrors(topic *observe.Topic, verdict *Topic) {
 	// A command finds the last run's error in the state. Its cause may have been repaired since, so it counts only while
 	// the copy is behind, and no other problem (one of unreliableKinds) explains that.
-	stored, failed := a.storedProblem(topic.Name)
+	stored, failed := a.lastRunProblem(topic.Name)
 	if failed && !topic.ReachedSourceEnd() && !verdict.Has(unreliableKinds...) {
-		verdict.add(storedKind(stored, Blocked), silent, "%s", storedMessage(stored))
+		kind := Blocked
+		if stored.Retrying {
+			kind = Retrying
+		}
+		verdict.add(kind, silent, "%s", describeRunProblem(stored))
 	}
 	for _, finding := range a.run.Findings {
 		if finding.Severity == Error && finding.Subject == topic.Name {
@@ -105,7 +109,7 @@ func WhyBlocked(topic *observe.Topic) string {
 // checkReaders adds a problem for each group that keeps a mirror from being promoted. No run copies a topic's commits
 // after its promotion, so its groups must have stopped on the source, and the target must have their last commits.
 func (a *assessor) checkReaders(verdict *Topic) {
-	if a.GroupListing.Err != nil { // the list of groups may be incomplete
+	if a.Snapshot.GroupListing.Err != nil { // the list of groups may be incomplete
 		verdict.add(CommitsBehind, silent, "the groups cannot be listed")
 	}
 	if commit, exists := a.commitsToRemove[verdict.Name]; exists {

@@ -121,7 +121,7 @@ var stateOfKind = []struct {
 // setState derives State, Detail and Safe from the topic's problems.
 func (a *assessor) setState(topic *observe.Topic, verdict *Topic) {
 	for _, entry := range stateOfKind {
-		liveButNotStarted := topic.Stored == nil && entry.state == "live" // it becomes "not started" below
+		liveButNotStarted := topic.Stored == nil && entry.state == "live" // its State is "not started"
 		if !verdict.Has(entry.kind) || liveButNotStarted {
 			continue
 		}
@@ -131,8 +131,13 @@ func (a *assessor) setState(topic *observe.Topic, verdict *Topic) {
 		}
 		return
 	}
-	isConnectTopic := slices.Contains(a.ConnectTopics, topic.Name) // an internal topic of Connect or a schema registry
-	workerGroup := a.GroupListing.Value.ActiveConnectGroup         // empty unless Kafka Connect runs on the source
+	a.setProgressState(topic, verdict)
+}
+
+// setProgressState sets State, Detail and Safe by how far the copy has come, for a topic whose problems do not decide them.
+func (a *assessor) setProgressState(topic *observe.Topic, verdict *Topic) {
+	isConnectTopic := slices.Contains(a.Snapshot.ConnectTopics, topic.Name) // includes a schema registry's topic
+	workerGroup := a.Snapshot.GroupListing.Value.ActiveConnectGroup         // empty unless Kafka Connect runs on the source
 	switch {
 	case topic.Stored == nil:
 		verdict.State = "not started"

@@ -1,0 +1,92 @@
+package assess
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// This file tracks which of the target's items a run owns, so that it never destroys what an operator has set up there.
+//
+// Say that a replica copies a quota of 10 MB/s, or finds it equal on both sides. It stores the quota's key, and a
+// fingerprint (a hash) of the value 10. When the source deletes the quota, the replica deletes it too. But if the target
+// has 20 MB/s by then, the fingerprint shows that an operator has edited the quota, and it stays.
+//
+// An itemReconciler handles one kind of item. The keys of a kind share a keyPrefix, which is empty if they are not stored.
+
+// owns reports whether the run owns an item, either by a rule of its kind or because the state lists its key.
+func (r *itemReconciler[T]) owns(item observe.ItemPair[T], key string) bool {
+	return r.ownsByRule(item) || (r.rules.keyPrefix != "" && r.State.OwnedKeys[key])
+}
+
+// ownsByRule reports whether an item is owned without being listed in the state. One example is a config of a new mirror,
+// whose configs the state does not list yet.
+func (r *itemReconciler[T]) ownsByRule(item observe.ItemPair[T]) bool {
+	return item.Target != nil && r.rules.countsAsOwned != nil && r.rules.countsAsOwned(*item.Target)
+}
+
+// own records that the replica owns an item, and has copied the values with these fingerprints.
+func (r *itemReconciler[T]) own(key, fingerprints string) {
+	if r.rules.keyPrefix == "" {
+		return
+	}
+	const noTopic = ""
+	r.NoteEntries = append(r.NoteEntries, r.State.EntriesToSetNote(noTopic, state.CopiedValuesNote(key), fingerprints)...)
+	if !r.State.OwnedKeys[key] {
+		r.KeysToOwn = append(r.KeysToOwn, key)
+	}
+}
+
+// disownAllBut gives up the keys of the items that neither side has any more. If the source cannot list its items, it may
+// still have them, so the keys stay. A run that can own nothing must leave a replica's keys alone.
+func (r *itemReconciler[T]) disownAllBut(existingKeys map[string]bool) {
+	runCanOwn := r.isReplica() || r.rules.nonReplicaMayChange != nil
+	if r.rules.keyPrefix == "" || !r.sourceListed || !runCanOwn {
+		return
+	}
+	for key := range r.State.OwnedKeys {
+		if strings.HasPrefix(key, r.rules.keyPrefix) && !existingKeys[key] {
+			r.KeysToDisown = append(r.KeysToDisown, key)
+		}
+	}
+}
+
+// fingerprint returns a hash of an item's content, or "" for an item that is only a key, such as an ACL. The state
+// stores that instead of the content, which may be a credential. It ends with a semicolon, so that several fingerprints
+// can be concatenated.
+func fingerprint(item observe.Item) string {
+	if item.Content() == "" {
+		return ""
+	}
+	return strconv.FormatUint(xxh3.HashString(item.Content()), 36) + ";"
+}
+
+// fingerprintsForChange returns the fingerprints to store for an item that is about to be changed. If a later run
+// finds a value with one of these on the target, it is a copy. Any other value is an operator's edit.
+func (r *itemReconciler[T]) fingerprintsForChange(item observe.ItemPair[T]) string {
+	switch {
+	case item.Source == nil:
+		return fingerprint(*item.Target)
+	case item.Target == nil || r.copyWasEdited(item):
+		return fingerprint(*item.Source)
+	}
+	// The run may be interrupted before or after the change, so both the old and the new value are copies.
+	return fingerprint(*item.Source) + fingerprint(*item.Target)
+}
+
+// copyWasEdited reports whether somebody has changed the target's item since it was copied. An item that is owned by rule
+// never counts as edited, because no fingerprint was stored for it. Any under its key are left from an earlier topic of
+// the same name.
+func (r *itemReconciler[T]) copyWasEdited(item observe.ItemPair[T]) bool {
+	return !r.ownsByRule(item) && r.editedOnTarget(*item.Target)
+}
+
+// editedOnTarget reports whether an item of the target is known to have another value than was copied.
+func (r *reconciler) editedOnTarget(item observe.Item) bool {
+	copied := r.State.Notes[state.CopiedValuesNote(item.Key())]
+	return copied != "" && !strings.Contains(copied, fingerprint(item))
+}
