@@ -70,26 +70,31 @@ func (o *Observer) CompareACLs(ctx context.Context, scope pair.Scope) (Fact[ACLD
 	return factOrFatal(ctx, difference, cluster.WithPermissionHint(err, "DESCRIBE on the cluster"))
 }
 
-// pairACLs lists and pairs the selected ACLs of both sides. It is not an error if a side has no authorizer.
+// pairACLs lists and pairs the selected ACLs of both sides.
 func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifference, error) {
 	sourceClient := o.checkingClusterID(o.pair.Source) // a replica must not act on a list from another cluster
 	source, sourceErr := selectedACLs(ctx, sourceClient, scope)
 	sourceHasAuthorizer := !errors.Is(sourceErr, kerr.SecurityDisabled)
-	isReplica := o.pair.Options.InGateway()
-	switch {
-	case sourceHasAuthorizer && sourceErr != nil:
+	if sourceHasAuthorizer && sourceErr != nil {
 		return ACLDifference{}, sourceErr
-	case !sourceHasAuthorizer && !isReplica: // a replica goes on, to report the ACLs that it has copied earlier
+	}
+	// Without an authorizer, the source has no ACLs. Only a replica goes on, to report those that it has copied earlier.
+	if !sourceHasAuthorizer && !o.pair.Options.InGateway() {
 		return ACLDifference{}, nil
-	case len(source) == 0 && !o.pair.SameOffsets():
-		// There is nothing to copy, and only a target with mirrors is expected to have no ACLs of its own.
-		return ACLDifference{}, sourceErr
+	}
+	// A target with translated copies may have ACLs of its own, so they matter only if there are some to copy.
+	if len(source) == 0 && !o.pair.SameOffsets() {
+		return ACLDifference{}, sourceErr // nil, or SECURITY_DISABLED in a replica
 	}
 	target, targetErr := selectedACLs(ctx, o.pair.Target, scope)
 	if errors.Is(targetErr, kerr.SecurityDisabled) {
 		return ACLDifference{UnenforcedCount: len(source)}, nil
 	}
-	sourceListed := sourceHasAuthorizer // only then does an ACL that the source omits count as absent there
+	return differenceOfACLs(source, target, sourceHasAuthorizer), targetErr
+}
+
+// differenceOfACLs pairs two lists of ACLs. OnlyOnTarget stays empty unless the source was able to list its ACLs.
+func differenceOfACLs(source, target []ACL, sourceListed bool) ACLDifference {
 	difference := ACLDifference{Comparison: Compare(source, target, sourceListed, Identical)}
 	for _, acl := range difference.Pairs {
 		switch {
@@ -99,7 +104,7 @@ func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifferenc
 			difference.OnlyOnTarget = append(difference.OnlyOnTarget, *acl.Target)
 		}
 	}
-	return difference, targetErr
+	return difference
 }
 
 // selectedACLs returns a side's ACLs within the scope. The error is SECURITY_DISABLED if the side has no authorizer, or

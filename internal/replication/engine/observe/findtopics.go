@@ -38,8 +38,8 @@ func (o *Observer) readTopics(ctx context.Context, snapshot *Snapshot) error {
 			continue
 		}
 		topic := &Topic{Name: name}
-		topic.Source = o.topicOn(source, "source", name)
-		topic.Target = o.topicOn(snapshot.TargetMetadata, "target", name)
+		topic.Source = o.topicInMetadata(source, "source", name)
+		topic.Target = o.topicInMetadata(snapshot.TargetMetadata, "target", name)
 		for range topic.Source.Value.PartitionCount() {
 			topic.AddPartition()
 		}
@@ -60,8 +60,8 @@ func (o *Observer) copiedTopicNames(ctx context.Context, target cluster.Metadata
 	return slices.DeleteFunc(names, func(name string) bool { return !target.MayHave(name) }), err
 }
 
-// topicOn returns what the metadata of one side says about a topic.
-func (o *Observer) topicOn(metadata cluster.Metadata, side, name string) Fact[cluster.Topic] {
+// topicInMetadata returns what the metadata of one side says about a topic.
+func (o *Observer) topicInMetadata(metadata cluster.Metadata, side, name string) Fact[cluster.Topic] {
 	if topic, exists := metadata.Topics[name]; exists {
 		return PresentFact(topic, o.unknownTimes.roundBeganAt)
 	}

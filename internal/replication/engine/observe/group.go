@@ -149,18 +149,3 @@ func (c Commit) Content() string { return strconv.FormatInt(c.Offset, 10) }
 func (c Commit) String() string {
 	return fmt.Sprintf("the commit of the group %s for %s", c.Group, c.Partition.Topic)
 }
-
-// mirrorCommitsOf returns those of a group's offsets on one side that are for mirrors.
-func mirrorCommitsOf(snapshot *Snapshot, group *Group, offsets cluster.GroupOffsets) (all []Commit) {
-	for _, offset := range offsets.Sorted() {
-		if offset.At < 0 || !snapshot.Topic(offset.Topic).IsLiveMirror() {
-			continue
-		}
-		partition := cluster.Partition{Topic: offset.Topic, Index: offset.Partition}
-		all = append(all, Commit{
-			GroupPartition: GroupPartition{Group: group.Name, Partition: partition}, Offset: offset.At,
-			CountsAsCopied: !group.ActiveOnTarget(), OfShareGroup: group.Share != nil,
-		})
-	}
-	return all
-}

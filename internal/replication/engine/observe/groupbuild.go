@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,7 +14,35 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file builds one Group from the offsets that it has on both sides.
+// This file builds each Group from the offsets that it has on both sides.
+
+// setGroups sets snapshot.Groups to the source's groups. It returns those, and the groups that only the target has.
+func (r *groupReader) setGroups(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) (all []*Group, _ error) {
+	snapshot.Groups = nil
+	previousEpochs := r.epochOfCopiedCommit
+	r.epochOfCopiedCommit = map[string]leaderEpochs{}               // only the groups that still exist are carried over
+	for _, name := range slices.Sorted(maps.Keys(offsets.target)) { // the target was asked for the source's groups too
+		_, onSource := slices.BinarySearch(r.sourceGroups, name)
+		if !onSource && len(offsets.target[name].OffsetResponses) == 0 {
+			continue
+		}
+		r.epochOfCopiedCommit[name] = previousEpochs[name]
+		if previousEpochs[name] == nil {
+			r.epochOfCopiedCommit[name] = leaderEpochs{}
+		}
+		group, err := r.buildGroup(ctx, snapshot, name, offsets)
+		if err != nil {
+			return nil, err
+		}
+		if onSource {
+			snapshot.Groups = append(snapshot.Groups, group)
+		} else if cluster.IsShare(r.target.listedGroups[name]) {
+			group.Share = &ShareGroup{}
+		}
+		all = append(all, group)
+	}
+	return all, nil
+}
 
 // buildGroup returns the group, which is unknown if its offsets or configs cannot be read. It returns only a fatal error.
 func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name string, offsets groupOffsets) (*Group, error) {

@@ -2,8 +2,6 @@ package observe
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
@@ -65,37 +63,40 @@ func (r *groupReader) add(ctx context.Context, snapshot *Snapshot, offsets group
 			return err
 		}
 	}
-	previousEpochs := r.epochOfCopiedCommit
-	r.epochOfCopiedCommit = map[string]leaderEpochs{} // only the groups that still exist are carried over
-	snapshot.Groups = nil
-	var sourceCommits, targetCommits []Commit
-	for _, name := range slices.Sorted(maps.Keys(offsets.target)) { // these include all of r.sourceGroups
-		_, onSource := slices.BinarySearch(r.sourceGroups, name)
-		if !onSource && len(offsets.target[name].OffsetResponses) == 0 {
-			continue
-		}
-		r.epochOfCopiedCommit[name] = previousEpochs[name]
-		if previousEpochs[name] == nil {
-			r.epochOfCopiedCommit[name] = leaderEpochs{}
-		}
-		group, err := r.buildGroup(ctx, snapshot, name, offsets)
-		if err != nil {
-			return err
-		}
-		if onSource {
-			snapshot.Groups = append(snapshot.Groups, group)
-		} else if cluster.IsShare(r.target.listedGroups[name]) {
-			group.Share = &ShareGroup{} // buildGroup takes a group's type only from the source
-		}
-		// Only a mirror has the same offsets on both sides, so only its commits can be compared directly.
+	groupsOfBothSides, err := r.setGroups(ctx, snapshot, offsets)
+	if err != nil {
+		return err
+	}
+	snapshot.CommitComparison = compareMirrorCommits(snapshot, groupsOfBothSides, offsets)
+	return r.translate(ctx, snapshot)
+}
+
+// compareMirrorCommits compares the groups' commits on both sides. It covers only mirrors, because no other copy has the
+// same offsets as its source.
+func compareMirrorCommits(snapshot *Snapshot, groups []*Group, offsets groupOffsets) Fact[Comparison[Commit]] {
+	var source, target []Commit
+	for _, group := range groups {
 		if snapshot.SameOffsets && group.Known() {
-			sourceCommits = append(sourceCommits, mirrorCommitsOf(snapshot, group, offsets.source[name])...)
-			targetCommits = append(targetCommits, mirrorCommitsOf(snapshot, group, offsets.target[name])...)
+			source = append(source, mirrorCommitsOf(snapshot, group, offsets.source[group.Name])...)
+			target = append(target, mirrorCommitsOf(snapshot, group, offsets.target[group.Name])...)
 		}
 	}
-	comparison := compareListed(sourceCommits, targetCommits, Identical)
-	snapshot.CommitComparison = Fact[Comparison[Commit]]{Certainty: snapshot.GroupListing.Certainty, Value: comparison}
-	return r.translate(ctx, snapshot)
+	return Fact[Comparison[Commit]]{Certainty: snapshot.GroupListing.Certainty, Value: compareListed(source, target, Identical)}
+}
+
+// mirrorCommitsOf returns those of a group's offsets on one side that are for mirrors.
+func mirrorCommitsOf(snapshot *Snapshot, group *Group, offsets cluster.GroupOffsets) (all []Commit) {
+	for _, offset := range offsets.Sorted() {
+		if offset.At < 0 || !snapshot.Topic(offset.Topic).IsLiveMirror() {
+			continue
+		}
+		partition := cluster.Partition{Topic: offset.Topic, Index: offset.Partition}
+		all = append(all, Commit{
+			GroupPartition: GroupPartition{Group: group.Name, Partition: partition}, Offset: offset.At,
+			CountsAsCopied: !group.ActiveOnTarget(), OfShareGroup: group.Share != nil,
+		})
+	}
+	return all
 }
 
 // translate sets Translated in the groups' offsets to the target offset that corresponds to the source's commit. It skips

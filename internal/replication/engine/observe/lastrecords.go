@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
@@ -29,13 +28,6 @@ type TailCheck struct {
 	StopCause error
 	// Inconclusive is true if compaction has removed the records that would show a loss.
 	Inconclusive bool
-}
-
-// fingerprint identifies a record of the source.
-type fingerprint struct {
-	offset int64
-	hash   state.Hash
-	key    []byte // nil if the record has none, or if the fingerprint comes from the state
 }
 
 // lastRecords is the number of a mirror's records that CompareLastRecords compares. The last record alone is not enough. If
@@ -64,25 +56,9 @@ func (c Comparer) compareStableRecords(ctx context.Context, partition CopiedPart
 	if err != nil {
 		return TailCheck{}, err
 	}
-	from := cluster.Read{Ref: partition.Source}
-	rules := tailRules{lastCopiedOffset: noOffset, isMirror: partition.IsMirror, compactedBelow: partition.CompactedBelow}
-	if len(copied) > 0 {
-		from.Offset = copied[0].offset
-		rules.lastCopiedOffset = copied[len(copied)-1].offset
-	} else { // a mirror without records, so check all the offsets that both sides cover
-		from.Offset = max(source.Start, partition.Stored.FirstMirroredOffset())
-	}
-	end := min(partition.Stored.SourcePosition, source.LastStable)
-	stable := slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
-
-	// Each copied record counts as missing until the source shows it, or a later record that may have replaced it. The
-	// rules judge the source's records one by one. A stop cause or an inconclusive result decides the verdict at once.
-	verdict := tailVerdict{missing: stable, lastMatchOffset: noOffset}
-	err = c.Source.Scan(ctx, from, end, cluster.Committed, func(r *cluster.Record) bool {
-		verdict = rules.judge(verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
-		return !verdict.decided()
-	})
-	if err != nil || verdict.decided() || len(verdict.missing) == 0 {
+	verdict, err := c.searchSource(ctx, partition, source, copied)
+	allFound := len(verdict.missing) == 0
+	if err != nil || verdict.decided() || allFound {
 		return verdict.TailCheck, err
 	}
 	return c.explainMissing(ctx, partition, verdict)

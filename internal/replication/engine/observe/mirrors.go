@@ -28,7 +28,7 @@ func (o *Observer) readMirrors(ctx context.Context, snapshot *Snapshot) error {
 	described, describeErr := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, unpromoted, mirror.SourceConfig)
 	for name, configs := range described {
 		topic := snapshot.Topic(name)
-		topic.ActualMirrorSource = o.mirrorSourceOf(name, configs)
+		topic.ActualMirrorSource = o.mirrorSourceInConfigs(name, configs)
 		if topic.Stored == nil {
 			continue
 		}
@@ -44,8 +44,8 @@ func (o *Observer) readMirrors(ctx context.Context, snapshot *Snapshot) error {
 	return describeErr
 }
 
-// mirrorSourceOf returns the mirror.source in the description of a target topic.
-func (o *Observer) mirrorSourceOf(name string, configs cluster.Description) Fact[string] {
+// mirrorSourceInConfigs returns the mirror.source in the description of a target topic.
+func (o *Observer) mirrorSourceInConfigs(name string, configs cluster.Description) Fact[string] {
 	source := configs.Effective[mirror.SourceConfig]
 	switch {
 	case configs.Err != nil:

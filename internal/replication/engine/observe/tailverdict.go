@@ -2,15 +2,25 @@ package observe
 
 import (
 	"bytes"
+	"context"
 	"slices"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file judges, one record at a time, whether the source still has the tail of a copy: the last records that were
-// copied. The caller reads the source, and passes each record's fingerprint, which is its offset, hash and key.
+// This file judges whether the source still has the tail of a copy: the last records that were copied.
 //
 // Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, it has lost
 // records. If it has none at 8, but its record at 9 has the same key, compaction may explain that. The caller deals
 // with the copied records that are still missing when the read is over.
+
+// fingerprint identifies a record of the source.
+type fingerprint struct {
+	offset int64
+	hash   state.Hash
+	key    []byte // nil if the record has none, or if the fingerprint comes from the state
+}
 
 // tailVerdict is the result of the comparison so far.
 type tailVerdict struct {
@@ -27,6 +37,30 @@ func (v tailVerdict) decided() bool { return v.StopCause != nil || v.Inconclusiv
 
 // lastMissingOffset returns the offset of the last missing record. There must be one.
 func (v tailVerdict) lastMissingOffset() int64 { return v.missing[len(v.missing)-1].offset }
+
+// searchSource looks for the copied records on the source. It reads from the first of them up to the copy's position or
+// the source's last stable offset, whichever is lower, and stops early once the verdict is decided.
+func (c Comparer) searchSource(
+	ctx context.Context, partition CopiedPartition, source cluster.Bounds, copied []fingerprint,
+) (tailVerdict, error) {
+	from := cluster.Read{Ref: partition.Source}
+	rules := tailRules{lastCopiedOffset: noOffset, isMirror: partition.IsMirror, compactedBelow: partition.CompactedBelow}
+	if len(copied) > 0 {
+		from.Offset = copied[0].offset
+		rules.lastCopiedOffset = copied[len(copied)-1].offset
+	} else { // a mirror without records, so check all the offsets that both sides cover
+		from.Offset = max(source.Start, partition.Stored.FirstMirroredOffset())
+	}
+	end := min(partition.Stored.SourcePosition, source.LastStable)
+	stable := slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
+
+	verdict := tailVerdict{missing: stable, lastMatchOffset: noOffset}
+	err := c.Source.Scan(ctx, from, end, cluster.Committed, func(r *cluster.Record) bool {
+		verdict = rules.judge(verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
+		return !verdict.decided()
+	})
+	return verdict, err
+}
 
 // tailRules say which differences compaction can explain.
 type tailRules struct {

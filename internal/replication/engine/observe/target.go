@@ -26,34 +26,50 @@ func (o *Observer) TargetSnapshot(ctx context.Context, target cluster.Metadata, 
 		Scope: scope, State: o.pair.State(), SameOffsets: true, TargetOnly: true, BeganAt: time.Now(), TargetMetadata: target,
 	}
 	o.unknownTimes.beginRound(snapshot.BeganAt) // tracks, from one snapshot to the next, since when each fact is unknown
-	inState, err := o.copiedTopicNames(ctx, target)
+	names, err := o.selectedTargetTopics(ctx, target, scope)
 	if err != nil {
 		return nil, err
 	}
-	candidates := union(inState, slices.Collect(maps.Keys(target.Topics)))
-	candidates = slices.DeleteFunc(candidates, func(name string) bool {
-		return !scope.CoversTopic(cluster.Topic{Name: name, Internal: target.Topics[name].Internal})
-	})
-	described, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, candidates)
-	for _, name := range candidates {
-		topic := &Topic{Name: name}
-		topic.Target = o.topicOn(target, "target", name)
-		topic.ActualMirrorSource = o.mirrorSourceOf(name, described[name])
-		if !o.mayBeCopy(topic, snapshot.State.Claim.SourceClusterID) {
-			continue
-		}
-		// MirrorSource, the expected value of the config mirror.source, and SourceConfigs normally come from the source.
-		// Without it, the mirror's own configs stand in for both.
-		topic.MirrorSource = topic.ActualMirrorSource.Value
-		if topic.ActualMirrorSource.Present() {
-			topic.SourceConfigs = PresentFact(described[name], snapshot.BeganAt)
-		}
-		for range topic.Target.Value.PartitionCount() {
-			topic.AddPartition()
-		}
-		snapshot.Topics = append(snapshot.Topics, topic)
+	configs, err := o.target.Describe(ctx, kmsg.ConfigResourceTypeTopic, names)
+	if err != nil {
+		return nil, err
 	}
-	return snapshot, err
+	for _, name := range names {
+		topic := o.topicWithoutSource(snapshot, name, configs[name])
+		if o.mayBeCopy(topic, snapshot.State.Claim.SourceClusterID) {
+			snapshot.Topics = append(snapshot.Topics, topic)
+		}
+	}
+	return snapshot, nil
+}
+
+// selectedTargetTopics returns the topics in a scope that the target lists, or that were copied and may still be there.
+func (o *Observer) selectedTargetTopics(ctx context.Context, target cluster.Metadata, scope pair.Scope) ([]string, error) {
+	copied, err := o.copiedTopicNames(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	listed := slices.Collect(maps.Keys(target.Topics))
+	outOfScope := func(name string) bool {
+		return !scope.CoversTopic(cluster.Topic{Name: name, Internal: target.Topics[name].Internal})
+	}
+	return slices.DeleteFunc(union(copied, listed), outOfScope), nil
+}
+
+// topicWithoutSource builds a Topic from the target's metadata and configs. A mirror has the config mirror.source, which
+// names its source. That and the mirror's other configs stand in for what would normally be read from the source.
+func (o *Observer) topicWithoutSource(snapshot *Snapshot, name string, configs cluster.Description) *Topic {
+	topic := &Topic{Name: name}
+	topic.Target = o.topicInMetadata(snapshot.TargetMetadata, "target", name)
+	topic.ActualMirrorSource = o.mirrorSourceInConfigs(name, configs)
+	topic.MirrorSource = topic.ActualMirrorSource.Value
+	if topic.ActualMirrorSource.Present() {
+		topic.SourceConfigs = PresentFact(configs, snapshot.BeganAt)
+	}
+	for range topic.Target.Value.PartitionCount() {
+		topic.AddPartition()
+	}
+	return topic
 }
 
 // mayBeCopy reports whether a target topic belongs to the migration, or may. A run can be killed after it has created a

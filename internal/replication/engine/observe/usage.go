@@ -30,19 +30,7 @@ var errNoSize = errors.New("the target does not report the topic's size")
 // AddUsage measures each copy from which the source's retention limits could delete records once they are applied to it.
 // The snapshot must have its groups already.
 func (o *Observer) AddUsage(ctx context.Context, snapshot *Snapshot) error {
-	var toMeasure kadm.TopicsSet
-	for _, topic := range snapshot.Topics {
-		topic.Usage.Certainty = absent(snapshot.BeganAt)
-		if topic.Stored == nil || topic.Stored.FullyFinished { // it has no copy, or the limits apply to the copy already
-			continue
-		}
-		for _, partition := range topic.Partitions {
-			if partition.Stored() != nil && (topic.limitsSize() || mayHaveExpired(snapshot, partition)) {
-				topic.Usage = PresentFact(Usage{}, snapshot.BeganAt) // the figures follow below
-				toMeasure.Add(topic.Name, partition.Name.Index)
-			}
-		}
-	}
+	toMeasure := selectForMeasuring(snapshot)
 	if len(toMeasure) == 0 {
 		return nil
 	}
@@ -65,6 +53,24 @@ func (o *Observer) AddUsage(ctx context.Context, snapshot *Snapshot) error {
 	return ctx.Err()
 }
 
+// selectForMeasuring returns the partitions that retention could affect. It makes the Usage of their topics present, with
+// figures of zero, and that of all other topics absent.
+func selectForMeasuring(snapshot *Snapshot) (selected kadm.TopicsSet) {
+	for _, topic := range snapshot.Topics {
+		topic.Usage.Certainty = absent(snapshot.BeganAt)
+		if topic.Stored == nil || topic.Stored.FullyFinished { // it has no copy, or the limits apply to the copy already
+			continue
+		}
+		for _, partition := range topic.Partitions {
+			if partition.Stored() != nil && (topic.limitsSize() || mayHaveExpired(snapshot, partition)) {
+				topic.Usage = PresentFact(Usage{}, snapshot.BeganAt)
+				selected.Add(topic.Name, partition.Name.Index)
+			}
+		}
+	}
+	return selected
+}
+
 // limitsSize reports whether the source's topic has a retention.bytes.
 func (t *Topic) limitsSize() bool {
 	return t.SourceConfigs.Value.Effective.Retention("retention.bytes") >= 0
@@ -77,9 +83,8 @@ func mayHaveExpired(snapshot *Snapshot, partition *Partition) bool {
 	return snapshot.SameOffsets && limitMs >= 0 && snapshot.BeganAt.UnixMilli()-partition.copyBeganAtMs() > limitMs
 }
 
-// copyBeganAtMs returns when the partition's copy began. For a compacted partition the result can be wrong, because
-// a run may overwrite the stored time: with 0 when it must compare the keys of both sides, and with the current time when
-// it has done so.
+// copyBeganAtMs returns when the partition's copy began. It can be wrong for a compacted partition, where a run reuses
+// the stored time for its comparisons of keys.
 func (p *Partition) copyBeganAtMs() int64 { return p.Stored().KeysKnownAtMs }
 
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
