@@ -24,8 +24,8 @@ type Copier struct {
 	findings *assess.Findings // the warnings and errors for the operator
 	sender   sender           // sends requests to the target in parallel
 
-	gate       gate       // decides which commits are due for mirrors
-	translator translator // decides which are due for translated copies
+	gate       gate       // holds the commits for mirrors until the records have been copied
+	translator translator // decides which commits are due for translated copies
 
 	guard          *tailguard.Guard // holds back changes that may come from a restored backup of the source
 	removesCommits bool             // whether to delete the copied commits that the source has deleted
@@ -80,29 +80,8 @@ func (c *Copier) Sync(ctx context.Context, snapshot *observe.Snapshot, jobs []*c
 	if err := c.remove(ctx, snapshot, removals); err != nil {
 		return err
 	}
-	// A run may end once each job has reached its aim, an offset of the source. The aims must therefore include the
-	// records that the commits wait for.
-	c.gate.extendAims(jobs)
+	c.gate.prolongRunForFirstCommits(jobs)
 	return nil
-}
-
-// dueCommits returns the commits to make now. For mirrors, the gate admits the commits that the snapshot has read, and
-// holds them until the mirrors have the records that the source had at that time.
-func (c *Copier) dueCommits(
-	ctx context.Context, snapshot *observe.Snapshot, groups []*observe.Group, jobs []*copier.Job,
-) (commitsByGroup, error) {
-	copiesAreMirrors := snapshot.SameOffsets
-	if !copiesAreMirrors {
-		return c.translator.due(ctx, groups)
-	}
-	if err := c.gate.admit(ctx, c.observer, snapshot, jobs); err != nil {
-		return nil, err
-	}
-	due := commitsByGroup{}
-	for _, group := range groups {
-		due[group] = c.gate.due(snapshot, group)
-	}
-	return due, nil
 }
 
 // isRewind reports whether a commit would move the group back on the target.
@@ -128,7 +107,7 @@ func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups [
 	// Even without a due commit, a share group may have configs to copy.
 	nothingToSend := func(group *observe.Group) bool { return len(due[group]) == 0 && group.Share == nil }
 	groups = slices.DeleteFunc(groups, nothingToSend)
-	var announcements, confirmations []state.Entry
+	var announcements []state.Entry
 	for _, group := range groups {
 		for _, commit := range due[group] {
 			announcements = append(announcements, announcement(group, commit))
@@ -144,6 +123,7 @@ func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups [
 	if err != nil {
 		return err
 	}
+	var confirmations []state.Entry
 	refusedCount := 0
 	for i, group := range groups {
 		switch err := errs[i]; {

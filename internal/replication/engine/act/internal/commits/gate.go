@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// gate decides which commits are due for mirrors. Just after it has read the source's commits, it takes a mark: the log
+// gate delays the commits for mirrors. Just after it has read the source's commits, it takes a mark: the log
 // end offsets of all source partitions. It holds the commits until every mirror has reached that mark, and then lets
 // them pass.
 //
@@ -111,47 +111,10 @@ func (r reading) hasSameOffsets(other reading) bool {
 	return maps.Equal(r.offsets, other.offsets) && maps.Equal(r.checkpointEnds, other.checkpointEnds)
 }
 
-// due returns the commits of a group that have passed, and that the target lacks. Where the target agrees with the
-// reading that has passed, due notes in the snapshot that the target is as recent as that reading.
-func (g *gate) due(snapshot *observe.Snapshot, group *observe.Group) (due []observe.Offset) {
-	for i, current := range group.Offsets {
-		key := observe.GroupPartition{Group: group.Name, Partition: current.Partition}
-		passed, hasPassed := g.passed.offsets[key]
-		if !hasPassed {
-			if g.passed.allGroupsKnown { // the source had no commit then, so the target lacks nothing
-				group.Offsets[i].TargetAsOf = g.passed.asOf
-			}
-			continue
-		}
-		if passed.At > current.Source.At { // after a reset of the group or a recreated topic, copy the lower offset
-			passed = current.Source
-		}
-		if current.Target.At == passed.At {
-			group.Offsets[i].TargetAsOf = g.passed.asOf
-		}
-		if current.TopicPromoted { // it has been opened to producers, and gets no more commits
-			continue
-		}
-		// A commit must not lie beyond the end of its own mirror, and a mirror with checkpoints can still lag.
-		mirror := snapshot.Partition(current.Partition)
-		reached, found := g.unreached.newestReached(key, mirror, datedCommit{source: passed, asOf: g.passed.asOf})
-		if !found {
-			continue
-		}
-		// The result is current, but with the reached commit as its Source and targetOffset as its Translated.
-		targetOffset := reached.source.At // a mirror keeps the source's offsets
-		commit := reached.toCommit(current, targetOffset)
-		if !commit.NeedsNoCommit() {
-			due = append(due, commit)
-		}
-	}
-	return due
-}
-
-// extendAims keeps a run from ending before any commit has passed. A job has caught up at its aim, which at first is the
-// source's log end offset at the start of the run. The first mark is taken later and may be higher, so extendAims raises
-// each aim to the mark.
-func (g *gate) extendAims(jobs []*copier.Job) {
+// prolongRunForFirstCommits keeps a run from ending before any commit has passed. A run may end once each job has copied
+// up to its aim, which at first is the source's log end offset at the start of the run. If that is 100 and the first
+// mark is at 105, the commits would never pass. So the aim is raised to 105.
+func (g *gate) prolongRunForFirstCommits(jobs []*copier.Job) {
 	somePassed := g.passed.offsets != nil
 	if somePassed || !g.isHolding() {
 		return
