@@ -45,7 +45,6 @@ func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFact
 	visibleStart := compaction.LogStart(trimmedStart, snapshot.Head.Offset)
 	deletedOnPurposeBefore := max(trimmedStart, compaction.Start())
 	endSeenByCompaction := compaction.ReachedOffset()
-	earlierChecks := &l.baseCheck
 	iggyHasRetentionLimit := topic != nil && !catalog.Unlimited(topic.Retention)
 	return loss.BaseFacts{
 		Base:               compaction.Base(),
@@ -55,8 +54,8 @@ func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFact
 		VisibleStart:       visibleStart,
 		DeletedBefore:      deletedOnPurposeBefore,
 		CompactionReached:  endSeenByCompaction,
-		BasesListed:        earlierChecks.basesListed.Load(),
-		NoBaseNeededBefore: earlierChecks.noBaseNeededBefore.Load(),
+		BasesListed:        l.baseCheck.basesListed.Load(),
+		NoBaseNeededBefore: l.baseCheck.noBaseNeededBefore.Load(),
 		CanPad:             l.canPad(),
 		IggyMayDelete:      iggyHasRetentionLimit,
 	}, compaction

@@ -35,7 +35,8 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	losses := slices.DeleteFunc(t.storedLosses(), func(earlier txnindex.Loss) bool {
 		return earlier.At < logStart || (isTruncation && earlier.At > lost.From)
 	})
-	losses = append(losses, t.knownOutcomes(lost))
+	knownOutcomes := t.index.Loss(lost.From, t.inferCommitsBefore(lost), t.hasAppliedAll(lost))
+	losses = append(losses, knownOutcomes)
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.partition.ID), Value: value}}
@@ -54,11 +55,6 @@ func (t *Index) storedLosses() (losses []txnindex.Loss) {
 		}
 	}
 	return losses
-}
-
-// knownOutcomes returns what the index knows of the transactions that were open where a loss begins. The caller holds mu.
-func (t *Index) knownOutcomes(lost backend.Loss) txnindex.Loss {
-	return t.index.Loss(lost.From, t.inferCommitsBefore(lost), t.hasAppliedAll(lost))
 }
 
 // inferCommitsBefore returns the offset before which a transaction counts as committed unless it is open or aborted. That
