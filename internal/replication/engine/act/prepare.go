@@ -166,7 +166,7 @@ func (p *preparer) needsCopyConfigs(topic *observe.Topic) bool {
 
 func (p *preparer) setCopyConfigs(ctx context.Context, topic *observe.Topic) error {
 	configs, err := p.env.profile.ConfigsFor(ctx, topic, p.env.findings)
-	err = cmp.Or(topic.SourceConfigs.Err, err)
+	err = cmp.Or(topic.SourceConfigs.Err, err) // the result is wrong if the source's configs could not be read
 	if err == nil {
 		err = p.env.provisioner.SetConfigs(ctx, topic.Name, configs.WhileCopying)
 	}

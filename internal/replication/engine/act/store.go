@@ -36,8 +36,9 @@ func (r recorder) storeVerdict(
 		exclusions := strings.Join(verdict.Exclusions, "\n")
 		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.ExclusionsNote, exclusions)...)
 	}
-	// While LostTailNote is set, changes of access wait, and no commit moves back. Each waiting change and each copy with
-	// a lost tail is reported as an error. So the note is cleared once a review has checked everything and found no error.
+	// When a mirror's source loses its tail, the run sets LostTailNote. The source may have been restored from a backup,
+	// so the run then stops changing access and moving commits back. It reports the lost tail, and each change that it
+	// holds back, as an error. If a complete review finds no error, neither is left, and the note can be cleared.
 	completeAndClean := comparedAllSettings && snapshot.AllGroupsKnown() && !assess.HasErrors(verdict.Findings)
 	if r.env.Following && completeAndClean {
 		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.LostTailNote, "")...)
@@ -45,7 +46,8 @@ func (r recorder) storeVerdict(
 	return r.env.pair.StateLog.Append(ctx, entries...)
 }
 
-// recencyEntries returns the entries that store how recent the records and commits of each mirror are.
+// recencyEntries returns the entries that store how recent the records and commits of each mirror are. They also
+// name the groups that have switched, which means that their consumers now read the topic on the target.
 func (r recorder) recencyEntries(snapshot *observe.Snapshot, verdict *assess.Verdict) (entries []state.Entry) {
 	switched := switchedGroupsByTopic(snapshot)
 	for i, topic := range snapshot.Topics {
@@ -85,8 +87,8 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 	return []state.Entry{&state.CommitStatus{Topic: topic.Name, AsOfMs: asOfMs, SwitchedGroups: switchedGroups}}
 }
 
-// storeSourceSummary stores what promote needs to know of the source: the quotas that it must set, and the ACLs and
-// topics that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.
+// storeSourceSummary stores what the promote command needs to know of the source: the quotas that the target lacks, and
+// the ACLs and topics that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.
 func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snapshot, settings observe.Settings) error {
 	updated := snapshot.State.SourceSummary
 	if r.env.pair.Options.InGateway() { // an in-gateway replica sets all quotas itself

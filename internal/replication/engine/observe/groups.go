@@ -21,8 +21,8 @@ type groupReader struct {
 	sourceGroups []string
 	// translations caches the target offsets of the last reading, because most commits stay the same until the next.
 	translations map[sourceOffset]int64
-	// epochOfCopiedCommit has, by group name, the target's leader epochs in which a run's commits were last seen there.
-	// If an offset has moved back and the epoch has changed, a restart may have lost the commit. Otherwise it was a reset.
+	// epochOfCopiedCommit has, for each group and partition, the target's leader epoch at the last reading that found a
+	// copied commit there. A later reading uses it to tell whether the target may have restarted and lost that commit.
 	epochOfCopiedCommit map[string]leaderEpochs
 }
 
@@ -84,7 +84,8 @@ func compareMirrorCommits(snapshot *Snapshot, groups []*Group, offsets groupOffs
 	return Fact[Comparison[Commit]]{Certainty: snapshot.GroupListing.Certainty, Value: compareListed(source, target, Identical)}
 }
 
-// mirrorCommitsOf returns those of a group's offsets on one side that are for mirrors.
+// mirrorCommitsOf returns those of a group's offsets on one side that are for mirrors. If the group is not in use on the
+// target, only a run can have made its commits there, so they count as copied.
 func mirrorCommitsOf(snapshot *Snapshot, group *Group, offsets cluster.GroupOffsets) (all []Commit) {
 	for _, offset := range offsets.Sorted() {
 		if offset.At < 0 || !snapshot.Topic(offset.Topic).IsLiveMirror() {
@@ -124,7 +125,8 @@ func (r *groupReader) translate(ctx context.Context, snapshot *Snapshot) error {
 				continue
 			}
 			offset.Translated = translated
-			// A result at the end of the copy can still change, because the target may skip offsets before its next record.
+			// If the copy ends at 100, a commit after its last record translates to 100. That result is not cached, because
+			// it changes if the target stores the next record at 101.
 			if translated < stored.TargetEnd {
 				nextCache[key] = translated
 			}

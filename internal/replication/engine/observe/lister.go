@@ -154,7 +154,7 @@ func (l *lister) offsets(ctx context.Context, names []string, types kadm.ListedG
 func (l *lister) knowsMembers(name string) bool {
 	group, listed := l.listedGroups[name]
 	if listed {
-		return group.State != ""
+		return group.State != "" // before Kafka 2.6, the state is empty if the client may not describe the group
 	}
 	// The group has no members, unless its coordinator is a broker that has not responded.
 	return l.whyIncomplete == nil

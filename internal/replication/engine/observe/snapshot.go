@@ -101,10 +101,10 @@ type Topic struct {
 	MirrorSource string
 	// ActualMirrorSource is the value that the target's topic actually has. It is absent unless that topic is a mirror.
 	ActualMirrorSource Fact[string]
-	// TargetOffsetCount is the number of offsets that the target's topic holds. It shows whether one that is not a copy has
-	// data.
+	// TargetOffsetCount is the number of offsets that the target's topic holds, even if that topic is not a copy.
 	TargetOffsetCount int64
-	// Usage is the size and the age of the copy. It is absent if no retention limit could delete anything.
+	// Usage is the size and the age of the copy. It is measured only if the source's retention limits could delete
+	// records once they apply to the copy, and is otherwise absent.
 	Usage Fact[Usage]
 }
 

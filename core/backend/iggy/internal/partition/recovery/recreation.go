@@ -32,7 +32,7 @@ func (l *LossHandler) HandleRecreation(ctx context.Context, beforePoll logend.Po
 		return nil // another poll has handled it
 	}
 	err := l.Examine(ctx, loss.Recreation{BeforeRequest: beforePoll})
-	if errors.Is(err, stored.ErrTruncatedMeanwhile) { // the poll is outdated
+	if errors.Is(err, stored.ErrTruncatedMeanwhile) { // a loss was accepted or undone since the poll began, so poll again
 		return nil
 	}
 	if err != nil { // for example, the partition is refused until an operator accepts the loss
@@ -43,8 +43,7 @@ func (l *LossHandler) HandleRecreation(ctx context.Context, beforePoll logend.Po
 }
 
 // switchIncarnation stores the new incarnation in the journal, and only then gives it to the driver. So after an error,
-// the next poll finds the partition recreated again. The locks keep any concurrent commit from storing the former
-// incarnation afterwards.
+// the next poll finds the partition recreated again.
 func (l *LossHandler) switchIncarnation(ctx context.Context, incarnation uint64) error {
 	return l.withAllLocks(ctx, func() error {
 		if err := l.Partition.Journal.Commit(ctx, []journal.Change{l.incarnationChange(incarnation)}); err != nil {
@@ -63,8 +62,11 @@ func (l *LossHandler) restoreIncarnation() {
 }
 
 // UnsavedIdentity returns the changes that store the log's lineage and incarnation, as far as the journal lacks them. By
-// those, later gateways recognize the log. Callers add the changes to a commit of their own, within BetweenTruncations or
-// CheckpointLock.Exclusively. Only the first incarnation is stored in this way; switchIncarnation stores the later ones.
+// those, later gateways recognize the log. Only the first incarnation is stored in this way.
+//
+// The caller must get and commit the changes while it holds one of the locks that switchIncarnation takes, by means of
+// BetweenTruncations or CheckpointLock.Exclusively. Otherwise it could read incarnation 1, switchIncarnation could
+// store 2, and the caller's commit would then overwrite that with 1.
 func (l *LossHandler) UnsavedIdentity() []journal.Change {
 	changes := l.Checkpoint.UnsavedLineage()
 	incarnation := l.driverIncarnation()

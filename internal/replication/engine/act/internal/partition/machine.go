@@ -30,7 +30,7 @@ type Machine struct {
 	sourceChecked     bool           // the last check still holds: no fetch has failed, and the epoch is the same
 	checkedEpoch      int32          // the leader epoch at the last check, or noEpoch
 	highestLastStable int64          // the highest last stable offset that the source has shown since the last check
-	fetchedAt         time.Time      // when a fetch last succeeded; without leader epochs, a check counts too
+	fetchedAt         time.Time      // when the last successful fetch was, or the last check if the source has no epochs
 	aim               aim            // the offset at which the machine has caught up
 	checkpoints       checkpointHold // how far an application's checkpoints are released
 
@@ -41,8 +41,8 @@ type Machine struct {
 	keys           keyComparison // whether the keys of both sides are being compared
 
 	// The target, if it is a mirror.
-	targetFull        bool  // the last import has failed as it does on a full disk
-	unjudgedSkipCount int64 // offsets that the source deleted before they were copied, and that no review has dealt with
+	targetFull        bool  // the last import has failed with the gateway's error for a full disk
+	unjudgedSkipCount int64 // how many offsets the source has deleted before they were copied; a review resets it
 
 	// The target, if it is translated. To reconcile it is to read the end of its log, where a pending batch may be.
 	reconciledEnd int64 // the log end offset when the target was last reconciled, or notReconciled
@@ -134,8 +134,8 @@ const (
 	Abandoned    State = "abandoned"    // the source has lost its tail, and not even a new run continues
 )
 
-// State returns the machine's state. It is computed from independent fields, so that a check of a stopped machine
-// still counts when the machine resumes.
+// State returns the machine's state. A stopped machine remembers whether its source is checked, so after it resumes it
+// can return straight to Copying.
 func (m *Machine) State() State {
 	lostTail := m.Stored.StopReason != ""
 	switch {
