@@ -51,14 +51,14 @@ func isUpdatableMirror(snapshot *observe.Snapshot, topic *observe.Topic) bool {
 }
 
 // isLastingImportError reports whether an import has failed in a way that the next review will not repair.
-// OFFSET_OUT_OF_RANGE only says that the mirror ends elsewhere than the import has expected.
+// Each import names the log end offset that it expects, and OFFSET_OUT_OF_RANGE only says that the mirror has another.
 func isLastingImportError(err error) bool {
 	return err != nil && !cluster.IsTemporary(err) && !errors.Is(err, kerr.OffsetOutOfRange)
 }
 
-// trim deletes the mirrors' records that the source has deleted, and stores how many an application has purged there
-// before they could be copied. It then drops what the state no longer needs. Looking for deleted groups takes requests,
-// so the caller asks for that only now and then.
+// trim deletes the mirrors' records that the source has deleted. Of the records that were deleted before they could be
+// copied, it counts those that an application has purged on purpose, so that they are not reported as lost. It then drops
+// what the state no longer needs. Looking for deleted groups takes requests, so checkGroups is true only now and then.
 func (m mirrorKeeper) trim(ctx context.Context, snapshot *observe.Snapshot, jobs []*copier.Job, checkGroups bool) error {
 	if err := m.raiseLogStarts(ctx, snapshot, jobs); err != nil {
 		return err

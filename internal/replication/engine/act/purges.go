@@ -37,7 +37,8 @@ func (m mirrorKeeper) storePurgedCounts(ctx context.Context, snapshot *observe.S
 }
 
 // canJudgeSkips reports whether the groups and configs are known, and the source has deleted the skipped offsets rather
-// than lost them in a failure. If they are back in the source's log, they were only missing by accident.
+// than lost them in a failure. The job has skipped up to the offset SkippedBelow. If the source's log now starts before
+// that, some of the records have come back, so nobody had deleted them.
 func canJudgeSkips(snapshot *observe.Snapshot, topic *observe.Topic, job *copier.Job) bool {
 	if !snapshot.AllGroupsKnown() || !topic.SourceConfigs.Known() || !noLossBeforeLogStart(snapshot, job) {
 		return false
@@ -69,7 +70,7 @@ func (m mirrorKeeper) totalPurgedCount(snapshot *observe.Snapshot, topic *observ
 }
 
 // allGroupsHaveRead reports whether every group that reads a partition has committed at least end on the source. If no
-// group reads it, only an in-gateway replica says yes, because the operator of a migration must hear of the deletion.
+// group reads it, an in-gateway replica returns true. The migrate command returns false, so that it reports a loss.
 func (m mirrorKeeper) allGroupsHaveRead(snapshot *observe.Snapshot, name cluster.Partition, end int64) bool {
 	hasReader := false
 	for _, group := range snapshot.Groups {

@@ -74,7 +74,8 @@ type Run struct {
 	SettingsComparedAt time.Time
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
 	UnknownTimeout time.Duration
-	// CommitMark, unless nil, has the source offsets that the copy must reach before the run copies commits.
+	// CommitMark, unless nil, has the offsets at which the source's partitions ended after the run had read the commits.
+	// The run holds those commits back until the mirrors have reached these offsets.
 	CommitMark *observe.Mark
 	// QuietRule, unless nil, says how long a topic must have received no records before the run finishes it.
 	QuietRule *QuietRule

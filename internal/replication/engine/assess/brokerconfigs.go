@@ -32,7 +32,6 @@ type brokerConfig struct {
 	sharesGatewayKey bool
 }
 
-// isTopicDefault reports whether the config is a default for topics, rather than a limit for clients.
 func (c brokerConfig) isTopicDefault() bool { return c.gatewayKey == "" }
 
 const (

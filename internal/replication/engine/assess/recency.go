@@ -28,7 +28,8 @@ func (m *topicMark) reachedBy(stored *state.Topic) bool {
 	return true
 }
 
-// setRecency sets verdict.RecordsAsOf, the time up to which a topic's copy has all records.
+// setRecency sets verdict.RecordsAsOf, the time up to which a topic's copy has all records. It stays zero if there is no
+// copy, or if a comparison has found that its records differ from the source's.
 //
 // The copy of a busy topic never has the very latest records. So a verdict remembers the source's log end offsets as a
 // mark, in verdict.nextMark. Say that the source ends at 100 at 12:00:00. A later verdict finds the copy at 120 and the
@@ -59,11 +60,12 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 	}
 }
 
-// restoreMarks takes over the previous verdict's next mark, and the mark that it had reached, unless the target has lost
-// records since. A copy that is new or has started over has another *state.Topic, and begins with the stored mark.
+// restoreMarks carries over the previous verdict's next mark. It also carries over RecordsAsOf, unless the target has lost
+// records since. If no previous verdict is about this copy, the next mark comes from the state instead, so that setRecency
+// checks whether the target still has those records.
 func (a *assessor) restoreMarks(topic *observe.Topic, verdict *Topic) {
 	previous := a.previousTopics[topic.Name]
-	if previous == nil || previous.stored != topic.Stored {
+	if previous == nil || previous.stored != topic.Stored { // the pointer changes when a topic is copied anew
 		verdict.nextMark = storedMark(topic.Stored)
 		return
 	}
@@ -78,7 +80,8 @@ func (v *Topic) setRecordsAsOf(reached *topicMark) {
 	v.RecordsAsOf, v.SourceEnds = reached.at, reached.ends
 }
 
-// storedMark returns the last mark that the copy has reached according to the state, or nil if there is none.
+// storedMark returns the last mark that the copy has reached, or nil if there is none. The state has the mark's time in
+// RecordsAsOfMs, and its offsets in each partition's ConfirmedEnd.
 func storedMark(stored *state.Topic) *topicMark {
 	if stored.RecordsAsOfMs == 0 {
 		return nil
@@ -121,7 +124,7 @@ func (a *assessor) commitsAsOf() time.Time {
 			switch {
 			case targetLostCopiedCommit:
 				return time.Time{}
-			case wasRecreated[offset.Partition.Topic]: // the previous time ignored that topic's commits
+			case wasRecreated[offset.Partition.Topic]: // the previous verdict ignored this topic, so its time is no guide
 				return time.Time{}
 			case offset.TargetAsOf.After(previous): // the target has the commit that the source had at TargetAsOf
 				limitTo(offset.TargetAsOf)
@@ -133,7 +136,8 @@ func (a *assessor) commitsAsOf() time.Time {
 	return asOf
 }
 
-// needsCopying reports whether the target lacks a commit of the source that still matters there.
+// needsCopying reports whether the target lacks a commit of the source that still matters there. It no longer
+// matters if the topic is promoted or recreated on the source, or if the group has switched to the target and caught up.
 func (a *assessor) needsCopying(group *observe.Group, offset observe.Offset) bool {
 	switched := group.ActiveOnTarget() && targetHasReached(offset)
 	if offset.TopicPromoted || offset.InSync() || switched {

@@ -11,7 +11,7 @@ import (
 
 // This file finds the keys of a compacted partition whose latest values differ between the source and the copy. It keeps
 // only hashes in memory. If there are too many keys even for that, it divides them into shards by their hash, and reads
-// the partition once for each shard.
+// the partition once for each shard. It compares only the range that has been copied, a CopiedRange.
 
 // keyShard is a part of a partition's keys: those with hash&mask == bits.
 type keyShard struct {
@@ -36,6 +36,7 @@ type latest struct {
 	source, target uint64 // the hash of the value, or noValue
 	targetOffset   int64
 	// sourceIsLater says that the source's record has a higher offset than the target's, or that the target has none.
+	// For a mirror, that tells which side lacks the key's last record.
 	sourceIsLater bool
 }
 
@@ -60,9 +61,10 @@ func (c Comparer) compareShard(ctx context.Context, copied CopiedRange, shard ke
 		return c.compareShard(ctx, copied, high, total)
 	}
 	maps.DeleteFunc(table.keys, func(_ uint64, entry latest) bool { return entry.source == entry.target })
-	// Only the keys that differ are left. Excuse those that have a newer record beyond the range, on either side.
+	// Only the keys that differ are left. Ignore those that either side has written again after the copied range, because
+	// compaction may then have removed their records within it.
 	sourceStart, err := table.dropRewritten(ctx, c.Source, cluster.Read{Ref: copied.Source, Offset: copied.SourcePosition})
-	total.SourceStart = max(total.SourceStart, sourceStart)
+	total.SourceStart = max(total.SourceStart, sourceStart) // lets the caller tell whether retention explains a difference
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (o *Observer) TargetSnapshot(ctx context.Context, target cluster.Metadata, 
 	snapshot := &Snapshot{
 		Scope: scope, State: o.pair.State(), SameOffsets: true, TargetOnly: true, BeganAt: time.Now(), TargetMetadata: target,
 	}
-	o.unknownTimes.beginRound(snapshot.BeganAt) // tracks, from one snapshot to the next, since when each fact is unknown
+	o.unknownTimes.beginRound(snapshot.BeganAt)
 	names, err := o.selectedTargetTopics(ctx, target, scope)
 	if err != nil {
 		return nil, err
@@ -56,8 +56,9 @@ func (o *Observer) selectedTargetTopics(ctx context.Context, target cluster.Meta
 	return slices.DeleteFunc(union(copied, listed), outOfScope), nil
 }
 
-// topicWithoutSource builds a Topic from the target's metadata and configs. A mirror has the config mirror.source, which
-// names its source. That and the mirror's other configs stand in for what would normally be read from the source.
+// topicWithoutSource builds a Topic from the target's metadata and configs. Only a mirror has the config mirror.source,
+// which names its source topic. Without the source, the value that it should have (MirrorSource) is taken to be the one
+// that it has (ActualMirrorSource), and the source's configs are taken to be the mirror's.
 func (o *Observer) topicWithoutSource(snapshot *Snapshot, name string, configs cluster.Description) *Topic {
 	topic := &Topic{Name: name}
 	topic.Target = o.topicInMetadata(snapshot.TargetMetadata, "target", name)
@@ -76,7 +77,7 @@ func (o *Observer) topicWithoutSource(snapshot *Snapshot, name string, configs c
 // mirror, and before it has stored that in the state. So a topic also counts if its config mirror.source names the source.
 func (o *Observer) mayBeCopy(topic *Topic, sourceClusterID string) bool {
 	mayBeInState := !topic.Target.Known() || o.pair.StoredTopic(topic.Target.Value) != nil
-	return mayBeInState || strings.HasPrefix(topic.ActualMirrorSource.Value, sourceClusterID+"/")
+	return mayBeInState || strings.HasPrefix(topic.ActualMirrorSource.Value, sourceClusterID+"/") // "clusterID/topic/topicID"
 }
 
 // AddTargetOffsets completes a snapshot of [Observer.TargetSnapshot]. It adds the bounds and the state of each mirror,
@@ -95,7 +96,8 @@ func (o *Observer) AddTargetOffsets(ctx context.Context, snapshot *Snapshot) err
 
 // TargetGroups returns all groups of the target, selected or not, with their offsets there.
 func (o *Observer) TargetGroups(ctx context.Context, snapshot *Snapshot) ([]*Group, Fact[GroupListing], error) {
-	if snapshot.TargetOnly { // for any other snapshot, AddGroups has already called beginRound
+	// unknownTimes remembers since when each fact has been unknown, and must be told once of each new snapshot.
+	if snapshot.TargetOnly { // otherwise it was told when the source's groups were read
 		o.groups.unknownTimes.beginRound(snapshot.BeganAt)
 	}
 	target := o.groups.target
@@ -114,7 +116,6 @@ func (o *Observer) TargetGroups(ctx context.Context, snapshot *Snapshot) ([]*Gro
 	return groups, o.groups.listingFact(target, listing), err
 }
 
-// targetGroup builds a Group from its offsets on the target.
 func targetGroup(snapshot *Snapshot, name string, offsets cluster.GroupOffsets) *Group {
 	group := &Group{Name: name, Certainty: Certainty{Presence: Present, Since: snapshot.BeganAt}}
 	if offsets.Err != nil {

@@ -45,7 +45,7 @@ type Index struct {
 	saved      savedState // what is known about the checkpoint in the journal
 
 	sending           bool      // the writer has a request in flight, which it will apply itself
-	writerHasSent     bool      // this gateway has written, and so has first read all that earlier gateways wrote
+	writerHasSent     bool      // the writer has sent records, before which the index applied all that earlier gateways wrote
 	lastTransactionAt time.Time // the time of the last transactional send, or else of Load
 
 	pendingLosses []txnindex.Loss // the accepted losses that the index has yet to apply, in the order of their offsets
@@ -124,7 +124,7 @@ func (t *Index) startOver() {
 	t.index = txnindex.Index{}
 	t.active = true
 	t.appliedEnd = 0
-	t.writerHasSent = false // true would imply that the index has applied all that earlier gateways wrote
+	t.writerHasSent = false
 	t.lastCompaction, t.abortsForgottenBefore = nil, 0
 	t.saved.noteStartedOver()
 	t.loadLosses()

@@ -41,8 +41,10 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.partition.ID), Value: value}}
 	if isTruncation {
-		changes = append(changes, t.emptyCheckpointChange()) // makes a later gateway apply the whole log
-		t.saved.noteTruncating()                             // no checkpoint of the longer log may replace that
+		// An empty checkpoint makes a later gateway apply the whole log. noteTruncating keeps a later save from
+		// overwriting it with the index as it was before the truncation.
+		changes = append(changes, t.emptyCheckpointChange())
+		t.saved.noteTruncating()
 	}
 	return changes
 }
@@ -57,8 +59,9 @@ func (t *Index) storedLosses() (losses []txnindex.Loss) {
 	return losses
 }
 
-// inferCommitsBefore returns the offset before which a transaction counts as committed unless it is open or aborted. That
-// conclusion is unsafe if the index may have forgotten an abort at or after the loss, so it then returns 0.
+// inferCommitsBefore returns the offset before which commits can be inferred. The index lists only open and aborted
+// transactions, so any other that began before appliedEnd has committed. But after compaction the index forgets aborted
+// ones, which would then pass for committed. If the marker of such a one may be among the lost offsets, it returns 0.
 func (t *Index) inferCommitsBefore(lost backend.Loss) int64 {
 	if lost.From < t.abortsForgottenBefore {
 		return 0
@@ -81,8 +84,7 @@ func (t *Index) hasAppliedAll(lost backend.Loss) bool {
 	return t.writerHasSent
 }
 
-// ReloadLosses loads the outcomes that LossChanges has stored for a hole, so that the index applies them when it passes
-// the hole.
+// ReloadLosses loads the outcomes that are stored for a hole, so that the index applies them when it passes the hole.
 func (t *Index) ReloadLosses() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
