@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// switchedGroupsByTopic returns the groups whose consumers have switched to the target. Their commits there are newer
-// than the source's, so no run may overwrite them, and promote must not report the copied ones as lost.
+// switchedGroupsByTopic returns the groups whose consumers have switched to the target. Such a group makes its own
+// commits there. No run may overwrite them, and it is no loss if they differ from the commits that were copied earlier.
 func switchedGroupsByTopic(snapshot *observe.Snapshot) map[string][]string {
 	switched := map[string][]string{}
 	for _, group := range snapshot.Groups {
@@ -37,7 +37,8 @@ func hasSwitched(group *observe.Group, topic *observe.Topic) bool {
 // they are found by their commits. A group to which no run has copied a commit is the target's own, and has not switched.
 func addGroupsGoneFromSource(switched map[string][]string, snapshot *observe.Snapshot) {
 	for _, commit := range snapshot.CommitComparison.Value.Pairs {
-		if commit.Source != nil || groupIsIdle(commit.Target) {
+		onlyOnTarget := commit.Source == nil
+		if !onlyOnTarget || groupIsIdle(commit.Target) {
 			continue
 		}
 		group, topic := commit.Target.Group, commit.Target.Partition.Topic
@@ -48,6 +49,5 @@ func addGroupsGoneFromSource(switched map[string][]string, snapshot *observe.Sna
 	}
 }
 
-// groupIsIdle reports whether the group of a commit on the target is not in use there. Only a run can have made the
-// commits of such a group, so exactly those count as copied.
+// groupIsIdle reports whether the group of a commit on the target is not in use there.
 func groupIsIdle(commit *observe.Commit) bool { return commit.CountsAsCopied }

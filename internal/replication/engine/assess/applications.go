@@ -113,7 +113,7 @@ func ReportStreams(snapshot *observe.Snapshot, findings *Findings) {
 // ConnectAdvice says how to move a topic of Kafka Connect or of a schema registry.
 func ConnectAdvice(snapshot *observe.Snapshot) string {
 	const advice = "; start them on the target after finish"
-	if snapshot.SameOffsets { // a mirror is compacted from the start, but is closed to producers
+	if snapshot.SameOffsets { // a mirror is closed to producers until finish
 		return "Kafka Connect and schema registries write to their topics when they start" + advice
 	}
 	return "Kafka Connect and schema registries refuse their topics until these are compacted" + advice

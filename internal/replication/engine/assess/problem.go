@@ -18,14 +18,14 @@ type Kind string
 
 // The kinds of problems that keep a topic from being finished, the most serious first.
 const (
-	Diverged        Kind = "diverged"    // the source has received something that a promoted topic never gets
+	Diverged        Kind = "diverged"    // the source has changed since the promotion, so the target lacks that change
 	Recreated       Kind = "recreated"   // the source has deleted the copied topic, and created another of its name
 	Blocked         Kind = "blocked"     // the topic cannot be prepared on the target
 	Stopped         Kind = "stopped"     // nothing more can be copied to a partition
 	Stale           Kind = "stale"       // the copy's keys or records differ from the source's
 	Unknown         Kind = "unknown"     // a fact cannot be read
 	RetentionTooLow Kind = "retention"   // the target would delete records that the source keeps
-	Retrying        Kind = "retrying"    // a command has found in the state that a run gets temporary errors
+	Retrying        Kind = "retrying"    // a run has had a temporary error, and is trying again
 	ProducersActive Kind = "live"        // producers write to the source
 	TransactionOpen Kind = "transaction" // a transaction is open on the source
 	RecordsBehind   Kind = "behind"      // records are left to copy
@@ -162,8 +162,9 @@ func describeAsReported(p state.Problem) string {
 	return "the last run reported: " + strings.TrimPrefix(p.Message, stoppedPrefix)
 }
 
-// isReminder reports whether a stored problem is no failure, but says that the quotas are yet to be set, or that the
-// replica has ended. The state has no flag for that, so runs store these two as Retrying.
+// isReminder reports whether a stored problem only records a fact, and is no failure. There are two such problems. The
+// finish command sets the quotas last, and first stores that they are not set, in case it is killed. The other says that
+// the replica was promoted. Both are stored with Retrying set, although nothing is being retried.
 func isReminder(subject string, p state.Problem) bool {
 	return p.Retrying && (subject == QuotaSubject || subject == state.ReplicaEndedSubject)
 }

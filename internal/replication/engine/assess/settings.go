@@ -11,8 +11,8 @@ import (
 
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
-	// Gateway is nil for a run outside the target, such as migrate run. Such a run adds the missing ACLs and quotas
-	// without Reconcile, which then reports only those that the target has and the source lacks.
+	// Gateway describes the gateway in which a replica runs. It is nil for any other run, such as migrate run.
+	// Reconcile changes no ACLs or quotas for such a run, which adds the missing ones by itself.
 	Gateway *pair.Gateway
 	// State says what the replica owns, and whether the source has lost a tail.
 	State *state.State
@@ -26,8 +26,8 @@ func (r SettingRules) isReplica() bool { return r.Gateway != nil }
 // target's, and either may be nil. The run copies Source, or removes Target if Source is nil. It may make the changes
 // in any order. Those that must wait for these are returned by a later call.
 type Changes struct {
-	// KeysToOwn are the keys of the items that the replica begins to own. NoteEntries store the fingerprints of the copied
-	// values. The run must write both to the state before it makes any change.
+	// KeysToOwn identify the items that the replica begins to own. NoteEntries store hashes of the copied values, by which
+	// a later run can tell a copy from an operator's edit. The run must write both to the state before it makes any change.
 	KeysToOwn   []string
 	NoteEntries []state.Entry
 	// KeysToDisown are the keys that the replica gives up, because neither side has their items any more.
@@ -63,7 +63,7 @@ func Reconcile(settings observe.Settings, rules SettingRules) Changes {
 	r.Quotas = reconcileItems(r, quotaRules, quotas.Presence, quotas.Value.Comparison)
 	r.Users = r.reconcileUsers(settings.Users)
 	r.reportTopics(settings.Topics)
-	// A dynamic default that only the target lists is no difference if the source's brokers have the same value anyway.
+	// Ignore a cluster-wide default that an operator has set on the target to match the source's server.properties.
 	settings.TopicDefaults.Value.Pairs = r.withoutMatchedDefaults(settings)
 	r.reportBrokers(settings)
 	r.Configs = r.reconcileAllConfigs(settings)

@@ -67,7 +67,9 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, logFormat form
 }
 
 // readAndApply applies the messages in a range, and returns the offset up to which the log was readable.
-func (t *Index) readAndApply(ctx context.Context, log *stored.Scanner, logFormat format.Format, offsets unappliedRange) (int64, error) {
+func (t *Index) readAndApply(
+	ctx context.Context, log *stored.Scanner, logFormat format.Format, offsets unappliedRange,
+) (int64, error) {
 	// In a compacted partition, readers get the oldest offsets from a copy that has only committed records, so the index
 	// does not need them. Reading them from the log could do harm: if a marker is gone, its transaction would seem open.
 	compactedEnd := t.hidden.Base().Cut

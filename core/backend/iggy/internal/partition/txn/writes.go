@@ -44,7 +44,7 @@ type Candidate struct {
 }
 
 // Admit checks a batch against the rules for transactions, and returns the error with which the writer must reject it.
-// It passes SequenceErr on, unless the batch has an outdated producer epoch. It then returns that error, with fenced set.
+// An outdated producer epoch takes precedence over SequenceErr, and is the only error for which fenced is true.
 func (t *Index) Admit(candidate Candidate, nowMs int64) (fenced bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,8 +69,10 @@ func (t *Index) Admit(candidate Candidate, nowMs int64) (fenced bool, err error)
 	return false, nil
 }
 
-// admitMarker checks a marker. Resolve turns it into an abort if a loss has left its transaction in doubt. The writer did
-// that before it queued the marker, so a further change means a new loss. The caller holds mu.
+// admitMarker checks a marker. The caller holds mu.
+//
+// A transaction that may have lost records must not commit, so the writer calls Resolve before it queues a marker, which
+// turns the marker into an abort in that case. If Resolve would change the marker now, records were lost while it waited.
 func (t *Index) admitMarker(marker backend.Marker, nowMs int64) error {
 	if t.index.Resolve(marker) != marker {
 		return fmt.Errorf("%w: the log has lost records since the marker was queued", backend.ErrUnavailable)
@@ -98,7 +100,7 @@ func (t *Index) BeginRequest(ctx context.Context, firstOffset int64, transaction
 }
 
 // activate marks the partition as active in the journal. An inactive partition has had no transactions since its
-// checkpoint, so the index skips ahead to the request's first offset, or to the log's end if that is lower.
+// checkpoint, so the index skips ahead to the request's first offset. It never skips beyond the log's last known end.
 func (t *Index) activate(ctx context.Context, firstOffset int64) error {
 	t.saveLock.Lock()
 	defer t.saveLock.Unlock()

@@ -26,7 +26,7 @@ const (
 type audit struct {
 	progress    *progress           // the turn's goroutine must not use it
 	mirror      observe.MirrorRange // the offsets that may be compared
-	sourceEpoch int32               // the source's leader epoch when the turn began
+	sourceEpoch int32               // the source's leader epoch, as the job knew it when the turn began
 
 	// The turn's goroutine fills in the outcome of its last step.
 	step observe.PassStep
@@ -66,8 +66,8 @@ func (p *progress) wakeIfTargetRestarted(targetEpoch int32) {
 	}
 }
 
-// auditable reports whether a comparison makes sense. It does not if the job is failing, or knows already that it may
-// have missed a tombstone, because the mirror may then differ for a known reason.
+// auditable reports whether a comparison makes sense. The job must have checked that the source's log was not truncated,
+// must not have stopped, and must not suspect that it has missed a tombstone. Otherwise a difference would prove nothing.
 func auditable(job *copier.Job) bool {
 	return job.CheckedAndRunning() && !job.Stored.HasStaleKeys && !job.Stored.KeysUnknown()
 }
