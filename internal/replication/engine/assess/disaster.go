@@ -25,15 +25,17 @@ func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored != nil {
 		verdict.setStoredRecency(topic.Stored)
 		a.checkStoredRecency(topic, verdict)
-		// If the retention is too low, the check puts higher limits in verdict.SafeRetention. The promote command sets
-		// those on the topic, so the operator needs no warning.
+		// A promoted topic gets the source's retention. If that would delete copied records at once, checkRetention puts
+		// higher limits in verdict.SafeRetention. The promote command sets those instead, so no warning is needed.
 		a.checkRetention(topic, verdict)
 		verdict.Problems = slices.DeleteFunc(verdict.Problems, func(p Problem) bool { return p.Kind == RetentionTooLow })
 	}
 	if !topic.Finished() && (verdict.RecordsAsOf.IsZero() || verdict.CommitsAsOf.IsZero()) {
 		verdict.add(Unknown, Warning, "it is unknown how recent its records or commits are")
 	}
-	verdict.adviseSavingOnlyCopy() // no message may advise just deleting records that only the target has
+	// Some messages advise deleting the topic and copying it again. If it may have records that the source lacks, they
+	// must advise saving those first.
+	verdict.adviseSavingOnlyCopy()
 	for i := range verdict.Problems {
 		verdict.Problems[i].Severity = Warning
 	}
@@ -126,7 +128,8 @@ func (a *assessor) warnOfMissedGroups() {
 }
 
 // repeatStoredProblems warns of what the last run has left in the state: a lost tail that the operator has not accepted,
-// ACLs that only the target has, and the run's problems.
+// ACLs that only the target has, and the run's problems. A source that has lost records may have been restored from a
+// backup, with outdated settings and commits. So a replica stops following those until the operator accepts the loss.
 func (a *assessor) repeatStoredProblems() {
 	mirrorsLeft := slices.ContainsFunc(a.Snapshot.Topics, func(topic *observe.Topic) bool { return !topic.Finished() })
 	if partition := a.Snapshot.State.Notes[state.LostTailNote]; partition != "" && mirrorsLeft {
@@ -137,7 +140,7 @@ func (a *assessor) repeatStoredProblems() {
 	a.warnOfExtraACLs(onlyOnTarget)
 	for _, subject := range slices.Sorted(maps.Keys(a.Snapshot.State.Problems)) {
 		problem := a.Snapshot.State.Problems[subject]
-		if isReminder(subject, problem) { // of work that is left, such as setting the quotas, and not of a failure
+		if isReminder(subject, problem) { // no failure: the quotas are yet to be set, or the replica has ended
 			continue
 		}
 		// A failure that the run was still retrying matters only while a mirror is left to promote.

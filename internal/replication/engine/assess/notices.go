@@ -10,7 +10,7 @@ import (
 // This file words the findings about ACLs, quotas and other settings that differ between the two sides. Assess calls the
 // check methods. Runs call the Report functions themselves, to add to their own findings.
 
-// These messages are about ACLs. They do not say so, because a finding is shown with its subject.
+// These messages do not say what they are about, because a finding is shown with its subject, such as "ACLs".
 const (
 	onlyOnTargetPrefix = "the target keeps one that the source does not have: "
 	unenforcedFormat   = "%d are not copied, because the target has no authorizer: every client may do everything there"
@@ -18,7 +18,8 @@ const (
 
 // checkACLs reports the ACLs that differ. Missing ACLs are a warning, or an error if the last run has failed to copy them.
 func (a *assessor) checkACLs() {
-	if a.Snapshot.SameOffsets { // only a target of mirrors is meant to have no ACLs of its own
+	// A target of mirrors stands in for the source, and should have the same ACLs. Any other may well have more.
+	if a.Snapshot.SameOffsets {
 		a.warnOfExtraACLs(a.Snapshot.ACLs.Value.DescribeOnlyOnTarget())
 	}
 	missingCount := len(a.Snapshot.ACLs.Value.MissingOnTarget)
@@ -34,7 +35,6 @@ func (a *assessor) checkACLs() {
 	}
 }
 
-// warnOfExtraACLs warns of each ACL that only the target has.
 func (a *assessor) warnOfExtraACLs(names []string) {
 	for _, name := range names {
 		a.addNotice(Warning, ACLSubject, onlyOnTargetPrefix+"%s", name)
@@ -48,7 +48,8 @@ func (a *assessor) checkQuotas() {
 	if !isStored || !mayLack {
 		return
 	}
-	// Quotas could throttle the copy, so finish stores a reminder, and sets some only after the last topic.
+	// The finish command sets the quotas that could throttle the copy only after the last topic. In case it is killed
+	// before that, it first stores a problem as a reminder. That is no error while topics are left to finish.
 	if isReminder(QuotaSubject, stored) && a.anyUnfinished() {
 		return
 	}
@@ -128,7 +129,8 @@ func settingWaitsForOperator(problem replicastatus.Problem) bool {
 	return namesSetting && strings.HasSuffix(problem.Message, AwaitsAcceptMessage)
 }
 
-// onlyReplicaFinds reports whether a problem comes from a comparison that a command does not make.
+// onlyReplicaFinds reports whether a problem comes from a comparison that a command does not make. A command
+// compares ACLs and the groups' commits itself, and would otherwise report their differences twice.
 func onlyReplicaFinds(problem replicastatus.Problem) bool {
 	switch problem.Subject {
 	case UserSubject, ConfigSubject, BrokerSubject:

@@ -17,10 +17,13 @@ import (
 // This file builds each Group from the offsets that it has on both sides.
 
 // setGroups sets snapshot.Groups to the source's groups. It returns those, and the groups that only the target has.
+//
+// For each group, r.epochOfCopiedCommit remembers the target's leader epochs from earlier calls, so that hasOwnOffset
+// can tell whether the target has restarted since. setGroups rebuilds that map, to forget the groups that are gone.
 func (r *groupReader) setGroups(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) (all []*Group, _ error) {
 	snapshot.Groups = nil
 	previousEpochs := r.epochOfCopiedCommit
-	r.epochOfCopiedCommit = map[string]leaderEpochs{}               // only the groups that still exist are carried over
+	r.epochOfCopiedCommit = map[string]leaderEpochs{}
 	for _, name := range slices.Sorted(maps.Keys(offsets.target)) { // the target was asked for the source's groups too
 		_, onSource := slices.BinarySearch(r.sourceGroups, name)
 		if !onSource && len(offsets.target[name].OffsetResponses) == 0 {
@@ -37,7 +40,7 @@ func (r *groupReader) setGroups(ctx context.Context, snapshot *Snapshot, offsets
 		if onSource {
 			snapshot.Groups = append(snapshot.Groups, group)
 		} else if cluster.IsShare(r.target.listedGroups[name]) {
-			group.Share = &ShareGroup{}
+			group.Share = &ShareGroup{} // only marks it as a share group
 		}
 		all = append(all, group)
 	}
@@ -118,8 +121,10 @@ func (g *Group) addOffset(snapshot *Snapshot, source kadm.Offset, targetOffsets 
 		bounds = partition.SourceBounds
 	}
 	if source.At < 0 { // only a share group reports a partition without an offset
+		// On the source, the group will begin at the earliest record if FromEarliest is set, and it will do the same on
+		// the target. With any other setting, a run cannot tell which of the existing records the group should get.
 		hasRecords := bounds.Value.Start < bounds.Value.End
-		if !g.Share.FromEarliest && hasRecords { // a run cannot tell where the group should continue
+		if !g.Share.FromEarliest && hasRecords {
 			g.Share.PartitionWithoutStart = name.String()
 		}
 		return

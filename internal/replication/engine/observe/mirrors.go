@@ -13,7 +13,7 @@ import (
 // The target knows both better than the state. A mirror has the topic config mirror.source, which names the source's
 // cluster and topic, and which its promotion removes. And a mirror's position is simply its log end offset.
 
-// readMirrors reads each target topic's mirror.source into ActualMirrorSource, and updates the state of each copy.
+// readMirrors reads mirror.source into ActualMirrorSource for each topic that may be a mirror, and updates its state.
 //
 // It reads the config after the target's bounds. So if a topic still has the config, no producer could write there when
 // the bounds were read, and they cover only copied records.
@@ -44,7 +44,6 @@ func (o *Observer) readMirrors(ctx context.Context, snapshot *Snapshot) error {
 	return describeErr
 }
 
-// mirrorSourceInConfigs returns the mirror.source in the description of a target topic.
 func (o *Observer) mirrorSourceInConfigs(name string, configs cluster.Description) Fact[string] {
 	source := configs.Effective[mirror.SourceConfig]
 	switch {

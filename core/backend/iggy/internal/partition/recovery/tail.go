@@ -68,8 +68,8 @@ func (l *LossHandler) recordShortfall(shortfall loss.Shortfall) (loss.Shortfall,
 	if err := l.Partition.CheckServed(); err != nil { // the request may have reached a new topic of the same name
 		return shortfall, err
 	}
-	certainlyReached := knownBefore.Floor
-	l.Bounds.ObserveDurable(certainlyReached) // raises HighestEnd to it
+	// HighestEnd is the furthest that the log is known to have reached, so it must be at least the floor.
+	l.Bounds.ObserveDurable(knownBefore.Floor)
 	logWasLonger := l.Bounds.HighestEnd() > shortfall.FirstLost
 	if logWasLonger {
 		shortfall.FirstLost = l.joinWithEarlierLoss(shortfall)
@@ -118,8 +118,8 @@ func (l *LossHandler) findLostOffsets(ctx context.Context, finding loss.Finding)
 	return finding.ContinuedAt(survivingEnd, highestOffset), nil // the loss is from survivingEnd up to highestOffset
 }
 
-// continueOrRefuse lets a truncated log continue if the earlier steps have ended without an error. Otherwise, or if the
-// log cannot continue, it refuses the partition with the error, and returns that.
+// continueOrRefuse is the last step of refuse and of Accept. If earlierErr is nil, no records are lost or their loss is
+// accepted, so it lets the log continue. Otherwise, or if that fails, it refuses the partition, and returns the error.
 func (l *LossHandler) continueOrRefuse(ctx context.Context, finding loss.Finding, earlierErr error) error {
 	if earlierErr != nil {
 		return l.refuseWith(earlierErr)

@@ -23,7 +23,8 @@ func (m *Machine) isReconciled() bool { return m.IsMirror() || m.reconciledEnd >
 type TargetListed struct{ Target cluster.Bounds }
 
 func (e TargetListed) apply(m *Machine, _ time.Time) Actions {
-	// If an earlier run has abandoned the partition, only the state topic has the reason so far.
+	// A partition is abandoned for good once its source has lost copied records. If an earlier run has found that,
+	// this machine has yet to stop, and takes the reason from the state topic.
 	if m.State() == Abandoned {
 		return m.stop(errors.New(m.Stored.StopReason))
 	}
@@ -49,7 +50,7 @@ type TailRead struct {
 }
 
 func (e TailRead) apply(m *Machine, _ time.Time) Actions {
-	// After a crash, the target may show only a part of a batch until the host sends it again. That part looks like
+	// If the target crashes during a write, it may show a part of the batch until the host resends it. That looks like
 	// another producer's records, so while the host is resending, leave the decision to a later review.
 	onlyForeignRecords := e.Tail.FoundBatch == nil && errors.Is(e.Tail.StopCause, observe.ErrForeignRecords)
 	if m.resending && onlyForeignRecords {
