@@ -58,9 +58,9 @@ func (r *reconciler) raisedOnTarget(config configPair) bool {
 func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configPair {
 	rules := r.configRules(observe.TopicConfigKeyPrefix, r.mirrorRetentionTest(settings.TopicDefaults.Value.Pairs))
 	rules.nonReplicaMayChange = func(configPair) bool { return true }
-	rules.countsAsOwned = r.belongsToUnlistedMirror
+	rules.countsAsOwned = r.mirrorWasNeverCompared
 	changes := r.reconcileConfigs(settings.TopicConfigs, rules)
-	r.markMirrorsListed(settings)
+	r.noteComparedMirrors(settings)
 	return changes
 }
 
@@ -71,6 +71,7 @@ func (r *reconciler) mirrorRetentionTest(defaults []configPair) func(configPair)
 		return !config.Equal && config.Target != nil && observe.IsRetention(config.Target.Name)
 	})
 	return func(config configPair) bool {
+		// TargetKeepsLonger compares the limits in effect on both sides, so it is the same in config.Source and config.Target.
 		if config.Target == nil { // the mirror inherits the target's default
 			return config.Source.TargetKeepsLonger && targetHasOwnRetention
 		}
@@ -79,14 +80,15 @@ func (r *reconciler) mirrorRetentionTest(defaults []configPair) func(configPair)
 	}
 }
 
-// belongsToUnlistedMirror reports whether the state has yet to list the owned configs of a config's mirror. Such a mirror
-// has only copied configs: it is new, or comes from release 0.6.0, which removed every config that the source lacks.
-func (r *reconciler) belongsToUnlistedMirror(config observe.Config) bool {
+// mirrorWasNeverCompared reports whether no run has yet compared the configs of this config's mirror, and listed the owned
+// ones in the state. Until then they all count as owned, because a new mirror has only copied configs. So does a mirror
+// that was made by release 0.6.0, which kept no such list.
+func (r *reconciler) mirrorWasNeverCompared(config observe.Config) bool {
 	return r.State.Topics[config.Topic].Notes[state.ConfigsOwnedNote] == ""
 }
 
-// markMirrorsListed notes for each mirror whose configs were compared that the state now lists the owned ones.
-func (r *reconciler) markMirrorsListed(settings observe.Settings) {
+// noteComparedMirrors notes in the state which mirrors have had their configs compared.
+func (r *reconciler) noteComparedMirrors(settings observe.Settings) {
 	for _, topic := range settings.Topics.Value.Pairs {
 		if settings.TopicConfigs.Present() && topic.Source != nil && topic.Source.ConfigsKnown {
 			entries := r.State.EntriesToSetNote(topic.Source.Name, state.ConfigsOwnedNote, "yes")

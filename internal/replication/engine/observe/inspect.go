@@ -36,7 +36,6 @@ func (o *Observer) CheckCopies(ctx context.Context, snapshot *Snapshot) error {
 	return nil
 }
 
-// stopCauseOf returns a partition's stop cause, or an error if it cannot find out.
 func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition) (stopCause, err error) {
 	stored := partition.Stored()
 	switch {
@@ -80,6 +79,7 @@ func (o *Observer) sourceStopCause(ctx context.Context, partition *Partition) (s
 	}
 	// A leftover is a key that only the target has. Leftovers do not count if they are all older than the source's log
 	// start offset and the target deletes old records too, because it will then delete them as the source has.
+	// A mirror deletes what its source has deleted. Any other copy gets the source's cleanup.policy when it is finished.
 	targetDeletesOldRecords := copied.IsMirror || partition.Topic.SourceConfigs.Value.Effective.Deletes()
 	leftoverCount, err := keys.LeftoverCount(ctx, o.pair.StateLog, partition.Name, targetDeletesOldRecords)
 	if count := leftoverCount + keys.MissingOrChangedCount; count > 0 {
@@ -96,8 +96,8 @@ func (o *Observer) targetStopCause(ctx context.Context, partition *Partition) (s
 		return stopCause, nil
 	}
 	end := partition.TargetBounds.Value.End
-	// The state is newer than the snapshot's bounds, so a run may have copied more in between, and the bounds must be
-	// read again. Records beyond stored.TargetEnd are then ignored, because they may be newer than the state.
+	// Say that the snapshot saw the target end at 10, and a run then copied up to 15 before the state was read. That looks
+	// like a loss, so the end is read again. If it is now 20, the check stops at 15, where the state that was read ends.
 	if end < stored.TargetEnd {
 		bounds, err := o.target.Bounds(ctx, []cluster.Partition{partition.Name})
 		if err != nil {

@@ -48,7 +48,7 @@ func (c Comparer) searchSource(
 	if len(copied) > 0 {
 		from.Offset = copied[0].offset
 		rules.lastCopiedOffset = copied[len(copied)-1].offset
-	} else { // a mirror without records, so check all the offsets that both sides cover
+	} else { // the copy is a mirror, and has no record from the source's log start offset on
 		from.Offset = max(source.Start, partition.Stored.FirstMirroredOffset())
 	}
 	end := min(partition.Stored.SourcePosition, source.LastStable)
@@ -81,9 +81,9 @@ func (rules tailRules) judge(verdict tailVerdict, source fingerprint) tailVerdic
 	case wasCopied && verdict.missing[i].hash == source.hash:
 		verdict.lastMatchOffset = source.offset
 	case !wasCopied && rules.isMirror && source.offset < rules.compactedBelow:
-		// The mirror lacks this record, but may have compacted it before the source did, so it is no loss. If it lies
-		// beyond the mirror's last record, no copied record is left to compare from here on, and the result is
-		// inconclusive.
+		// Only the source has this record. That is no sign of a loss, because the mirror may have compacted it away first.
+		// But if the mirror's last record is at 9 and this one is at 10, the mirror may have compacted away the very last
+		// records that were copied. Nothing then shows whether the source still has the same ones.
 		verdict.Inconclusive = source.offset > rules.lastCopiedOffset
 	default: // the source has another record here than the copy, or one that the copy lacks
 		verdict.StopCause = errRecordReplaced(source.offset)

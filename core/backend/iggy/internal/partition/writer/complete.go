@@ -31,7 +31,8 @@ type storedRange struct {
 
 // complete updates the writer's state, publishes the batches to readers, and only then answers the producers.
 func (w *Writer) complete(ctx context.Context, plan *sendPlan, placement recovery.Placement) error {
-	// Iggy can wrongly describe a log as empty. So after a log's first send, the journal gets proof that it is not.
+	// FenceFirstRecords notes in the journal that a new log now has records. Iggy can wrongly describe a log as empty, and
+	// without that note, the next gateway would believe it.
 	if err := w.sender.FenceFirstRecords(ctx, placement.LogEnd); err != nil {
 		w.state.ForgetEndAndProducers()
 		return err
@@ -94,7 +95,8 @@ func (w *Writer) publishSend(plan *sendPlan, landed storedRange) []record.Batch 
 	}
 	w.Txns.ApplyRequest(batches)
 	w.Bounds.ConfirmEnd(landed.logEnd) // before Publish, so that no reader gets a record past the end
-	// The format learns the offsets of the new messages, unless the log has been truncated since the plan.
+	// The batch format remembers which offsets lie at these positions. truncationCount is how often the log had been
+	// truncated when the send was planned. After a further truncation, the positions are out of date and are ignored.
 	w.Format.Appended(w.state.truncationCount, landed.start, landed.end, span.Bytes)
 	w.Publish(batches, buffers...)
 	return batches
@@ -118,7 +120,6 @@ func (w *Writer) rememberMessageIDs(plan *sendPlan, start message.Position) {
 	w.Bounds.ObserveMessages(w.state.truncationCount, first, last, fromLogStart)
 }
 
-// acknowledge returns the offset of a published batch to its caller.
 func (w *Writer) acknowledge(b *pendingBatch, published *record.Batch, logStart int64) {
 	result := backend.Appended{BaseOffset: published.BaseOffset, LogStart: logStart, AppendTime: -1}
 	if published.LogAppendTime() {

@@ -60,8 +60,8 @@ func (s *appendState) extendTableToEnd(ctx context.Context) error {
 	}
 	from := max(s.Bounds.Positions().Start, s.tableEnd)
 	if from < end {
-		// Once the table has the log's last batch, a retry of it is acknowledged as a duplicate. That must not happen
-		// if Iggy cannot find the batch for consumers.
+		// After a crash, Iggy may have a message, yet fail to find it when a consumer asks for its position. If that batch
+		// entered the table, its retry would be acknowledged as a duplicate, although no consumer can read it.
 		if err := s.checkLastMessage(ctx, end-1); err != nil {
 			return err
 		}
@@ -77,12 +77,11 @@ func (s *appendState) extendTableToEnd(ctx context.Context) error {
 	return s.addNewestBatches(ctx, &reader, end)
 }
 
-// beginRebuild makes the reader's range the tail, and reads none of it yet. Only the first rebuild can rule out this
-// gateway's producer IDs, because a later one may find the batches that this writer has sent meanwhile.
+// beginRebuild makes the reader's range the tail, and reads none of it yet.
 func (s *appendState) beginRebuild(reader tailReader, end message.Position) {
 	s.tail = logTail{tailReader: reader, writtenByEarlierGateways: s.logPredatesIssuedIDs}
 	s.tableEnd = end
-	s.logPredatesIssuedIDs = false
+	s.logPredatesIssuedIDs = false // the tail of a later rebuild may include what this writer sends from now on
 }
 
 // addNewestBatches adds all batches of the reader's range to the table, in the order of the log.
@@ -95,7 +94,8 @@ func (s *appendState) addNewestBatches(ctx context.Context, reader *tailReader, 
 		}
 		newestFirst = append(newestFirst, chunk...)
 	}
-	if reader.lastHole != nil { // any producer in the table may have later batches in there, so the rebuild starts over
+	// A hole among these batches may hide the latest batch of any producer, so the table is emptied and rebuilt.
+	if reader.lastHole != nil {
 		s.resetTable()
 		return s.extendTableToEnd(ctx)
 	}

@@ -10,10 +10,10 @@ import (
 
 // unreachedCommits makes sure that a mirror never gets a commit beyond its own log end offset.
 //
-// The gate (gate.go) holds each commit until the mirrors have all that the source had when the commit was read. The
-// exception is a partition in which an application such as Kafka Connect stores how far it has come. The gate holds its
-// records too, and lets them pass together with the commits. So the commit of a group that reads such a partition can
-// pass before the mirror has reached it:
+// Normally the gate (gate.go) sees to that: it lets a commit pass only once the mirrors have all that the source had when
+// the commit was read. But it does not wait for a partition in which an application such as Kafka Connect stores its
+// progress, because those records wait at the gate themselves, and are copied only after the commits have passed. If a
+// group reads such a partition, its commit therefore passes before the mirror has the records:
 //
 //	sync 1  the mirror ends at 4; commit 5 passes, and record 4 is copied afterwards
 //	sync 2  the mirror ends at 5; commit 6 passes, and record 5 is copied afterwards

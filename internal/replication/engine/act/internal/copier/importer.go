@@ -58,8 +58,8 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (deliveries []delive
 		if !t.hasChunk() {
 			continue
 		}
-		// The batches cover every offset from the mirror's end on, even those without records. So a chunk without
-		// records can still yield a batch.
+		// Add fills offsets that have no record to copy with an empty batch. If the mirror ends at 5, and the chunk has
+		// only aborted records at 5 to 7, the result is one batch without records, which moves the mirror's end to 8.
 		batches, recordCount, err := w.buffer.Add(ctx, t.chunk, t.job.Stored.TargetEnd, w.roundBytes)
 		switch {
 		case err != nil:
@@ -67,7 +67,8 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (deliveries []delive
 		case len(batches)+RequestOverhead > w.requestLimit:
 			t.dropChunk(partition.TooLarge{BatchBytes: len(batches), RequestLimit: w.requestLimit})
 		case len(batches) > 0:
-			// A gap that compaction has left may have held a tombstone, so the job must know of it.
+			// If the source's offsets have a gap, compaction may have removed a tombstone there, which the mirror then never
+			// gets. The job responds with an entry that asks for the keys of both sides to be compared later.
 			actions := t.job.Handle(partition.Packed{SpansGap: t.chunk.PassedGap})
 			entries = append(entries, actions.Entries...)
 			deliveries = append(deliveries, delivery{task: t, batches: batches, recordCount: recordCount})
