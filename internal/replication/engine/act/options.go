@@ -66,8 +66,8 @@ type environment struct {
 func (e *environment) isReplica() bool { return e.Following && e.pair.SameOffsets() }
 
 // hasFailedOver reports whether a topic has been promoted, and no mirror is left to follow. If the source comes
-// back after that, its access is out of date, and must not be copied. Neither a drill nor the finish command is a
-// failover, because the copying from the source goes on.
+// back after that, its access is out of date, and must not be copied. There are two exceptions, in which the copying
+// goes on: this run was started by the finish command, or the promotion was a drill, which NothingToFollow checks.
 func (e *environment) hasFailedOver(snapshot *observe.Snapshot) bool {
 	if !snapshot.SameOffsets || e.Finishing {
 		return false

@@ -33,7 +33,8 @@ type Topic struct {
 	// SourceEnds are the log end offsets that the source had then.
 	RecordsAsOf time.Time `json:"-"`
 	SourceEnds  []int64   `json:"-"`
-	// CommitsAsOf is the time up to which the target has the topic's commits. It is set only if the source is lost.
+	// CommitsAsOf is the time up to which the target has the topic's commits. It is set only for the promote command,
+	// which cannot read the source, and so takes this time from the state.
 	CommitsAsOf time.Time `json:"-"`
 	// SafeRetention are the retention configs with which the target would delete nothing that the source keeps.
 	SafeRetention cluster.Configs `json:"-"`
@@ -42,7 +43,8 @@ type Topic struct {
 	hiddenBySource bool
 	// recordsDiffer is true if a comparison has found records that differ, so that RecordsAsOf must stay zero.
 	recordsDiffer bool
-	// stored is the topic's entry in the state. If the next verdict sees another pointer, the topic is being copied again.
+	// stored is the topic's entry in the state. A topic that is copied anew gets a new entry, so comparing this
+	// pointer tells whether two verdicts are about the same copy.
 	stored *state.Topic
 	// nextMark has the source offsets that the copy must reach before RecordsAsOf advances.
 	nextMark *topicMark
@@ -136,8 +138,8 @@ func (a *assessor) setState(topic *observe.Topic, verdict *Topic) {
 
 // setProgressState sets State, Detail and Safe by how far the copy has come, for a topic whose problems do not decide them.
 func (a *assessor) setProgressState(topic *observe.Topic, verdict *Topic) {
-	isConnectTopic := slices.Contains(a.Snapshot.ConnectTopics, topic.Name) // includes a schema registry's topic
-	workerGroup := a.Snapshot.GroupListing.Value.ActiveConnectGroup         // empty unless Kafka Connect runs on the source
+	isConnectOrRegistryTopic := slices.Contains(a.Snapshot.ConnectTopics, topic.Name)
+	workerGroup := a.Snapshot.GroupListing.Value.ActiveConnectGroup // empty unless Kafka Connect runs on the source
 	switch {
 	case topic.Stored == nil:
 		verdict.State = "not started"
@@ -145,11 +147,11 @@ func (a *assessor) setProgressState(topic *observe.Topic, verdict *Topic) {
 		verdict.State = "copying"
 	case topic.Stored.Finished && !topic.Stored.FullyFinished: // finish was interrupted
 		verdict.State, verdict.Detail = "finishing", "it does not have the source's configs yet; run finish again"
-	case isConnectTopic && workerGroup != "":
+	case isConnectOrRegistryTopic && workerGroup != "":
 		verdict.State, verdict.Detail = "live", "the Connect workers of the group "+workerGroup+" still run on the source"
 	case topic.Stored.Finished:
 		verdict.State, verdict.Safe = "finished", true
-	case isConnectTopic: // not safe, because these applications cannot start on the target before finish
+	case isConnectOrRegistryTopic: // not safe: Kafka Connect and schema registries cannot start on the target before finish
 		verdict.State, verdict.Detail = "copied", ConnectAdvice(a.Snapshot)
 	default:
 		verdict.State, verdict.Safe = "copied", true

@@ -121,15 +121,17 @@ type indexCopy struct {
 	removed []int64 // the first offsets of those transactions
 
 	mustCompareAborted bool // added and removed are incomplete, as after a failed save
-	mustEmptyFirst     bool // the index has started over since the last save
+	mustEmptyFirst     bool // since the last save, the index was emptied to apply the log from its start
 }
 
 // copyIfChanged copies the index, unless the journal is up to date.
 func (t *Index) copyIfChanged() (copied indexCopy, changed bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// Accepting a truncation replaces the checkpoint with an empty one. If that commit returns an error, the partition
-	// goes on refusing clients, but the journal may have stored it even so. This index must not overwrite it then.
+	// After a truncation, the partition refuses clients. When an operator accepts the loss, the gateway sets
+	// saved.truncating, writes an empty checkpoint to the journal, and then resets this index. If the write returns an
+	// error, the refusal and the old index stay, although the journal may have the empty checkpoint. A save would then
+	// overwrite that with an index of records that are gone.
 	if refusal := t.bounds.Snapshot().Refusal; refusal != nil && t.saved.truncating {
 		return copied, false, refusal
 	}
@@ -163,7 +165,8 @@ func (t *Index) forgetHiddenAborts() {
 		return
 	}
 	t.lastCompaction = compaction
-	t.abortsForgottenBefore = max(t.abortsForgottenBefore, compaction.End()) // no later offset is in the set
+	// From now on, a transaction that ended before the end of the set may have aborted although the index lacks it.
+	t.abortsForgottenBefore = max(t.abortsForgottenBefore, compaction.End())
 	const fromOffset = 0
 	hiddenOffsets := compaction.Cursor(fromOffset)
 	t.index.Hide(hiddenOffsets.Hides)

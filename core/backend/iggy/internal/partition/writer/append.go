@@ -24,7 +24,7 @@ type pendingBatch struct {
 	indexInCall int
 	hasResult   bool // guarded by call.mu
 
-	batch         record.Batch       // a copy for readers; if none is expected, its Bytes are only the header
+	batch         record.Batch       // a copy for readers; Bytes is only the header if no consumer or cache wants it
 	buffer        *batchcache.Buffer // holds batch.Bytes
 	encoded       *driver.Run        // the batch as Iggy messages
 	envelopeCount int                // its records that did not fit a plain Iggy message, and needed a wrapper
@@ -76,7 +76,7 @@ func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marke
 		if err != nil {
 			return err
 		}
-		// Lost records may have left the transaction's outcome in doubt.
+		// If Iggy has lost records, and the transaction's outcome is therefore unknown, an abort replaces the marker.
 		marker := w.Txns.AbortIfInDoubt(markers[i])
 		b.marker = &marker
 		control := record.Marker{
@@ -188,7 +188,6 @@ func (w *Writer) applyConfigAndCopy(ctx context.Context, b *pendingBatch, config
 	return fullBytes, nil
 }
 
-// recompress applies the topic's compression.type.
 func (w *Writer) recompress(ctx context.Context, b *pendingBatch, config *topicconfig.Config) (err error) {
 	if err := w.encodeSlots.Acquire(ctx, 1); err != nil {
 		return err

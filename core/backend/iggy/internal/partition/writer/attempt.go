@@ -40,8 +40,8 @@ func (w *Writer) attempt(ctx context.Context, batches []*pendingBatch) (leftToDo
 		failAll(batches, err)
 		return nil
 	}
-	// A crash may have left the first records of one of these batches in the log. The table has to be rebuilt once they
-	// are discarded, which the next attempt does.
+	// One of these batches may be a retry, of which a crash has left the first records in the log. Readers are made to
+	// skip those. A new attempt then rebuilds the table without them, and stores the whole batch.
 	discarded, err := w.discardStoredParts(ctx, batches)
 	if err != nil {
 		failAll(batches, err)
@@ -50,8 +50,8 @@ func (w *Writer) attempt(ctx context.Context, batches []*pendingBatch) (leftToDo
 	if discarded {
 		return [][]*pendingBatch{batches}
 	}
-	// After a crash, some servers acknowledge a send that they cannot read. The sender therefore reads the first send
-	// on each connection back, and needs it to have only one batch.
+	// After a crash, some Iggy servers acknowledge a message that they can never return. So the first batch on each
+	// connection is sent alone, and the sender verifies it by reading it back.
 	if w.sender.MustVerify() && len(batches) > 1 {
 		return [][]*pendingBatch{batches[:1], batches[1:]}
 	}
@@ -94,8 +94,8 @@ func countSendableTogether(batches []*pendingBatch) int {
 // prepare makes sure that the partition is served, that the end of its log is known, and that the table and the
 // transaction index suffice to check the batches. Before a query about the producers, it is called without batches.
 //
-// The list of Iggy's topics may be a second old. If a native client has recreated the topic since then, the records go
-// to the new topic, and stay there. The unexpected end of that log reveals this, and the producer gets an error.
+// It can miss that a native client has deleted and recreated the topic within the last second. The batches are then
+// stored in the new topic, and stay there. But that log does not end where expected, so their producers get an error.
 func (w *Writer) prepare(ctx context.Context, batches []*pendingBatch) error {
 	if err := w.Partition.CheckServed(); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (w *Writer) prepare(ctx context.Context, batches []*pendingBatch) error {
 	if ctx.Err() != nil {
 		return backend.ErrUnavailable
 	}
-	// A server that cannot find the messages it stores gets no more batches.
+	// A crash can damage Iggy's index of a partition, so that polls miss stored messages. It then gets no more batches.
 	if err := w.sender.Misindexed(); err != nil && len(batches) > 0 {
 		return err
 	}
@@ -129,8 +129,7 @@ func (w *Writer) prepare(ctx context.Context, batches []*pendingBatch) error {
 func (w *Writer) currentEnd(ctx context.Context) (end message.Mark, err error) {
 	snapshot := w.Bounds.Snapshot()
 	nativeClientsAllowed := !w.SoleWriter
-	// The writer does not trust its log end when it starts, or after a failure. Records may then have been lost, unless
-	// the writer is new and the log is empty.
+	// endTrusted is false in a new writer and after a failure. In both cases, Iggy may have lost records unnoticed.
 	mayHaveHadRecords := w.state.hasReadEnd || snapshot.End > 0
 	mayHaveLostRecords := !w.state.endTrusted && mayHaveHadRecords
 	// Iggy reports the same end for a log of one message as for an empty one. So the end alone would not show that a

@@ -80,7 +80,7 @@ func (c *Copier) Sync(ctx context.Context, snapshot *observe.Snapshot, jobs []*c
 	if err := c.remove(ctx, snapshot, removals); err != nil {
 		return err
 	}
-	c.gate.prolongRunForFirstCommits(jobs)
+	c.gate.prolongRunForFirstCommits(jobs) // a run must not end while its first commits still wait for records
 	return nil
 }
 
@@ -144,7 +144,7 @@ func (c *Copier) write(ctx context.Context, snapshot *observe.Snapshot, groups [
 			c.findings.PutLabeled("commit", assess.Finding{Severity: assess.Error, Subject: group.Subject(), Message: text})
 		}
 	}
-	c.translator.syncEnded(snapshot, refusedCount) // the next sync derives TargetAsOf from this one, if it was complete
+	c.translator.syncEnded(snapshot, refusedCount)
 	return c.stateLog.Append(ctx, confirmations...)
 }
 
@@ -189,8 +189,8 @@ type comparedCommit = observe.ItemPair[observe.Commit]
 // remove announces the removal of commits in the state topic, deletes them on the target, and drops them from the
 // snapshot. A commit that cannot be deleted stays in the snapshot, so the run's status reports it.
 func (c *Copier) remove(ctx context.Context, snapshot *observe.Snapshot, removals []comparedCommit) error {
-	// These entries fit either outcome. If the deletion succeeds, the missing commit is not reported as lost. If it
-	// fails, the remaining commit is not taken for the group's own.
+	// The entries turn each commit back into one that is announced but not confirmed, which the target may or may not
+	// have. So it is not reported as lost if the deletion succeeds, nor taken for the group's own if the deletion fails.
 	var entries []state.Entry
 	for _, removal := range removals {
 		commit := removal.Target

@@ -61,7 +61,9 @@ func (g *gate) due(snapshot *observe.Snapshot, group *observe.Group) (due []obse
 		if !hasPassed || current.TopicPromoted {
 			continue
 		}
-		// A commit must not lie beyond the end of its own mirror. If this one does, an earlier one may be due instead.
+		// In a partition such as Kafka Connect's offsets topic, the records wait at the gate too, and are copied only
+		// after the commit has passed. If commit 6 has passed but the mirror ends at 5, newestReached keeps the 6 for a
+		// later sync. It returns instead the commit that it has kept earlier, if the mirror has reached that one.
 		key := observe.GroupPartition{Group: group.Name, Partition: current.Partition}
 		mirror := snapshot.Partition(current.Partition)
 		reached, found := g.unreached.newestReached(key, mirror, datedCommit{source: passed, asOf: g.passed.asOf})

@@ -29,7 +29,7 @@ type gate struct {
 	held   reading       // waits until the mirrors have reached mark
 	mark   *observe.Mark // nil if nothing waits
 	passed reading       // the latest reading that has passed, and so may be copied
-	// unreached has commits that have passed before their own mirror had the records.
+	// unreached has the passed commits of groups that read checkpoints, until those checkpoints have been copied too.
 	unreached unreachedCommits
 }
 
@@ -71,7 +71,8 @@ func (g *gate) admit(ctx context.Context, observer *observe.Observer, snapshot *
 func (g *gate) isHolding() bool { return g.mark != nil }
 
 // passIfMarkReached lets the held reading pass once no mirror is behind the mark. Partitions with checkpoints do not
-// count as behind, because their records wait for this very step. Nor do mirrors that can never reach the mark.
+// count as behind, because their records wait for this very step. Nor do mirrors that get no more records, such as
+// those whose source topic has been deleted.
 func (g *gate) passIfMarkReached(snapshot *observe.Snapshot) {
 	if !g.isHolding() || len(assess.BehindMark(snapshot, g.mark)) > 0 {
 		return
