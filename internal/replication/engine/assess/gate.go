@@ -20,7 +20,8 @@ import (
 func BehindMark(snapshot *observe.Snapshot, mark *observe.Mark) []string {
 	behind := slices.Clone(mark.Unreadable)
 	for name, end := range mark.Ends {
-		if end != 0 && isBehindMark(snapshot, mark, name) {
+		everHadRecords := end != 0
+		if everHadRecords && isBehindMark(snapshot, mark, name) {
 			behind = append(behind, name.String())
 		}
 	}
@@ -45,7 +46,8 @@ func isBehindMark(snapshot *observe.Snapshot, mark *observe.Mark, name cluster.P
 	if copied == nil {
 		return true
 	}
-	if copied.StopReason != "" || partition.HasCheckpoints {
+	lostTail := copied.StopReason != ""
+	if lostTail || partition.HasCheckpoints {
 		return false
 	}
 	sameTopic := topic.Source.Value.ID == mark.TopicIDs[topic.Name] // false if it was recreated since the mark
@@ -95,7 +97,8 @@ func (a *assessor) failing(subject string) bool {
 	name, _, _ := strings.Cut(subject, "/") // a partition's subject is "topic/index"
 	verdict := a.topicVerdicts[name]
 	return verdict != nil && slices.ContainsFunc(verdict.Problems, func(p Problem) bool {
-		preventsCopying := slices.Contains(unreliableKinds, p.Kind) && p.Kind != Stale // a stale topic is still copied
+		mayLackRecords := slices.Contains(unreliableKinds, p.Kind)
+		preventsCopying := mayLackRecords && p.Kind != Stale // Stale says that some keys differ, but the copying goes on
 		return preventsCopying && p.Severity != silent
 	})
 }

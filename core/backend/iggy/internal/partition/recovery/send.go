@@ -30,8 +30,8 @@ type Sender struct {
 	queue       Queue
 	writerState WriterState
 
-	serverMaySkipPositions bool // as some servers do after a crash
-	serverReturnsUnsaved   bool
+	serverMaySkipPositions bool // after a crash, it may leave a gap before the next message's position
+	serverReturnsUnsaved   bool // after a failed write to its disk, it may still return those messages from memory
 
 	// checkedForUnsaved is true once Prepare has checked that no earlier gateway has left unsaved messages in the log.
 	checkedForUnsaved bool
@@ -67,17 +67,17 @@ type Deps struct {
 	TornResendCount *atomic.Int64
 }
 
-// SendBounds is what a Sender needs of a bounds.Tracker.
+// SendBounds is what a Sender needs of a bounds.Tracker, which remembers where the log starts and ends.
 type SendBounds interface {
 	Snapshot() bounds.Snapshot
 	// BeginPoll returns the floor and the lineage as they are now. It sends nothing, and precedes a send as well as a poll.
 	BeginPoll() logend.PollStart
-	ConfirmEnd(message.Position)
-	ObserveDurable(message.Position)
-	EndSend() (wasSending bool)
-	ForgetStart()
-	FreezeEnd(frozen bool)
-	HideNewMessages()
+	ConfirmEnd(message.Position)     // the log ends here, and readers may see it
+	ObserveDurable(message.Position) // Iggy has saved the log up to here, so a shorter log is a loss
+	EndSend() (wasSending bool)      // wakes the readers that wait for the send in flight
+	ForgetStart()                    // makes the next reader poll the log's first message again
+	FreezeEnd(frozen bool)           // while the end is frozen, readers see no messages beyond it
+	HideNewMessages()                // hides from readers what is appended from now until ShowNewMessages
 	ShowNewMessages()
 }
 
@@ -124,7 +124,7 @@ func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state WriterSta
 
 // Prepare makes sure that no earlier send has left unsaved messages, or can still add messages that readers would get.
 func (s *Sender) Prepare(ctx context.Context) error {
-	if s.Suspension.DiskGuard.Rejects(s.Partition.ID) {
+	if s.Suspension.DiskGuard.Rejects(s.Partition.ID) { // unsaved messages were found earlier
 		return diskguard.ErrUnsaved
 	}
 	if !s.checkedForUnsaved {
@@ -160,7 +160,8 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 		s.Bounds.ObserveDurable(at.LogEnd)
 		return at, ErrDisplaced
 	}
-	// The log may be longer than planned, but the offsets in further messages are unknown until they are read.
+	// A native client may have appended after this send. The result ends with the request's own messages anyway, because
+	// the writer knows the Kafka offsets only of those.
 	return Placement{First: r.PlannedFirst, LogEnd: r.PlannedEnd}, nil
 }
 
@@ -196,7 +197,7 @@ func (s *Sender) storeUnverified(ctx context.Context, request *Request, transmit
 //
 // During the send, the gate holds a deletion of the topic back. If the server can return unsaved messages, the log end
 // offset is also frozen, so that readers do not see them. After an unanswered send, the gate stays shut until the send
-// has settled, and the end stays frozen until the log is known to have no unsaved messages.
+// has settled, and the end stays frozen until the Sender has asked the server about unsaved messages.
 func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transmit transmitFunc) (driver.Receipt, error) {
 	if !s.Gate.beginSend() {
 		return driver.Receipt{}, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.IggyTopic.Name)
@@ -214,6 +215,7 @@ func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transm
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
 		// The send may still arrive. A new fence hides it then, but only if its messages carry an epoch.
 		s.fenceDue = s.StampsFenceEpoch
+		// Once the send has settled, its last message and its end let the Sender ask whether the server has saved it.
 		lowestEnd := request.endFrom(lowestFirst)
 		s.failedSend = unanswered.FailedSend(request.lastID(), uint64(lowestEnd))
 		return receipt, err
@@ -223,10 +225,9 @@ func (s *Sender) sendOnce(request *Request, lowestFirst message.Position, transm
 	return receipt, err
 }
 
-// stampFenceEpoch writes the epoch of the latest fence into each message of a request.
 func (s *Sender) stampFenceEpoch(request *Request) {
 	for _, messages := range request.Runs {
-		epochStamp := s.Hidden.FenceList().LatestWriter()
-		messages.Stamp(epochStamp)
+		latestFenceEpoch := s.Hidden.FenceList().LatestWriter()
+		messages.Stamp(latestFenceEpoch)
 	}
 }

@@ -22,8 +22,9 @@ import (
 // A saved producer is marked as stale if it may have stored later batches than the saved ones. The table then recognizes
 // its retries, but lets its next batch have any sequence number.
 
-// addSavedProducers adds to the table the saved batches from before the log's start. A later batch counts only if it was
-// found in the log. If the log has lost it unnoticed, its retry must be stored, and not be taken for a duplicate.
+// addSavedProducers adds to the table the saved batches from before the log's start, and ignores the others. Say that the
+// log starts at 100, and a saved batch has the offset 120. If the log has lost that batch in a crash, adding it would make
+// the writer drop the producer's retry as a duplicate. So from 100 on, the table gets only what was read from the log.
 func (s *appendState) addSavedProducers(ctx context.Context) error {
 	producers, cut, err := s.loadSavedProducers(ctx)
 	if err != nil || len(producers) == 0 {

@@ -20,8 +20,8 @@ type translator struct {
 	stateLog *state.Log // the state topic
 	// aheadOfCopy has the commits that the next sync tries to translate again.
 	aheadOfCopy map[observe.GroupPartition]datedCommit
-	// lastSyncBeganAt is used to date the commits that the last sync has copied. It is zero if that sync could not read
-	// or commit some group.
+	// lastSyncBeganAt is when the last sync began to read the source. It is zero, meaning unknown, if that sync could
+	// not read or commit some group.
 	lastSyncBeganAt time.Time
 }
 
@@ -76,11 +76,12 @@ func (t *translator) newestReached(
 	t.aheadOfCopy[key] = datedCommit{source: present.Source, asOf: readAt}
 
 	earlier, wasAhead := remembered[key]
-	if !wasAhead { // so the last sync has copied the commit that the source had then
+	if !wasAhead {
+		// The last sync left no commit waiting, so the target has the one that the source had at that time.
 		present.TargetAsOf = t.lastSyncBeganAt
 		return nil, nil
 	}
-	groupWasReset := earlier.source.At > present.Source.At
+	groupWasReset := earlier.source.At > present.Source.At // committing the earlier one would make the group skip records
 	if groupWasReset || !present.PartitionHasCopy {
 		return nil, nil
 	}
@@ -96,7 +97,7 @@ func (t *translator) newestReached(
 	return &commit, nil
 }
 
-// syncEnded sets lastSyncBeganAt. refusedCount is the number of groups whose commits failed with a permanent error.
+// syncEnded is called after each sync, with the number of groups whose commits failed with a permanent error.
 func (t *translator) syncEnded(snapshot *observe.Snapshot, refusedCount int) {
 	t.lastSyncBeganAt = time.Time{}
 	if refusedCount == 0 && snapshot.AllGroupsKnown() {

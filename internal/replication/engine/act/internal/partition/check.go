@@ -44,7 +44,8 @@ func (Polled) apply(m *Machine, now time.Time) Actions {
 	if m.sourceChecked {
 		return Actions{}
 	}
-	// A check compares the last copied records, so the machine must first know what the target's log ends with.
+	// A check compares the last copied records. So it waits until the machine is reconciled, which means that it has
+	// learned which records the target's log ends with.
 	if !m.isReconciled() {
 		return Actions{}
 	}
@@ -63,8 +64,8 @@ func (m *Machine) CheckedEpoch() int32 { return m.checkedEpoch }
 // OffsetReachedInEpoch returns an offset that the source's log is known to have reached in the CheckedEpoch. If the
 // source later says that this epoch ended earlier, it has lost records.
 //
-// The offset is usually the position. But an earlier run's import can arrive late, and move the position beyond all
-// that this run has seen on the source.
+// The offset is usually the position. But say that this run has seen the source's log only up to 100, when a killed run's
+// delayed import reaches the mirror and moves the position to 110. Then only 100 is certain for this epoch.
 func (m *Machine) OffsetReachedInEpoch() int64 { return min(m.highestLastStable, m.position()) }
 
 // Checked is the outcome of a check. The Result has a StopCause if the source has lost its tail. It is Inconclusive if
@@ -86,8 +87,8 @@ func (e Checked) apply(m *Machine, now time.Time) Actions {
 	}
 	if !m.knowsEpoch() {
 		m.fetchedAt = now // so that Polled does not ask for another check at once
-		// The machine tracks the age of the records that are left to copy, to tell whether a tombstone among them can
-		// have expired. Without an epoch, it cannot rule out a restart of the source, so it no longer trusts that age.
+		// The backlog is the records that are left to copy. The source may have restarted unnoticed, so the machine
+		// no longer assumes that they are too young for compaction to have removed a tombstone.
 		m.backlog.forgetAge()
 	}
 	m.sourceChecked = true
@@ -102,8 +103,9 @@ func (m *Machine) abandon(cause error) Actions {
 	entries := []state.Entry{&state.Stop{Partition: m.Name(), Reason: cause.Error()}}
 	if m.IsMirror() {
 		// The source may have been restored from a backup. This note keeps runs from copying its old ACLs, users and
-		// committed offsets. It concerns all topics, and so names none.
-		entries = append(entries, state.NoteEntry("", state.LostTailNote, m.Name().String()))
+		// committed offsets.
+		const allTopics = ""
+		entries = append(entries, state.NoteEntry(allTopics, state.LostTailNote, m.Name().String()))
 	}
 	return Actions{Entries: entries}
 }

@@ -43,7 +43,7 @@ func (m *Machine) requestKeyComparison(lastStable int64) []state.Entry {
 func (m *Machine) keysUnknownEntry() state.Entry { return &state.KeyStatus{Partition: m.Name()} }
 
 // KeyComparisonDue reports whether a comparison should begin now. So that a single one covers all gaps, it waits until
-// the machine has caught up: until it has reached ReadableAim, the source offset that the run has set as its goal.
+// the machine has reached the source offset that the run has set as its goal, or an open transaction before that.
 //
 // following is true if the run goes on beyond that goal. Say that the goal was 100, and that the machine meets a gap at
 // 120 while the source's last stable offset is 500. The comparison then waits for the position 500.
@@ -55,8 +55,7 @@ func (m *Machine) KeyComparisonDue(following bool) bool {
 	if !caughtUp || m.keys.running {
 		return false
 	}
-	// Each run compares stale keys once. They may have been written again since, or an earlier release may have marked
-	// them as stale on a mere suspicion.
+	// Each run compares stale keys once, because new records for those keys may have made both sides equal again.
 	staleKeysNeedRecheck := m.Stored.HasStaleKeys && !m.keys.completedOnce
 	return m.Stored.KeysUnknown() || staleKeysNeedRecheck
 }
@@ -108,6 +107,6 @@ func (m *Machine) TargetStillHas(current *state.State, comparedEnd int64) bool {
 	return sameCopy && m.Stored.TargetEnd >= comparedEnd
 }
 
-// FollowsLogStart reports whether the target will also delete the records below the source's log start offset. If so,
-// a comparison can ignore a key that the target has only in those records.
+// FollowsLogStart reports whether the target will also delete the records below the source's log start offset, as a
+// mirror or a topic with cleanup.policy=delete does. A comparison can then ignore a key that is only in those records.
 func (m *Machine) FollowsLogStart() bool { return m.cleanup.Deletes || m.IsMirror() }

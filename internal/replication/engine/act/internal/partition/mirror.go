@@ -15,7 +15,7 @@ import (
 // Stored.TargetEnd, is also the position.
 
 // Packed says that the host has put fetched batches into an import, and is about to send it. If they span a gap,
-// compaction may have removed a tombstone there, so the keys of both sides must be compared later.
+// and compaction may have removed a tombstone there, the keys of both sides must be compared later.
 type Packed struct{ SpansGap bool }
 
 func (e Packed) apply(m *Machine, now time.Time) Actions {
