@@ -113,7 +113,8 @@ func (r *Run) reviewProgressAndSettings(ctx context.Context, snapshot *observe.S
 		r.caughtUp = true
 	}
 	err = r.copySettings(ctx, snapshot, settingsDue || justCaughtUp)
-	// The errors of the last comparison are repeated even if this review has made none, or they would be dropped.
+	// Review drops each error that is not reported again. Settings are not compared in every review, so this repeats
+	// the errors from the last time that they were.
 	r.Findings.Put(r.settings.failures...)
 	if err != nil {
 		return err
@@ -197,8 +198,9 @@ func (r *Run) publish(snapshot *observe.Snapshot, verdict *assess.Verdict) {
 	r.Progress.Verdict.Store(verdict)
 }
 
-// comparedAllSettings reports whether the review of a snapshot has compared the users, and configs that it has read
-// itself. If it has compared nothing, or has reused configs, settingsAsOf is earlier than the snapshot.
+// comparedAllSettings reports whether this review has compared both the users and freshly read topic configs.
 func (r *Run) comparedAllSettings(snapshot *observe.Snapshot) bool {
-	return r.settingsAsOf.Equal(snapshot.BeganAt) && r.settings.usersCompared
+	// settingsAsOf is earlier if this review has not compared settings, or has reused the configs of an older snapshot.
+	comparedFreshConfigs := r.settingsAsOf.Equal(snapshot.BeganAt)
+	return comparedFreshConfigs && r.settings.usersCompared
 }

@@ -75,8 +75,10 @@ func (f aclFacts) waitsForMissingACL(change aclPair) bool {
 	return f.mayOpenToAll(change) && slices.ContainsFunc(f.missing, sameResource)
 }
 
-// waitsForNarrowing reports whether a change that widens access could overtake one that narrows it. A new ALLOW waits for
-// the source's DENYs. A DENY stays until the ALLOWs that the source lacks are removed, because only it overrides them.
+// waitsForNarrowing reports whether a change that widens access could overtake one that narrows it, for the same user
+// and resource. Adding an ALLOW waits until the source's DENYs are added. Removing a DENY waits for those too, and until
+// the ALLOWs that the source lacks are removed, since they would take effect without it. If both changes concern ALLOWs,
+// neither waits: each ALLOW grants only what the old state or the source grants.
 func (f aclFacts) waitsForNarrowing(change aclPair) bool {
 	acl := change.Either()
 	return widens(change) && slices.ContainsFunc(f.narrowing, func(other observe.ACL) bool {

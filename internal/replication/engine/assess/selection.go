@@ -11,16 +11,17 @@ import (
 // This file checks the operator's selection of topics and groups. It warns if the source may hide some, if a pattern
 // matches nothing, and if a copy's topic is gone.
 
-// checkSelection checks the selection of topics.
+// checkSelection reports an empty selection of topics, and each pattern that matches no topic. An empty selection is an
+// error if clients are about to switch to the target on this verdict, because it has then checked nothing.
 func (a *assessor) checkSelection() {
 	selectedOrDeleted := slices.AppendSeq(slices.Clone(a.Snapshot.DeletedOnSource), maps.Keys(a.topicVerdicts))
 	switch {
 	case a.Snapshot.TopicsDeniedErr != nil: // the source shows no topic, but may be hiding some
 		denied := observe.Certainty{Err: a.Snapshot.TopicsDeniedErr}
 		a.addGeneral(a.readFailure(TopicsSubject, "the source shows none", denied))
-	case a.ApprovesSwitch && len(a.Snapshot.Topics) == 0: // a command must not tell clients to switch after checking nothing
+	case a.ApprovesSwitch && len(a.Snapshot.Topics) == 0:
 		a.addNotice(Error, TopicsSubject, "%v", pair.ErrNoTopics)
-	case len(selectedOrDeleted) == 0 && len(a.Snapshot.Scope.TopicPatterns) == 0: // a pattern gets its own warning below
+	case len(selectedOrDeleted) == 0 && len(a.Snapshot.Scope.TopicPatterns) == 0: // with patterns, the loop below warns
 		a.addNotice(Warning, TopicsSubject, "%v", pair.ErrNoTopics)
 	}
 	for _, pattern := range pair.UnmatchedPatterns(a.Snapshot.Scope.TopicPatterns, selectedOrDeleted) {
@@ -57,7 +58,7 @@ func LeftoverMirrorFindings(topics []string) (findings []Finding) {
 	return findings
 }
 
-// checkGroupListing checks the selection of groups.
+// checkGroupListing warns if groups may have been missed, and checks the patterns that select them.
 func (a *assessor) checkGroupListing() {
 	// A gateway may omit the groups without members from ListGroups, so their names are also read from the offsets topic.
 	if err := a.Snapshot.GroupListing.Value.OffsetsTopicErr; err != nil {
@@ -81,8 +82,8 @@ func (a *assessor) checkGroupPatterns() {
 	for _, group := range a.Snapshot.Groups {
 		selected = append(selected, group.Name)
 	}
-	// A pattern that matches no group may be a typing error. A command must not approve a switch if it was given that
-	// pattern itself (Options), rather than taking it from the state.
+	// A pattern that matches no group may be a typing error. If the operator has passed --groups to this very command,
+	// that keeps it from approving the switch. If the patterns are those that a run has stored, it only warns.
 	severity := Warning
 	if a.ApprovesSwitch && len(a.Options.Selection.GroupPatterns) > 0 {
 		severity = Error

@@ -78,13 +78,14 @@ func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifferenc
 	if sourceHasAuthorizer && sourceErr != nil {
 		return ACLDifference{}, sourceErr
 	}
-	// Without an authorizer, the source has no ACLs. Only a replica goes on, to report those that it has copied earlier.
+	// Without an authorizer, the source has no ACLs to copy. But a replica may have copied some while the source had one.
+	// It still lists the target's ACLs, so that package assess can find those among the Pairs, and warn of them.
 	if !sourceHasAuthorizer && !o.pair.Options.InGateway() {
 		return ACLDifference{}, nil
 	}
 	// A target with translated copies may have ACLs of its own, so they matter only if there are some to copy.
 	if len(source) == 0 && !o.pair.SameOffsets() {
-		return ACLDifference{}, sourceErr // nil, or SECURITY_DISABLED in a replica
+		return ACLDifference{}, sourceErr
 	}
 	target, targetErr := selectedACLs(ctx, o.pair.Target, scope)
 	if errors.Is(targetErr, kerr.SecurityDisabled) {

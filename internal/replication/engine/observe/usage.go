@@ -38,7 +38,8 @@ func (o *Observer) AddUsage(ctx context.Context, snapshot *Snapshot) error {
 	commits := lowestCommits(snapshot.Groups)
 	for _, topic := range snapshot.Topics {
 		for _, partition := range topic.Partitions {
-			if !topic.Usage.Present() || partition.Stored() == nil {
+			selectedAndNotFailed := topic.Usage.Present()
+			if !selectedAndNotFailed || partition.Stored() == nil {
 				continue
 			}
 			err := o.measurePartition(ctx, snapshot, partition, storage, commits)
@@ -83,8 +84,9 @@ func mayHaveExpired(snapshot *Snapshot, partition *Partition) bool {
 	return snapshot.SameOffsets && limitMs >= 0 && snapshot.BeganAt.UnixMilli()-partition.copyBeganAtMs() > limitMs
 }
 
-// copyBeganAtMs returns when the partition's copy began. It can be wrong for a compacted partition, where a run reuses
-// the stored time for its comparisons of keys.
+// copyBeganAtMs returns when the partition's copy began, which is the first value of KeysKnownAtMs. For a compacted
+// partition, the result can be wrong. A run sets that field to 0 when it may have missed a tombstone, so the copy seems
+// older than it is. Once it has found the same keys on both sides, it stores the current time, so the copy seems younger.
 func (p *Partition) copyBeganAtMs() int64 { return p.Stored().KeysKnownAtMs }
 
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
@@ -131,6 +133,7 @@ func (o *Observer) measurePartition(
 	if !reported && partition.Topic.limitsSize() {
 		return errNoSize
 	}
+	// sharedCount exceeds the log's length if the target has deleted the record at a translated firstShared.
 	totalCount := max(sharedCount, target.End-target.Start)
 	sharedBytes := float64(size.Bytes) * float64(sharedCount) / float64(totalCount) // as if all records had the same size
 	usage := &partition.Topic.Usage.Value

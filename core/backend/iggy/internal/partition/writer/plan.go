@@ -82,7 +82,8 @@ func (s *appendState) planSend(batches []*pendingBatch) *sendPlan {
 		}
 	}
 	plan.PlannedEnd = plan.end.Position
-	// The sender repeats an unreadable send only while its producer still waits. It does so only for a send of one batch.
+	// With some servers, the first batch on a connection is sent alone, and then read back. If it cannot be read, the
+	// sender sends it again, for as long as ProducerWaits returns true.
 	plan.ProducerWaits = func() bool { return plan.batches[0].callerWaits() }
 	return plan
 }
@@ -154,7 +155,7 @@ func (s *appendState) addToPlan(plan *sendPlan, b *pendingBatch, nowMs int64) {
 	}
 	b.encoded, plan.end = s.Format.Place(b.encoded, &b.batch, plan.end)
 	plan.batches = append(plan.batches, b)
-	plan.Runs = append(plan.Runs, b.encoded)
+	plan.Runs = append(plan.Runs, b.encoded) // a run is the messages of one batch
 }
 
 // result returns the response for a batch that was left out: its error, or else the offset of its original.

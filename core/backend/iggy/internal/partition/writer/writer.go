@@ -30,8 +30,8 @@ import (
 // Writer sends a partition's queued batches. Its goroutine exists only while there is work.
 type Writer struct {
 	Deps
-	// Appends records when the writer has written at which position. It shows which records are recent, even if the
-	// server's clock is wrong.
+	// Appends holds the positions of sends, with their times by the gateway's clock. It shows which records are recent,
+	// even if the server's clock is wrong.
 	Appends clock.Appends
 	// SendFailed and ResendCount show whether the partition has an outage.
 	SendFailed  atomic.Bool  // the latest send has failed
@@ -59,7 +59,7 @@ type Deps struct {
 	Bases         *base.Store
 	TimestampSkew *bounds.Skew // how far record timestamps have been ahead of the server's clock
 
-	// These are told what has been stored.
+	// These are told what has been stored. Bounds also tells the writer where the log ends, before it plans a send.
 	Bounds    Bounds
 	Watchers  *watch.List   // the consumers that wait for records
 	Sizes     *bounds.Sizes // statistics on the sizes of messages
