@@ -40,8 +40,8 @@ func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, err
 }
 
 // awaitSides reads the metadata of both sides, and the state. A following run waits until the source responds. It
-// stops waiting, and returns endedByCommand, if finish or promote takes over the mirrors meanwhile, or if every mirror
-// has been promoted already.
+// stops waiting, and returns endedByCommand, if finish or promote takes over the mirrors meanwhile, or if the source
+// does not respond and every mirror has been promoted already.
 func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, endedByCommand bool, err error) {
 	if _, err = r.pair.ReadTarget(ctx); err != nil { // this also loads the state
 		return source, target, false, err

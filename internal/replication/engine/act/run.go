@@ -27,7 +27,7 @@ type Run struct {
 	Target   provision.Target   // changes the target's topics and access
 	Profile  *provision.Profile // the target's limits and default configs
 	Findings assess.Findings    // about the run's own actions
-	// QuietRule says how long a topic must have received no records before it is finished. It is nil unless Finishing.
+	// QuietRule says how long a topic must have received no records before it is finished. Only finish sets it.
 	QuietRule *assess.QuietRule
 	// Snapshot and Verdict are those of the last review.
 	Snapshot *observe.Snapshot
@@ -72,7 +72,6 @@ func New(sides *pair.Pair, options Options) *Run {
 	}
 }
 
-// provisioner returns the part that reads the target's limits, and changes its topics and access.
 func (r *Run) provisioner() provision.Target { return r.Target }
 
 // CatchUp alternates reviews and copying until each job has reached its aim, or cannot get further. A following run
@@ -101,8 +100,8 @@ func (r *Run) CatchUp(ctx context.Context) error {
 				job.Handle(partition.Resumed{})
 			}
 		}
-		// A review pauses the workers. The shorter of the last two pauses counts, because a single long one only shows
-		// that a side was unreachable.
+		// The longer a review pauses the workers, the longer they copy afterwards. A single long pause may only mean that a
+		// side was unreachable, so the shorter of the last two is used.
 		pause := time.Since(reviewBeganAt) - r.copyTimeThisReview
 		usualPause := min(pause, previousPause)
 		previousPause = pause

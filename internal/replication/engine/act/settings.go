@@ -35,7 +35,8 @@ type settingsSync struct {
 // permissions are taken away before others are granted. It stops after a pass that changes nothing, and returns the
 // settings that this pass has read.
 func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (settings observe.Settings, err error) {
-	// Only a replica syncs more than topics and their configs, and only until a failover makes its source out of date.
+	// Only a replica syncs more than topics and their configs. It stops that at a failover: when topics have been promoted
+	// and no mirror is left to follow. Clients then use the target, so the source's access is out of date.
 	failedOver := s.env.hasFailedOver(snapshot)
 	syncAll := s.env.isReplica() && !failedOver
 	changed := true
@@ -65,7 +66,6 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 	return settings, err
 }
 
-// reportAccessNotCopied tells the operator that the replica has stopped copying access after a failover.
 func (s *settingsSync) reportAccessNotCopied() {
 	const message = "no live mirror is left beside the promoted topics, so ACLs, quotas and users are not copied; " +
 		"run migrate promote, or create a topic on the source"
@@ -73,8 +73,8 @@ func (s *settingsSync) reportAccessNotCopied() {
 }
 
 // read reads the topics, their configs, the ACLs and the quotas of both sides. With syncAll, it adds the users, and the
-// configs of groups, of brokers and of the cluster. The ACLs and quotas are needed even without syncAll, because every
-// run lists their differences in the state.
+// configs of groups, of brokers and of the cluster. The ACLs and quotas are needed even without syncAll, because the
+// review stores how they differ, for the promote command, which cannot ask the source.
 func (s *settingsSync) read(ctx context.Context, snapshot *observe.Snapshot, syncAll bool) (observe.Settings, error) {
 	observer := s.env.observer
 	settings, err := observer.CompareSettings(ctx, snapshot.Scope, syncAll)
@@ -133,7 +133,8 @@ func (s *settingsSync) allowedChanges(
 	}
 	allowed, err := s.tailGuard.Allows(ctx, snapshot)
 	if !allowed {
-		// The guard may have just added a lost tail to rules.State, which changes the result of Reconcile.
+		// If the guard has just found a lost tail, it has stored that in rules.State. Reconcile again, so that the
+		// differences tell the operator that the changes wait until the loss is accepted.
 		changes = assess.Reconcile(settings, rules)
 		changes.ACLs, changes.Quotas, changes.Users = nil, nil, nil
 	}
@@ -183,8 +184,8 @@ func isClusterDefault(config observe.ItemPair[observe.Config]) bool {
 	return config.Either().Group == "" && config.Either().Topic == ""
 }
 
-// hasUncomparedMirror reports whether there is a mirror whose configs can be compared now, but were not by the last
-// sync. That happens if the mirror is new, or if its configs could not be read then.
+// hasUncomparedMirror reports whether a mirror that still follows its source has configs that can be compared now, but were
+// not by the last sync. That happens if the mirror is new, or if its configs could not be read then.
 func (s *settingsSync) hasUncomparedMirror(snapshot *observe.Snapshot) bool {
 	return slices.ContainsFunc(snapshot.Topics, func(topic *observe.Topic) bool {
 		if !topic.IsLiveMirror() || !topic.SourceConfigs.Known() {

@@ -99,7 +99,7 @@ func (a *assessor) assessGroup(group *observe.Group) Group {
 	} else if verdict.State == "behind" {
 		verdict.Detail = a.explainBehind(group, verdict.Detail)
 	} else if verdict.Safe {
-		a.checkNeeds(group, &verdict)
+		a.checkNeeds(group, &verdict) // the target must also have its unread records, and its application's topics
 	}
 	return verdict
 }
@@ -143,17 +143,17 @@ func (a *assessor) judgeOffsets(group *observe.Group) Group {
 
 // whyUnsafeOnTarget returns why a group that is active on the target has not switched cleanly, or "".
 func (a *assessor) whyUnsafeOnTarget(group *observe.Group) string {
-	remedy := "delete it on the target to get those"
+	howToGetSourceOffsets := "delete it on the target to get those"
 	if slices.ContainsFunc(group.Offsets, func(o observe.Offset) bool { return o.TopicPromoted }) {
-		remedy = "no run copies those after a promotion, so reset it on the target"
+		howToGetSourceOffsets = "no run copies those after a promotion, so reset it on the target"
 	}
 	switch {
 	case a.activeOnSource[group.Name]:
 		return "it has members on the source too"
 	case slices.ContainsFunc(group.Offsets, func(o observe.Offset) bool { return !targetHasReached(o) }):
-		return "it is behind its offsets on the source; " + remedy
+		return "it is behind its offsets on the source; " + howToGetSourceOffsets
 	case slices.ContainsFunc(group.Offsets, func(o observe.Offset) bool { return !o.EverCopied }):
-		return "it started before its offsets were copied, and may have skipped records; " + remedy
+		return "it started before its offsets were copied, and may have skipped records; " + howToGetSourceOffsets
 	}
 	return ""
 }
@@ -167,7 +167,7 @@ const ActiveOnTargetMessage = "it is active on the target, so its offsets there 
 // checkSkipped adds a problem if a run does not copy a group's commits.
 func (a *assessor) checkSkipped(group *observe.Group, verdict *Group) {
 	severity := Warning
-	if a.inCommand() { // it shows the group's state, which says the same
+	if a.inCommand() { // a command prints verdict.State for each group, so a warning would repeat that
 		severity = silent
 	}
 	skip := func(why string) {

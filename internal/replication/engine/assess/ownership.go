@@ -14,7 +14,8 @@ import (
 //
 // Say that a replica copies a quota of 10 MB/s, or finds it equal on both sides. It stores the quota's key, and a
 // fingerprint (a hash) of the value 10. When the source deletes the quota, the replica deletes it too. But if the target
-// has 20 MB/s by then, the fingerprint shows that an operator has edited the quota, and it stays.
+// has 20 MB/s by then, the fingerprint shows that an operator has edited the quota, and it stays. An edit only
+// prevents the deletion: while the source still has the quota, the replica sets it back to the source's value.
 //
 // An itemReconciler handles one kind of item. The keys of a kind share a keyPrefix, which is empty if they are not stored.
 
@@ -23,8 +24,8 @@ func (r *itemReconciler[T]) owns(item observe.ItemPair[T], key string) bool {
 	return r.ownsByRule(item) || (r.rules.keyPrefix != "" && r.State.OwnedKeys[key])
 }
 
-// ownsByRule reports whether an item is owned without being listed in the state. One example is a config of a new mirror,
-// whose configs the state does not list yet.
+// ownsByRule reports whether an item is owned without being listed in the state. For example, a run creates a mirror
+// with its configs, but lists them only when it first compares them. Until then, all configs of that mirror are owned.
 func (r *itemReconciler[T]) ownsByRule(item observe.ItemPair[T]) bool {
 	return item.Target != nil && r.rules.countsAsOwned != nil && r.rules.countsAsOwned(*item.Target)
 }
@@ -42,10 +43,11 @@ func (r *itemReconciler[T]) own(key, fingerprints string) {
 }
 
 // disownAllBut gives up the keys of the items that neither side has any more. If the source cannot list its items, it may
-// still have them, so the keys stay. A run that can own nothing must leave a replica's keys alone.
+// still have them, so the keys stay. All runs share the stored keys, so only a run that may change this kind of item gives
+// any up. For example, only a replica gives up the key of an ACL.
 func (r *itemReconciler[T]) disownAllBut(existingKeys map[string]bool) {
-	runCanOwn := r.isReplica() || r.rules.nonReplicaMayChange != nil
-	if r.rules.keyPrefix == "" || !r.sourceListed || !runCanOwn {
+	mayChangeKind := r.isReplica() || r.rules.nonReplicaMayChange != nil
+	if r.rules.keyPrefix == "" || !r.sourceListed || !mayChangeKind {
 		return
 	}
 	for key := range r.State.OwnedKeys {
@@ -78,9 +80,10 @@ func (r *itemReconciler[T]) fingerprintsForChange(item observe.ItemPair[T]) stri
 	return fingerprint(*item.Source) + fingerprint(*item.Target)
 }
 
-// copyWasEdited reports whether somebody has changed the target's item since it was copied. An item that is owned by rule
-// never counts as edited, because no fingerprint was stored for it. Any under its key are left from an earlier topic of
-// the same name.
+// copyWasEdited reports whether somebody has changed the target's item since it was copied.
+//
+// An item that is owned by rule never counts as edited. Say that a mirror is deleted and created again. Its configs have the
+// same keys as before, so the state may still have the old mirror's fingerprints, which say nothing about the new values.
 func (r *itemReconciler[T]) copyWasEdited(item observe.ItemPair[T]) bool {
 	return !r.ownsByRule(item) && r.editedOnTarget(*item.Target)
 }

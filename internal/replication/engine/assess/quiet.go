@@ -60,7 +60,8 @@ func (a *assessor) checkProducersQuiet(topic *observe.Topic, verdict *Topic) {
 	verdict.activity = verdict.activity.after(a.Snapshot, endSum)
 	needed, why := rule.neededQuiet(topic.Name, verdict.activity)
 	quietFor := a.Snapshot.BeganAt.Sub(verdict.activity.quietSince)
-	// A quiet time of up to rule.Min needs no check here, because any new record in that time is a problem itself.
+	// The finish command always waits for rule.Min between two snapshots, and does not finish a topic that has grown
+	// between them. So only a longer quiet time has to be checked here.
 	if needed > rule.Min && quietFor < needed {
 		verdict.add(MaybePausing, silent, "%s, so it must be quiet for %v", why, needed)
 	}
@@ -71,7 +72,7 @@ func (last activity) after(snapshot *observe.Snapshot, endSum int64) activity {
 	switch {
 	case last.quietSince.IsZero(): // the first snapshot
 		return activity{endSum: endSum, quietSince: snapshot.EndedAt, checkedAt: snapshot.BeganAt}
-	case endSum != last.endSum:
+	case endSum != last.endSum: // if it changed in the last snapshot too, checkedAt is zero, and longestQuiet stays
 		return activity{endSum: endSum, quietSince: snapshot.EndedAt, growthCount: last.growthCount + 1,
 			longestQuiet: max(last.longestQuiet, last.checkedAt.Sub(last.quietSince))}
 	}

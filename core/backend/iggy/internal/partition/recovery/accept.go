@@ -39,7 +39,7 @@ func IsFindingOutdated(err error) bool {
 // the offsets 90 to 99, so the base keeps those, and only 100 to 129 are lost. If Preview cannot find out about the
 // padding, it returns the whole loss.
 func (l *LossHandler) Preview(ctx context.Context, finding loss.Finding) backend.Loss {
-	target, _ := l.paddingTarget(ctx, finding)
+	target, _ := l.paddingTarget(ctx, finding) // 0 if the log needs no padding
 	if target > 0 {
 		afterPadding := message.Mark{Position: target, Offset: int64(target)}
 		return finding.ContinuedAt(afterPadding, finding.To).Loss
@@ -78,7 +78,8 @@ func (l *LossHandler) acceptTruncation(ctx context.Context, finding loss.Finding
 		return finding, err
 	}
 	err := l.withAllLocks(ctx, func() (err error) {
-		// An operator consents to lose only the offsets that the finding names, so the loss must still begin there.
+		// An operator consents to lose only the offsets that the finding names, so the loss must still begin there. The
+		// setting consents to any loss, and its finding names no offsets: padAndTruncate works them out.
 		namesOffsets := !finding.Empty()
 		if namesOffsets && l.Bounds.Snapshot().Lineage.FirstLost != finding.Shortfall.FirstLost {
 			return errFindingOutdated
@@ -128,8 +129,9 @@ func (l *LossHandler) padToKeepBase(ctx context.Context, finding loss.Finding) (
 }
 
 // countAsLost makes a position count as lost, even if the log has never had a message there. A log that had reached 100,
-// was truncated to 90 and is padded to 100 seems to have lost nothing. But its truncation must still be committed, so
-// position 100 counts as lost. That raises the log's highest known end to 101, until commitTruncation lowers it again.
+// was truncated to 90 and is padded to 100 seems to have lost nothing. padAndTruncate would then skip commitTruncation,
+// and the journal would still describe the messages that the padding has replaced. So position 100 counts as lost. That
+// raises the log's highest known end to 101, until commitTruncation lowers it again.
 func (l *LossHandler) countAsLost(position message.Position) { l.Bounds.ObserveDurable(position + 1) }
 
 func (l *LossHandler) warnOfReusedOffsets(finding loss.Finding, principal string) {
@@ -137,7 +139,8 @@ func (l *LossHandler) warnOfReusedOffsets(finding loss.Finding, principal string
 	if principal == settingAsPrincipal {
 		log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set")
 	} else {
-		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss", zap.String("principal", principal))
+		log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss",
+			zap.String("principal", principal))
 	}
 }
 

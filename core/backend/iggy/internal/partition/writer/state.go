@@ -11,7 +11,7 @@ import (
 // This file holds what the writer remembers between two sends, and corrects it when the log has changed in other ways.
 //
 // The table is filled lazily. It follows the log forwards with each send, and reaches up to the position tableEnd. Older
-// batches are read into it backwards, from the log's tail, only when they could change the result of a check.
+// batches are read into it backwards, from the log's tail, only when they are needed to check a new batch's sequence.
 
 // emptyTable is the tableEnd of a table that covers no part of the log.
 const emptyTable message.Position = -1
@@ -39,7 +39,7 @@ type appendState struct {
 	unsaved         unsavedProducers // the producers that may have to be saved in the journal
 	lastExpiryAt    time.Time        // when idle producers were last removed
 	// logPredatesIssuedIDs is true while the log cannot have a batch with a producer ID that this gateway has issued.
-	// It is true at first only if the gateway had issued no ID when it created the writer.
+	// The tail then need not be read for such a producer. It starts as true if the gateway has issued no ID yet.
 	logPredatesIssuedIDs bool
 }
 
@@ -52,7 +52,7 @@ func (s *appendState) observeLogEnd(end message.Mark, truncationCount int) {
 		s.truncationCount = truncationCount
 	}
 	if s.skippedHoleIsResolved() {
-		s.resetTable() // the next rebuild reads the healed batches, or no longer allows for the lost ones
+		s.resetTable()
 	}
 	if end.Position > s.logEnd.Position {
 		s.nativeClientWrote = true // the log is longer than the writer has left it
@@ -69,7 +69,7 @@ func (s *appendState) observeLogEnd(end message.Mark, truncationCount int) {
 }
 
 // skippedHoleIsResolved reports whether the table was rebuilt around a hole that has healed since, or whose loss has been
-// accepted.
+// accepted. Until then, the writer rejects a batch that may be a retry of one in the hole. Rebuilding the table ends that.
 func (s *appendState) skippedHoleIsResolved() bool {
 	if s.tail.lastHole == nil {
 		return false
