@@ -65,7 +65,8 @@ type Offset struct {
 // InSync reports whether the group would read the same next record on both sides.
 func (o Offset) InSync() bool { return o.Translated >= 0 && o.Target.At == o.Translated }
 
-// NeedsNoCommit reports whether a run has nothing left to commit for this offset.
+// NeedsNoCommit reports whether a run has nothing left to commit for this offset. If no run has committed it yet, one
+// must do so even if both sides agree, because only then does the offset count as copied.
 func (o Offset) NeedsNoCommit() bool {
 	if o.TopicPromoted {
 		return true
@@ -113,14 +114,14 @@ func (g *Group) FullyCopied() bool {
 	return g.Known() && g.WhyNotCommittable() == "" && !slices.ContainsFunc(g.Offsets, needsCommit)
 }
 
-// GroupListing is what a snapshot knows of all groups, beyond the selected ones.
+// GroupListing is the result of listing all groups of one cluster. The listing in a snapshot is the source's.
 type GroupListing struct {
-	// Names are the side's groups, selected or not.
+	// Names are the cluster's groups, selected or not.
 	Names []string
 	// ActiveConnectGroup names a selected group of Kafka Connect workers that has members on the source, or is empty.
 	ActiveConnectGroup string
-	// OffsetsTopicErr is the error that keeps __consumer_offsets from being read, or nil. Groups without members may
-	// then be missing from Names, because a gateway's ListGroups may omit them.
+	// If the cluster is a gateway, its ListGroups may omit groups without members. So names are also read from the topic
+	// __consumer_offsets. OffsetsTopicErr is set if that topic cannot be read, and Names may then lack such groups.
 	OffsetsTopicErr error
 }
 

@@ -107,11 +107,12 @@ func DescribeUsers(ctx context.Context, c *cluster.Cluster, withCredentials bool
 	if cluster.Unsupported(err) {
 		return mirror.Export{Refusal: "it does not list its users"}, false, nil
 	}
-	export.Refusal = "only a replica inside a gateway with a user store asks for them" // unless ExportOf replaces it
+	export.Refusal = "only a replica inside a gateway with a user store asks for them"
 	if err != nil {
 		return export, true, err
 	}
 	if withCredentials {
+		// The Refusal above applies only if we have not asked. This export has the credentials, or a Refusal of its own.
 		export, err = mirror.ExportOf(resp)
 	}
 	lacksCredentials := export.Refusal != ""

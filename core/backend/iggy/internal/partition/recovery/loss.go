@@ -26,8 +26,8 @@ import (
 // partition, and supplies its callbacks.
 //
 // Accepting a truncation resets state in the journal, such as the log end offset. If other code read that state before
-// the truncation and stored it afterwards, it would bring the lost offsets back. So such code runs within
-// BetweenTruncations, CheckpointLock.Exclusively or Txns.BetweenCheckpoints, and a truncation holds all three locks.
+// the truncation and stored it afterwards, it would bring the lost offsets back. So such code holds truncationLock,
+// CheckpointLock or the lock under which Txns saves the transaction index, and a truncation holds all three.
 //
 // Locks are taken in this order: HolesLock or baseCheck.lock, recreationLock, truncationLock, the lock of Txns,
 // CheckpointLock.
@@ -51,8 +51,9 @@ type LossHandler struct {
 	CheckTopicExists  func(context.Context) error
 	DropCachedRecords func()
 	// ReplaceCompaction replaces the compaction state old with next, in the journal and in memory.
-	ReplaceCompaction     func(ctx context.Context, old, next *cleaner.State) error
-	WarnOfDeletedSegments func(context.Context) // for those that no base has copied
+	ReplaceCompaction func(ctx context.Context, old, next *cleaner.State) error
+	// WarnOfDeletedSegments logs that Iggy has deleted records before compaction could copy them to the base.
+	WarnOfDeletedSegments func(context.Context)
 
 	HolesLock      part.Mutex   // held while holes are measured or accepted
 	recreationLock iolock.Mutex // held while a recreation of the partition is handled
@@ -66,15 +67,17 @@ type LossBounds interface {
 	Visible() backend.Bounds
 	HighestEnd() message.Position
 	HighestEndAndOffset() (message.Position, int64)
-	RequireOffset(end int64)
-	ObserveDurable(message.Position)
-	ConfirmEnd(message.Position)
-	ForgetStart()
-	RecordLoss(from message.Position, noticed uint64) message.Position
-	Refuse(refusal error) (news bool)
-	RestoreUpTo(before logend.Lineage, end message.Position)
-	Restore()
-	Rewind(message.Position)
+	RequireOffset(end int64)             // makes the next poll check that the log still reaches this offset
+	ObserveDurable(end message.Position) // records that Iggy has saved the log up to end
+	ConfirmEnd(end message.Position)     // records that the log ends there now
+	ForgetStart()                        // makes the next reader poll the first message again
+
+	// These methods follow a truncation from its discovery until the records are back, or the loss is accepted.
+	RecordLoss(from message.Position, noticedAtMicros uint64) (firstLost message.Position)
+	Refuse(refusal error) (newlyRefused bool)
+	RestoreUpTo(before logend.Lineage, end message.Position) // records that the lost messages before end are back
+	Restore()                                                // records that all of them are back
+	Rewind(end message.Position)                             // keeps checkpoints from storing the end from before the loss
 }
 
 // Init must be called before any other method.

@@ -20,6 +20,8 @@ import (
 // is settled, and searches the log. Say that the send had five messages. If all five are there, it has succeeded. If
 // none is, the writer sends it again. If the server was killed after three, those are discarded, and the writer sends
 // all five again.
+//
+// Some errors leave doubt about where the log ends. ForgetEnd then makes the writer read the end before its next send.
 
 // handleSendError returns where the messages of a failed send are, if they were stored after all. Otherwise it returns
 // an error for the writer, such as ErrResend.
@@ -36,9 +38,9 @@ func (s *Sender) handleSendError(ctx context.Context, request *Request, sendErr 
 		s.writerState.ForgetEnd()
 		return Placement{}, ErrResend
 	}
-	batchCount := len(request.Runs)
+	batchCount := len(request.Runs) // Runs has the messages of each batch
 	if mayBeCausedByOneBatch(sendErr) && batchCount > 1 {
-		return Placement{}, ErrResendEach
+		return Placement{}, ErrResendEach // the writer sends each batch alone, so that only the faulty one fails
 	}
 	return Placement{}, s.translateSendError(sendErr)
 }
@@ -111,7 +113,7 @@ func (s *Sender) translateSendError(err error) error {
 	if errors.Is(err, backend.ErrUnavailable) || part.IsGone(err) {
 		return err
 	}
-	// Any other error is unexpected. If the records were written after all, the next attempt finds them.
+	// Any other error is unexpected, so the records may have been written after all.
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
 }
 

@@ -82,8 +82,9 @@ func (t *task) dropChunk(failure partition.Event) {
 	t.job.Handle(failure)
 }
 
-// dropChunkUnlessUsable keeps the rest of the chunk after a write only if it begins at the position. It does not if the
-// write has failed, or if the target has stored a delayed batch of an earlier run in place of this one.
+// dropChunkUnlessUsable is called after a write. It keeps the rest of the chunk only if that begins at the job's position.
+// Say that a worker takes the records 10 to 19 from the chunk, and fails to write them. The position is still 10, but the
+// rest of the chunk begins at 20, so the worker has to fetch again.
 func (t *task) dropChunkUnlessUsable() {
 	if !t.hasChunk() {
 		return

@@ -60,7 +60,7 @@ func NewPool(clusters *pair.Pair, config Config) (*Pool, error) {
 
 // roundBytes returns about how many bytes a worker fetches or writes in one request.
 func (c Config) roundBytes() int {
-	// A round can exceed its size, and a request has headers too. So use only half of the target's limit.
+	// Use only half of the target's limit, to leave room for headers and for a batch that goes beyond this size.
 	size := min(maxRoundBytes, c.RequestLimit/2)
 	if c.Rate <= 0 {
 		return size
@@ -128,7 +128,7 @@ func (p *Pool) CheckTails(ctx context.Context, jobs []*Job) (intact bool, err er
 	if err := checkSources(ctx, link, tasks, farDeadline); err != nil {
 		return false, err
 	}
-	// A job counts as checked only if its check has found no loss.
+	// A job counts as checked if its check has found no loss, or if it has copied nothing that could be lost.
 	someUncheckedOrLost := slices.ContainsFunc(jobs, func(job *Job) bool { return !job.IsChecked() })
 	return len(listErrs) == 0 && !someUncheckedOrLost, nil
 }
