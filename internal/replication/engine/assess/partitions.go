@@ -160,8 +160,8 @@ func (a *assessor) checkPosition(partition *observe.Partition, verdict *Topic) {
 			"the target has deleted the offsets %d to %d, which the source has; trim them there, or %s",
 			source.Start, target.Start-1, observe.RecopyAdvice)
 	}
-	sourceHasGrown := a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, name) != source.End
-	if sourceHasGrown {
+	sourceEndHasMoved := a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, name) != source.End
+	if sourceEndHasMoved {
 		verdict.addFor(name, ProducersActive, silent, "the source is still receiving records; stop its producers")
 	}
 	a.checkRecordsLeft(partition, verdict)

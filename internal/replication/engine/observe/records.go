@@ -68,7 +68,7 @@ func (c Comparer) compareWindow(ctx context.Context, partition MirrorRange, pass
 	if err != nil || window.damage != nil {
 		return step, errors.Join(err, window.damage)
 	}
-	lastLacking, lastChanged, err := window.matchSource(ctx, c.Source, partition.Source)
+	lastMissingOnMirror, lastChanged, err := window.matchSource(ctx, c.Source, partition.Source)
 	if err != nil {
 		return step, err
 	}
@@ -78,9 +78,10 @@ func (c Comparer) compareWindow(ctx context.Context, partition MirrorRange, pass
 		return step, err
 	}
 	counts := func(offset int64) bool { return offset != noOffset && offset >= start }
-	onlyOnMirror := window.unmatched // matchSource has removed all others
+	onlyOnMirror := window.unmatched // the window's records at whose offsets matchSource saw no source record
 	maps.DeleteFunc(onlyOnMirror, func(offset int64, _ copiedRecord) bool { return !counts(offset) })
-	// Compaction on the source explains a record that only the mirror has, unless it has no key or was aborted there.
+	// The source may have compacted such a record away, even if compaction is off by now. That is assumed unless the
+	// record has no key, or the source has it in an aborted transaction.
 	lastExtra, err := c.lastUnexplained(ctx, partition.Source, onlyOnMirror)
 	if err != nil {
 		return step, err
@@ -96,10 +97,11 @@ func (c Comparer) compareWindow(ctx context.Context, partition MirrorRange, pass
 		step.Mismatch = fmt.Sprintf("the source lacks records that the target has, as at offset %d", lastExtra)
 	case counts(lastChanged):
 		step.Mismatch = fmt.Sprintf("the source has other records than those that were copied, as at offset %d", lastChanged)
-	case counts(lastLacking) && sourceHasGaps:
-		step.Mismatch = fmt.Sprintf("each side lacks records that the other has, as the target does at offset %d", lastLacking)
-	case counts(lastLacking):
-		step.Mismatch = fmt.Sprintf(targetLacks+"records, as at offset %d", lastLacking)
+	case counts(lastMissingOnMirror) && sourceHasGaps:
+		step.Mismatch = fmt.Sprintf("each side lacks records that the other has, as the target does at offset %d",
+			lastMissingOnMirror)
+	case counts(lastMissingOnMirror):
+		step.Mismatch = fmt.Sprintf(targetLacks+"records, as at offset %d", lastMissingOnMirror)
 	default:
 		step.Pass.Next = window.end
 		step.Pass.SourceHasGaps = sourceHasGaps
@@ -121,8 +123,8 @@ func (c Comparer) commonStart(ctx context.Context, name cluster.Partition) (star
 
 var errPolicyChanged = errors.New("the source has begun to compact the topic")
 
-// checkStillUncompacted returns an error if the source has just turned compaction on. Compaction also removes
-// earlier records that have no key, so an extra record on the mirror would then be no proof of a mismatch.
+// checkStillUncompacted returns an error if the source has just turned compaction on. Compaction may then be why even a
+// record without a key is gone from the source, so an extra record on the mirror is no proof of a mismatch.
 func (c Comparer) checkStillUncompacted(ctx context.Context, topic string) error {
 	configs, err := c.Source.DescribeTopic(ctx, topic)
 	if err == nil && configs.Effective.Compacts() {
@@ -138,7 +140,8 @@ func (c Comparer) compareLatest(ctx context.Context, partition MirrorRange, pass
 	if err != nil {
 		return step, err
 	}
-	// The keys that only the target has count as 0 if all lie below the source's log start offset: retention explains them.
+	// Ignore the keys that only the target has if all their records lie below the source's log start offset, because the
+	// source's retention has then deleted them.
 	onlyOnTargetCount := keys.leftoverCountFrom(keys.SourceStart)
 	differentCount := keys.MissingOrChangedCount + onlyOnTargetCount
 	laterOnTargetCount := differentCount - keys.LaterOnSourceCount

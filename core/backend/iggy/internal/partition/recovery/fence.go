@@ -20,12 +20,12 @@ func (s *Sender) storeFenceIfDue(ctx context.Context) error {
 	return err
 }
 
-// FinishFence repeats the failed commit of a fence, however long that takes. The writer calls it after its sends.
-// From the first attempt until the fence is stored, readers see no new records. The next send would store the fence too,
-// but may never come.
+// FinishFence retries a fence that could not be stored in the journal, however long that takes. The writer calls it after
+// its sends. While a fence is being stored (Fencing), readers get nothing beyond it, because they could not tell which
+// messages to skip. The next send would store the fence too, but may never come.
 func (s *Sender) FinishFence(ctx context.Context) {
-	commitUnfinished := s.fenceDue && s.Bounds.Snapshot().Fencing
-	if !commitUnfinished {
+	fenceUnfinished := s.fenceDue && s.Bounds.Snapshot().Fencing
+	if !fenceUnfinished {
 		return
 	}
 	// If the retries end with an error, the next batch tries again and reports it.

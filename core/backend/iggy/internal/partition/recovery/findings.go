@@ -16,7 +16,8 @@ import (
 func (l *LossHandler) KnownLoss() loss.Finding {
 	snapshot := l.Bounds.Snapshot()
 	if snapshot.Lineage.Lost {
-		// After a restart, there is no refusal until the first poll, and so the lost offsets are empty.
+		// The lineage survives a restart of the gateway, but the refusal, which names the lost offsets, does not. Until
+		// the next poll finds them again, From and To are 0.
 		refusal, _ := errors.AsType[loss.Refusal](snapshot.Refusal)
 		lostOffsets := backend.Loss{From: refusal.Finding.From, To: refusal.Finding.To}
 		return loss.Finding{Cause: loss.Truncated, Loss: lostOffsets, Refused: true}

@@ -27,7 +27,7 @@ func (s *Sender) locateAcknowledged(
 	if receipt.HasOffset && reportedFirst >= request.PlannedFirst {
 		return Placement{First: reportedFirst, LogEnd: request.endFrom(reportedFirst)}, nil
 	}
-	if s.SoleAppender && s.onlyOthersCanDisplace(receipt) {
+	if s.SoleAppender && s.canInferPosition(receipt) { // nobody else can append, so the send is where it was planned
 		return Placement{First: request.PlannedFirst, LogEnd: request.PlannedEnd}, nil
 	}
 	var placement Placement
@@ -48,9 +48,9 @@ func (s *Sender) locateAcknowledged(
 	return placement, nil
 }
 
-// onlyOthersCanDisplace reports whether a send is at its planned position, provided that nobody else has appended. That
-// is so if the receipt names no position, and the server never skips any.
-func (s *Sender) onlyOthersCanDisplace(receipt driver.Receipt) bool {
+// canInferPosition reports whether a send may be assumed to follow the log's previous message directly. It may not if the
+// receipt names a position, or if the server is of a kind that can leave a gap in the positions after a crash.
+func (s *Sender) canInferPosition(receipt driver.Receipt) bool {
 	return !receipt.HasOffset && !s.serverMaySkipPositions
 }
 
@@ -74,7 +74,9 @@ func (s *Sender) reportReusedPosition(
 }
 
 // pollPlacement asks the server where the log ends, and searches it for the request unless that must be where it was
-// planned. A native client's messages may precede the request or, if their write has failed, make it unreadable.
+// planned. A native client that has written since the plan may have taken the planned positions. One that wrote just
+// before the plan is a reason to search too: if the server failed to write that client's messages to its disk, it may
+// have damaged the send that came next, and only the search shows that this request can be read.
 func (s *Sender) pollPlacement(ctx context.Context, request *Request, receipt driver.Receipt) (Placement, error) {
 	logEnd, err := s.IggyLog.RefreshEnd(ctx)
 	if err != nil {
@@ -83,21 +85,21 @@ func (s *Sender) pollPlacement(ctx context.Context, request *Request, receipt dr
 	othersWroteBeforePlan := request.NativeClientWrote
 	othersWroteSincePlan := logEnd > request.PlannedEnd
 	othersWrote := othersWroteBeforePlan || othersWroteSincePlan
-	if !othersWrote && s.onlyOthersCanDisplace(receipt) {
+	if !othersWrote && s.canInferPosition(receipt) {
 		return Placement{First: request.PlannedFirst, LogEnd: logEnd}, nil
 	}
 	first, err := request.findFirst(ctx, s.Scanner.ScanBackward, logEnd)
 	return Placement{First: first, LogEnd: logEnd}, err
 }
 
-// reportVanished handles a send that the server has acknowledged, but that is not in the log. It logs that, drops what
-// is known of the log and of the connection, and returns the error for the producers.
+// reportVanished handles a send that the server has acknowledged, but that is not in the log. The topic may have been
+// deleted or purged, or the server restarted, so it drops what is cached about them. It returns the producers' error.
 func (s *Sender) reportVanished() error {
 	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log",
 		zap.Int64("end", s.Bounds.Snapshot().Tail.Offset))
 	s.Partition.InvalidateTopic()
-	s.Bounds.ForgetStart() // the log may have been purged
+	s.Bounds.ForgetStart()
 	s.writerState.ForgetEnd()
-	s.verifiedConnection = noConnection
+	s.verifiedConnection = noConnection // on a server that can tear messages, the next send is then read back
 	return backend.ErrOutcomeUnknown
 }

@@ -27,7 +27,8 @@ type send struct {
 	responseErr error
 }
 
-// write copies at most one batch of each task's chunk, in one produce request.
+// write copies at most one batch of each task's chunk, in one produce request. It first waits for the rate limit.
+// Afterwards a task keeps the rest of its chunk for the next call, provided that this rest begins at the job's position.
 func (w *producer) write(ctx context.Context, tasks []*task) error {
 	positionsBefore := sumOfPositions(tasks)
 	sends, announcements := w.buildBatches(ctx, tasks)
@@ -44,7 +45,7 @@ func (w *producer) write(ctx context.Context, tasks []*task) error {
 	for _, t := range tasks {
 		t.dropChunkUnlessUsable()
 	}
-	w.link.reduceRemaining(sumOfPositions(tasks) - positionsBefore)
+	w.link.reduceRemaining(sumOfPositions(tasks) - positionsBefore) // updates the progress that the user sees
 	return nil
 }
 
