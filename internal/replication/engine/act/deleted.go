@@ -62,6 +62,9 @@ func namesOfDeletedTopics(snapshot *observe.Snapshot) []string {
 
 // expire deletes a mirror's records that come before the first with a timestamp at or after the cutoff. It does so with
 // an import request that carries no records.
+//
+// If none of those records has a timestamp, their age is unknown. They are then deleted only if copiedBeforeCutoff is true,
+// which means that the mirror last caught up with its source before the cutoff.
 func expire(
 	ctx context.Context, target *cluster.Cluster, topic cluster.Topic, mirrorSource string,
 	cutoffMs int64, copiedBeforeCutoff bool,
@@ -71,7 +74,7 @@ func expire(
 	if err != nil || cutoffMs <= 0 { // no record has expired if the retention reaches back before 1970
 		return err
 	}
-	firstWithTimestamp := firstOffsetsFrom(ctx, target, partitions, 0)
+	firstWithTimestamp := firstOffsetsFrom(ctx, target, partitions, 0) // time 0 skips records without a timestamp
 	firstToKeep := firstOffsetsFrom(ctx, target, partitions, cutoffMs)
 	var imports []cluster.Import
 	for i, partition := range partitions {
@@ -84,7 +87,6 @@ func expire(
 		if newStart < 0 { // there is no record to keep
 			newStart = log.End
 		}
-		// If no record before newStart has a timestamp, only the time of copying can show that they are old.
 		hasExpiredTimestamp := 0 <= firstWithTimestamp[i].Offset && firstWithTimestamp[i].Offset < newStart
 		if newStart > log.Start && (hasExpiredTimestamp || copiedBeforeCutoff) {
 			imports = append(imports, cluster.Import{

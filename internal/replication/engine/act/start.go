@@ -99,8 +99,9 @@ func (r *Run) buildParts(ctx context.Context, scope pair.Scope, sameOffsets bool
 	return nil
 }
 
-// buildComparisons builds the two comparisons that run in the background. The key comparison looks for keys whose
-// tombstones the source removed before they were copied. The audit compares the records of each mirror with the source's.
+// buildComparisons builds the two comparisons that run in the background. The audit compares the records of each mirror
+// with the source's. The key comparison looks for keys that are deleted on the source but not on the target. That happens
+// if compaction removes a tombstone before it is copied.
 func (r *Run) buildComparisons() error {
 	keySource, keyTarget, err := r.newComparisonClients()
 	if err != nil {
@@ -131,9 +132,11 @@ func (r *Run) newComparisonClients() (source, target *cluster.Cluster, err error
 	return source.WithRetryLimit(retryLimit), target.WithRetryLimit(retryLimit), nil
 }
 
-// tailGuardTimeout returns how long a change waits if some partition cannot be checked for a lost tail. After that, the
-// change is made without the check. Only a replica waits. By default it compares settings every 10 seconds and reviews
-// every 2, so it waits for 8, and the next comparison makes the change.
+// tailGuardTimeout returns how long a replica puts off changing access, or moving a commit back, while some partition
+// cannot be checked for a lost tail. Other runs do not wait.
+//
+// The wait should be over when the settings are next compared, by default after 10 seconds. So it is one review
+// interval shorter than that, by default 8 seconds.
 func (r *Run) tailGuardTimeout() time.Duration {
 	if !r.env.isReplica() {
 		return 0

@@ -69,7 +69,7 @@ func selectedGroups(snapshot *Snapshot, names []string) []string {
 // topics. The source omits the offsets for a topic that has disappeared since the snapshot, and the snapshot has no
 // place for those of a topic that was created since.
 func (r *groupReader) recheckTopics(ctx context.Context, snapshot *Snapshot, groups map[string]cluster.GroupOffsets) error {
-	// An error fails the whole fetch, so it does not matter what the checks below then mark.
+	// If this request fails, the checks below run on empty metadata. That is harmless, because the error ends the fetch.
 	current, err := r.pair.Source.Metadata(ctx)
 	if current.ID != snapshot.SourceMetadata.ID { // the offsets may be those of another cluster at the same address
 		r.source.markIncomplete(fmt.Errorf("the cluster ID has changed: %w", cluster.ErrAgain))
@@ -93,7 +93,7 @@ func (r *groupReader) recheckTopics(ctx context.Context, snapshot *Snapshot, gro
 	return err
 }
 
-// listingFact turns a listing into a fact, which is unknown if the lister may have missed groups.
+// listingFact turns a listing into a fact, which is unknown if that side's list was marked as incomplete.
 func (r *groupReader) listingFact(side *lister, listing GroupListing) Fact[GroupListing] {
 	fact := PresentFact(listing, r.unknownTimes.roundBeganAt)
 	if side.whyIncomplete != nil {
@@ -104,13 +104,14 @@ func (r *groupReader) listingFact(side *lister, listing GroupListing) Fact[Group
 
 // relevantGroups keeps those of the source's groups that have, or may have, offsets for a selected topic.
 func (r *groupReader) relevantGroups(snapshot *Snapshot, groups []string, all map[string]cluster.GroupOffsets) []string {
+	// These are the topics that the source has not described, for example because the client lacks the permission.
 	hiddenTopics := slices.DeleteFunc(slices.Clone(snapshot.Topics), func(t *Topic) bool { return t.Source.Known() })
 	isSelected := func(topic string) bool { return snapshot.Topic(topic) != nil }
 	mayRead := func(group string) bool {
 		offsets := all[group]
 		switch {
 		case slices.ContainsFunc(hiddenTopics, func(t *Topic) bool { return t.HasCopiedCommitsOf(group) }):
-			return true // the source omits the offsets for a topic that it hides, so the group may still have them
+			return true // the source may omit the offsets for such a topic too, so the group may still have them
 		case offsets.Err != nil:
 			return true
 		case len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listedGroups[group]):

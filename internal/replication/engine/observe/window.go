@@ -107,9 +107,9 @@ func (w window) matchSource(ctx context.Context, source LogReader, ref cluster.R
 // lastUnexplained examines copied records that a read_committed consumer of the source does not get. It
 // returns the highest offset of one that compaction cannot explain, or noOffset.
 //
-// Compaction may have been turned on and off again without a run seeing it. That is accepted as the explanation for a
-// record with a key, unless the source still has the record in an aborted transaction. A record without a key cannot have
-// been replaced by a later one, so it counts as unexplained. The caller checks whether compaction is on at present.
+// Any topic may have been compacted, because cleanup.policy can change and change back without a run seeing it. But
+// compaction cannot explain a record without a key, which no later record replaces. Nor can it explain a record that a
+// read_uncommitted consumer still gets: the source has that record, in an aborted transaction.
 func (c Comparer) lastUnexplained(ctx context.Context, source cluster.Ref, records map[int64]copiedRecord) (int64, error) {
 	last := int64(noOffset)
 	if len(records) == 0 {

@@ -25,7 +25,7 @@ func (l *LossHandler) baseKnownSound() bool {
 		return false
 	}
 	facts, _ := l.baseFactsInMemory(snapshot)
-	// The first check must list the bases in Iggy, because the journal may have lost its entry for one.
+	// Iggy may hold a base whose entry the journal has lost. So memory is not enough until the bases were listed once.
 	if !facts.BasesListed || !facts.NoOffsetsMissing() {
 		return false
 	}
@@ -36,8 +36,8 @@ func (l *LossHandler) baseRefused() bool { return l.baseCheck.refusal.Load() != 
 
 // baseFactsInMemory returns the facts that need no request, and the compaction state that they are from.
 //
-// Compaction first commits a new base, and then deletes the segments that it replaces. So the compaction state is read
-// after the snapshot was taken. In the other order, an old base and a new head would look like a loss.
+// Compaction first commits a new base, and then deletes the segments that it replaces. So the caller takes the snapshot
+// first, and the compaction state is read afterwards. In the other order, an old base and a new head would look like a loss.
 func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFacts, *cleaner.State) {
 	compaction := l.Hidden.Compaction.Load()
 	trimmedStart := l.Hidden.TrimmedStart.Load() // the log start offset that DeleteRecords or retention has set
@@ -77,6 +77,7 @@ func (l *LossHandler) gatherBaseFacts(ctx context.Context) (loss.BaseFacts, *cle
 		return facts, compaction, nil
 	}
 	if facts.StartsAfterHole {
+		// The head in memory can still have the offset from before the hole, which would hide that offsets are missing.
 		offsetAfterHole, err := l.Format.OffsetAt(ctx, facts.Positions.Start)
 		if err != nil {
 			return facts, compaction, err
@@ -94,8 +95,7 @@ func (l *LossHandler) gatherBaseFacts(ctx context.Context) (loss.BaseFacts, *cle
 // hasAcceptedHoleBefore recognizes a log that has lost all its messages, and continues after a gap.
 //
 // Say that the gateway last knew the log to end at position 100, and finds it starting at 120. It then notes the positions
-// between as an accepted hole. The head in memory can still have the offset from before that hole, which would hide the
-// gap from the diagnosis. So gatherBaseFacts looks up the offset at position 120.
+// between as a hole, and accepts that hole by itself, without an operator.
 func (l *LossHandler) hasAcceptedHoleBefore(logStart message.Position) bool {
 	_, found := l.Hidden.Holes.First(func(hole bounds.Hole) bool { return hole.Accepted && hole.First < logStart })
 	return found

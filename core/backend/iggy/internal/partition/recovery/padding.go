@@ -63,16 +63,16 @@ func (p *paddingProgress) nextCount() message.Position {
 	return 0
 }
 
-// noteSend takes a send of count messages that the server has put at reportedStart. If the server has skipped positions
-// beyond the target, the target follows: it moves from 100 to 120 for a send that lands at 120.
+// noteSend updates the progress after a send of count messages. reportedStart is where the server has put them, or 0 if
+// it does not say. If the target was 100 and the server has skipped ahead to 120, the target becomes 120.
 func (p *paddingProgress) noteSend(reportedStart message.Position, count int) {
 	sendStart := max(p.logEnd, reportedStart)
 	p.target = max(p.target, sendStart)
 	p.logEnd = sendStart + message.Position(count)
 }
 
-// pad appends padding until the log reaches the target, and returns the shortfall that remains. If the positions from 90
-// on were lost and the target is 100, only those from 100 on still are.
+// pad appends padding until the log reaches the target, and returns the shortfall that remains. Say that the log once
+// ended at 150, was cut back to 90, and is padded up to 100. The shortfall began at 90, and now begins at 100.
 func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target message.Position) (loss.Shortfall, error) {
 	server := l.IggyLog.Server
 	wireFormat := server.Capabilities().Layout

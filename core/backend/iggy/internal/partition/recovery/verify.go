@@ -57,7 +57,7 @@ type verification struct {
 // sentCopy is one send of the batch.
 type sentCopy struct {
 	unanswered *driver.Unanswered
-	connection uint64 // its number, or noConnection if the send is unanswered and so verifies none
+	connection uint64 // the number of the connection that has acknowledged it, or noConnection
 }
 
 func (c sentCopy) acknowledged() bool { return c.unanswered == nil }
@@ -155,7 +155,7 @@ func (v *verification) discardCopy(ctx context.Context, sent sentCopy, inLog rea
 		switch {
 		case !sent.acknowledged():
 			return nil // the server never executed the send
-		case inLog.pollOmittedMessages:
+		case inLog.pollOmittedMessages: // the server has acknowledged the copy, but does not find it when polled
 			return v.markMisindexed(v.lowestFirst)
 		default: // the send was acknowledged, but the log has no trace of it
 			return v.sender.reportVanished()
