@@ -8,16 +8,17 @@ import (
 
 // This file decides for each pair of items whether the run changes the target's item, or only reports the difference.
 // A run changes an existing item only if it owns it, and removes it only if nobody has edited it since it was copied.
+// To recognize an edit, it stores a fingerprint, which is a hash, of each value that it copies or takes over.
 
 // itemRules says how reconcileItems treats one kind of item, such as ACLs. Each of the functions may be nil.
 type itemRules[T observe.Item] struct {
-	subject   string // of the differences
+	subject   string // the subject under which the differences are reported
 	keyPrefix string // of the items' keys in State.OwnedKeys; empty if the state does not track this kind
 	// waitsAfterLostTail is true if changes must wait for the operator after a lost tail. The source may then be a restored
 	// backup, whose old settings would undo newer ones.
 	waitsAfterLostTail bool
-	// adoptionAdvice is set if an item that equals the source's is owned only once the operator has handed it over. It
-	// says how to do that.
+	// A run normally takes over an item that is equal on both sides. If adoptionAdvice is set, as for users, it waits until
+	// the operator hands the item over with a command. The advice is the message that names this command.
 	adoptionAdvice string
 
 	skipsDifference     func(observe.ItemPair[T]) bool   // the difference is expected, or other code deals with it
@@ -58,7 +59,7 @@ func reconcileItems[T observe.Item](
 			items.handleDifferent(item, key)
 		}
 	}
-	items.disownAllBut(existingKeys)
+	items.disownAllBut(existingKeys) // an item that is gone from both sides needs no owner
 	return items.changes
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // This file reconciles ACLs, quotas, users and topics. For each kind it fills in itemRules and calls reconcileItems, which
-// reports every pair that differs, and returns those that the run may change. By default only a replica may, and only if
+// reports the differences, and returns the pairs that the run may change. By default only a replica may, and only if
 // the target lacks the item or the replica owns it. The rules make exceptions.
 
 type (
@@ -20,7 +20,8 @@ type (
 	commitPair = observe.ItemPair[observe.Commit]
 )
 
-// accessRules returns the rules for ACLs or quotas. A run that is not a replica adds the missing ones in another step.
+// accessRules returns the rules for ACLs or quotas. For a run that is not a replica, package act copies the source's
+// items, so the only differences left to report here are the items that the source lacks.
 func accessRules[T observe.Item](r *reconciler, subject, keyPrefix string) itemRules[T] {
 	addedElsewhere := func(item observe.ItemPair[T]) bool { return !r.isReplica() && item.Source != nil }
 	return itemRules[T]{subject: subject, keyPrefix: keyPrefix, waitsAfterLostTail: true, skipsDifference: addedElsewhere}
@@ -66,7 +67,8 @@ func (r *reconciler) whyKeepTargetUser(user userPair, users observe.UserComparis
 func (r *reconciler) reportTopics(topics observe.Fact[observe.Comparison[observe.TopicShape]]) {
 	rules := itemRules[observe.TopicShape]{subject: TopicsSubject, whyKeepTarget: explainExtraPartitions}
 	rules.skipsDifference = r.isHarmless
-	// Every run is to report the reason from whyKeepTarget, rather than that only a replica may change topics.
+	// This only selects the message, because the changes that reconcileItems returns are dropped. Without it, a run that
+	// is not a replica would report "migrate run only adds" in place of the advice from explainExtraPartitions.
 	rules.nonReplicaMayChange = func(topicPair) bool { return true }
 	reconcileItems(r, rules, topics.Presence, topics.Value)
 }

@@ -46,7 +46,8 @@ func (c Comparer) CompareLastRecords(ctx context.Context, partition CopiedPartit
 	return check, err
 }
 
-// compareStableRecords makes the comparison below the source's last stable offset.
+// compareStableRecords makes the comparison below the source's last stable offset. The search of the source decides the
+// outcome if it finds a stop cause or is inconclusive. Otherwise, any copied records that it has not found need a reason.
 func (c Comparer) compareStableRecords(ctx context.Context, partition CopiedPartition, source cluster.Bounds) (TailCheck, error) {
 	stopCause := CheckSourceEnd(source.End, partition.Stored)
 	if stopCause != nil || partition.Stored.RecordCount == 0 {

@@ -29,8 +29,8 @@ type baseCheck struct {
 	// basesListed is set once a check has passed. Until then, each check looks through a list of the bases in Iggy, for one
 	// whose commit the journal has lost.
 	basesListed atomic.Bool
-	// openedAt is when this gateway got the partition. A base with a lost commit is older than that, so the check may use a
-	// cached list if that was made after openedAt.
+	// openedAt is when this gateway began to serve the partition. A base whose commit is lost was created before then, so
+	// any list of bases that was cached after openedAt includes it.
 	openedAt time.Time
 	// noBaseNeededBefore is the log's first offset when a check last found that the earlier offsets need no base. While the
 	// log starts there, that check is not repeated.
@@ -85,8 +85,8 @@ func (l *LossHandler) mayHaveBase() bool {
 	if topic == nil {
 		return false
 	}
-	// This looks only at the configs that are set on the topic itself. Its effective config would not do: that depends
-	// on a cleanup.policy in the journal, which the same power failure may have lost.
+	// The topic's cleanup.policy is ignored. A power failure may have lost the change to "compact" together with the
+	// commit of a base, so a topic that does not seem to be compacted can still have one.
 	return topicconfig.Rewrites(topic.Info.Overrides) || l.Hidden.Base().Exists()
 }
 
@@ -133,7 +133,9 @@ func (l *LossHandler) diagnoseAndRepair(ctx context.Context) (loss.Finding, erro
 // repair carries out a verdict that loses no record.
 func (l *LossHandler) repair(ctx context.Context, verdict loss.Verdict) error {
 	switch verdict.Step {
-	case loss.PadLog: // Iggy may skip offsets in an empty log, which would look like a loss; a filler message prevents that
+	case loss.PadLog:
+		// The log is empty, and Iggy may skip offsets before its next message. That gap after the base would look like a
+		// loss, so a message of padding is written now, while it is known that no record is missing.
 		return l.padEmptyLog(ctx, verdict.PadTo)
 	case loss.DropBase: // retention has passed the base
 		return l.ReplaceCompaction(ctx, verdict.Compaction, verdict.Compaction.WithBase(verdict.NextBase))
@@ -145,8 +147,8 @@ func (l *LossHandler) repair(ctx context.Context, verdict loss.Verdict) error {
 
 // adoptBase commits a base that Iggy has, but whose commit the journal has lost.
 func (l *LossHandler) adoptBase(ctx context.Context, compaction *cleaner.State, adopted rewrite.Base) error {
-	// The same power failure may have cut the log's end off. ForgetStart forces a poll before the next append, and
-	// RequireOffset makes that poll report a loss if the log ends before the cut.
+	// The power failure that lost the commit may also have truncated the log. These two calls make the gateway read the
+	// log's bounds again before the next append, and report a loss if the log ends before the cut.
 	l.Bounds.RequireOffset(adopted.Cut)
 	defer l.Bounds.ForgetStart()
 	if err := l.replaceBase(ctx, compaction, adopted); err != nil {
@@ -157,8 +159,9 @@ func (l *LossHandler) adoptBase(ctx context.Context, compaction *cleaner.State, 
 	return nil
 }
 
-// replaceBase commits a compaction state that has nothing but the given base. Records that the former state hid can then
-// be visible again. The transaction index has forgotten which of them were aborted, so it is rebuilt from the log.
+// replaceBase commits a compaction state that has nothing but the given base. The former state also listed records that
+// are compacted away but still in the log, so that readers skip them. Those become visible again. The index of aborted
+// transactions may no longer cover them, so it is rebuilt from the log.
 func (l *LossHandler) replaceBase(ctx context.Context, former *cleaner.State, next rewrite.Base) error {
 	if err := l.Txns.StartOverAndSave(ctx); err != nil {
 		return err

@@ -78,7 +78,8 @@ func (t *tailReader) readNextChunk(ctx context.Context, log *stored.Scanner, slo
 		t.done = true
 	} else {
 		batches = t.holdBackIncomplete(batches)
-		// If the limit falls within a batch, the reader goes on until that batch is complete, and no further.
+		// If an earlier chunk has reached the limit, this one was read only for the start of the batch that was held back.
+		// Any batch that is left to return shows that this start has been found or passed.
 		limitFallsBetweenBatches := t.atLimit() && t.incomplete == nil
 		completedBatchAtLimit := wasAtLimit && len(batches) > 0
 		t.done = limitFallsBetweenBatches || completedBatchAtLimit
@@ -150,8 +151,8 @@ func (t *tailReader) readChunk(ctx context.Context, log *stored.Scanner, from, t
 	return batches, nil
 }
 
-// countMessage counts a message against the limits. The bytes of a filler do not count. That is a large message without
-// records, with which compaction fills a segment, and it would hide the producers before it.
+// countMessage counts a message against the limits. Compaction may fill up a segment with a large message without records,
+// a filler. Its bytes do not count, or else it could use up the limit before the reader has reached any producer's batch.
 func (t *tailReader) countMessage(m *message.Message) {
 	firstOffset, endOffset, valid := t.format.Offsets(m)
 	isFiller := valid && firstOffset >= endOffset

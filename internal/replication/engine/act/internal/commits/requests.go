@@ -61,8 +61,8 @@ func (s *sender) sendAll(ctx context.Context, snapshot *observe.Snapshot, count 
 // If the topics are mirrors, the request also identifies each by its topic ID and its config mirror.source. A topic
 // loses that config when it is opened to producers, and the target then refuses a request that arrives late.
 //
-// sendCommits does not retry. A target that was down may have lost the announcement, so the next sync must announce the
-// commits again first.
+// sendCommits does not retry. The state topic is on the target too, so a crash of the target may have lost the
+// announcement. The next sync therefore announces the commits again before it sends them.
 func sendCommits(
 	ctx context.Context, target *cluster.Cluster, snapshot *observe.Snapshot, group *observe.Group, commits []observe.Offset,
 ) error {
@@ -110,6 +110,8 @@ func copyShareGroup(
 // sendDeletion deletes a commit from a mirror by committing the offset -1, which a gateway takes for a deletion.
 // OffsetDelete would be unsafe: if it arrived late, it could delete an offset that the group has committed after
 // switching. A late commit cannot, because the gateway refuses it once the topic is no longer a mirror.
+//
+// A share group has no commits, so its start offsets are deleted with Kafka's ordinary request, without that protection.
 func sendDeletion(ctx context.Context, target *cluster.Cluster, snapshot *observe.Snapshot, commit *observe.Commit) error {
 	if commit.OfShareGroup {
 		return target.DeleteStartOffsets(ctx, commit.Group, commit.Partition.Topic)

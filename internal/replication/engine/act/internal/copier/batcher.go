@@ -67,10 +67,10 @@ type draft struct {
 // takeBatch takes records from a partition's chunk, and returns them as one batch. The batch has no records if the
 // chunk has none to copy, or the request has no room.
 //
-// If an earlier batch is pending, which means announced but not known to be on the target, the new one is its retry.
-// It gets the same number of records, because a retry of another length would be unsafe on a gateway that stores its
-// logs in Apache Iggy. If such a gateway sees two batches of which one is a part of the other, it assumes that a crash
-// has cut off the shorter one, and replaces it.
+// Each attempt to send a batch is first noted in the state topic, and is pending until the records are known to be on
+// the target. If an attempt is pending, the new batch is a retry, and gets as many records as the latest attempt had.
+// Another length would be unsafe if the target stores its logs in Apache Iggy: it would take the shorter batch for the
+// remains of a crash, and replace it with the longer one.
 func (b *batcher) takeBatch(ctx context.Context, chunk *cluster.Chunk, stored *state.Partition) (batch, error) {
 	if b.buffer == nil {
 		b.buffer = make([]byte, 0, b.roundBytes)

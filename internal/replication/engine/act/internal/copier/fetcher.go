@@ -69,9 +69,9 @@ func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task) ([]backlog, er
 
 // receiveChunk reports a successful fetch to the job, and gives the task the chunk unless that is of no use.
 //
-// An application's checkpoints, such as the offsets of Kafka Connect, must wait until the target has the data that they
-// refer to. So receiveChunk shows a record to a job that does not know yet whether its partition holds checkpoints,
-// and cuts off any checkpoints that must wait.
+// Some partitions hold checkpoints: records in which an application such as Kafka Connect stores how far it has come. A
+// checkpoint must not reach the target before the data that it refers to, so the chunk is cut off before those that must
+// wait. To learn whether its partition holds checkpoints, a job looks at one record as a sample.
 func receiveChunk(ctx context.Context, t *task, chunk *cluster.Chunk, sentAt time.Time) {
 	t.job.Handle(partition.Fetched{SentAt: sentAt, LastStable: chunk.End})
 	if t.job.NeedsSample() {
@@ -151,7 +151,7 @@ func (f *fetcher) skipDeleted(ctx context.Context, tasks []*task) (backlogs []ba
 			t.chunk = &cluster.Chunk{Next: source.Start}
 		case partition.FetchAgain:
 			// A translated copy needs no write. Its position moves when the entries are appended below.
-			f.link.reduceRemaining(source.Start - t.position())
+			f.link.reduceRemaining(source.Start - t.position()) // the progress display counts skipped offsets as done
 		default: // the job skips nothing
 			continue
 		}
