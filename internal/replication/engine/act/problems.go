@@ -33,7 +33,8 @@ func (r recorder) wantedProblems(snapshot *observe.Snapshot, verdict *assess.Ver
 			wanted[subject] = state.Problem{Subject: subject}
 		}
 	}
-	// The finish command sets the last quotas at its very end. If it is killed before that, this tells the operator.
+	// The finish command sets some quotas only in its last step, in which storeQuotaProblem replaces this problem. If
+	// the command is killed before that, the problem stays, and tells the operator that those quotas are missing.
 	if r.env.Finishing && !r.env.pair.Options.SkipQuotas {
 		const message = "finish has not set them; run it again"
 		wanted[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: message, Retrying: true}
@@ -43,7 +44,7 @@ func (r recorder) wantedProblems(snapshot *observe.Snapshot, verdict *assess.Ver
 			wanted[p.Subject] = state.Problem{Subject: p.Subject, Message: p.Message, Retrying: p.Retriable}
 		}
 	}
-	for _, finding := range r.env.findings.Sorted() { // the order keeps the choice among several errors stable
+	for _, finding := range r.env.findings.Sorted() { // sorted, so that of a subject's errors the same one always wins
 		if finding.Severity == assess.Error {
 			wanted[finding.Subject] = state.Problem{Subject: finding.Subject, Message: finding.Message}
 		}
@@ -67,9 +68,8 @@ func (r recorder) inScope(subject string) bool {
 // isWorthStoring reports whether only a run can know of a problem: it has stopped a partition, or has been unable to read
 // a fact for a while. Any command can observe the other problems, and a stored one would outlive its cause.
 func isWorthStoring(p assess.Problem) bool {
-	// A failed read that can be retried has no severity at first, is then a warning, and finally an error. So it has
-	// lasted a while once it has any severity. Any other failed read counts only as an error.
-	lasting := p.Severity == assess.Error || (p.Severity != "" && p.Retriable)
+	retriedForAWhile := p.Retriable && p.Severity != "" // a retriable problem has no severity while it is new
+	lasting := p.Severity == assess.Error || retriedForAWhile
 	return p.Kind == assess.Stopped || (p.Kind == assess.Unknown && lasting)
 }
 

@@ -24,12 +24,13 @@ func (a *assessor) checkNeeds(group *observe.Group, verdict *Group) {
 		unselected := strings.Join(group.UnselectedTopics, ", ")
 		verdict.markUnsafe("incomplete", "it also has offsets for topics that are not selected: "+unselected)
 	case strings.HasPrefix(group.Name, sinkPrefix) && a.needsUnfinishedTopic(group, a.Snapshot.ConnectTopics):
+		// Connect's workers write to their internal topics, and a copy accepts no producers until it is finished.
 		verdict.markUnsafe("waiting", "it is a sink connector of Kafka Connect; start the workers on the target after finish")
 	case group.IsStreamsApp:
 		// The names of an application's internal topics begin with that of its group.
 		isUnrelated := func(topic string) bool { return !strings.HasPrefix(topic, group.Name+"-") }
 		internalTopics := slices.DeleteFunc(slices.Collect(maps.Keys(a.Snapshot.State.Topics)), isUnrelated)
-		verdict.needsFinish = a.needsUnfinishedTopic(group, internalTopics)
+		verdict.needsFinish = a.needsUnfinishedTopic(group, internalTopics) // if so, it cannot switch yet
 		verdict.Detail = "Kafka Streams: start it after finish"
 		if !a.Snapshot.SameOffsets {
 			verdict.Detail += ", and without its local state"
@@ -60,21 +61,23 @@ func (a *assessor) whyIncomplete(group *observe.Group) string {
 		}
 		neededTopics = append(neededTopics, offset.Partition.Topic)
 	}
-	// When the source deletes and recreates a topic, the group's offsets for it go too. The target still has them.
+	// If the source has deleted and recreated a topic, it has dropped the group's offsets for it, so the loop above
+	// misses that topic. The group still depends on it if its old offsets were copied to the target.
 	for _, topic := range a.recreatedTopics {
 		if topic.HasCopiedCommitsOf(group.Name) {
 			neededTopics = append(neededTopics, topic.Name)
 		}
 	}
 	for _, name := range neededTopics {
-		if a.unreliableTopics[name] {
+		if a.unreliableTopics[name] { // recreated, stopped, stale or unknown
 			return fmt.Sprintf("the topic %s is %s", name, a.topicVerdicts[name].State)
 		}
 	}
 	return ""
 }
 
-// needsUnfinishedTopic reports whether a topic that the group reads, or one of its internal topics, is not fully finished.
+// needsUnfinishedTopic reports whether a topic that the group reads, or one of its internal topics, is not finished.
+// A topic counts as finished here only once it is open to producers and also has the source's configs.
 func (a *assessor) needsUnfinishedTopic(group *observe.Group, internalTopics []string) bool {
 	pending := func(name string) bool {
 		return a.Snapshot.State.Topics[name] == nil || !a.Snapshot.State.Topics[name].FullyFinished

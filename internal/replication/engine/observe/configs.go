@@ -63,7 +63,8 @@ type configLister func(context.Context, *cluster.Cluster, pair.Scope) ([]Config,
 // the source has listed them, because only then does an omitted config not exist there.
 func (o *Observer) compareConfigs(ctx context.Context, scope pair.Scope, list configLister) (Fact[Comparison[Config]], error) {
 	const permission = "DESCRIBE_CONFIGS on the cluster and the groups"
-	// A replica removes the configs that this list omits, so it checks that the list comes from the right cluster.
+	// A replica removes from the target the configs that the source's list omits. It checks the cluster ID in case
+	// another cluster has taken over the source's address.
 	source, err := list(ctx, o.checkingClusterID(o.source), scope)
 	sourceListed := !errors.Is(err, errUnlisted)
 	if sourceListed && err != nil {

@@ -40,7 +40,8 @@ const maxKeys = 1 << 21
 // then have removed the key's records within the range.
 func (c Comparer) CompareKeys(ctx context.Context, copied CopiedRange) (difference KeyDifference, _ error) {
 	allKeys := keyShard{limit: maxKeys}
-	// A difference must show twice, because a tombstone can expire between the reads of the two sides.
+	// A scan can read a key's value, and then miss its tombstone because compaction has just removed both. The key then
+	// seems to differ. So if any key differs, the comparison is repeated, and only the second result counts.
 	for range 2 {
 		difference = KeyDifference{}
 		err := c.compareShard(ctx, copied, allKeys, &difference)
@@ -59,15 +60,14 @@ func (d KeyDifference) LeftoverCount(ctx context.Context, log *state.Log, p clus
 		return d.OnlyOnTargetCount, nil
 	}
 	startOnTarget, copyHasReachedIt, err := log.Translate(ctx, p, d.SourceStart)
-	if !copyHasReachedIt { // all copied keys lie below the source's start
+	if !copyHasReachedIt { // either Translate has failed, or all copied keys lie below the source's start
 		return 0, err
 	}
 	return d.leftoverCountFrom(startOnTarget), nil
 }
 
-// leftoverCountFrom returns OnlyOnTargetCount, or 0 if all the deleted keys lie below the target offset start.
-func (d KeyDifference) leftoverCountFrom(start int64) int64 {
-	if d.LastOnlyOnTargetOffset < start {
+func (d KeyDifference) leftoverCountFrom(startOnTarget int64) int64 {
+	if d.LastOnlyOnTargetOffset < startOnTarget {
 		return 0
 	}
 	return d.OnlyOnTargetCount

@@ -72,6 +72,8 @@ func (o *Observer) CompareQuotas(ctx context.Context) (Fact[QuotaDifference], er
 // pairQuotas lists and pairs the quotas of both sides. It is not an error if the source lacks that API, but no quota
 // of the target then counts as extra.
 func (o *Observer) pairQuotas(ctx context.Context) (difference QuotaDifference, _ error) {
+	// A replica removes from the target the quotas that the source's list omits. It checks the cluster ID in case
+	// another cluster has taken over the source's address.
 	source, sourceErr := DescribeQuotas(ctx, o.checkingClusterID(o.pair.Source))
 	sourceListed := sourceErr == nil
 	if !sourceListed && !cluster.Unsupported(sourceErr) {
@@ -82,7 +84,7 @@ func (o *Observer) pairQuotas(ctx context.Context) (difference QuotaDifference, 
 	if targetErr != nil && (len(source) > 0 || cluster.IsFatal(ctx, targetErr)) {
 		return difference, targetErr
 	}
-	bothListed := sourceListed && targetErr == nil
+	bothListed := sourceListed && targetErr == nil // only then can the comparison show that a quota is extra
 	difference.Comparison = Compare(source, target, bothListed, func(a, b Quota) bool { return a.Value == b.Value })
 	for _, quota := range difference.Pairs {
 		switch {

@@ -53,13 +53,15 @@ func (o *Observer) readFirstRecordsLost(ctx context.Context, snapshot *Snapshot)
 // startsBeforeSource reports whether the partition is a mirror that begins before the source's log start offset. The
 // source has then removed records that the mirror either has, or has not copied yet.
 func (p *Partition) startsBeforeSource() bool {
+	// ActualMirrorSource is the config mirror.source of the target's topic. Only a mirror has that config.
 	isMirror := p.Topic.ActualMirrorSource.Present() && !p.Topic.RecreatedOnSource()
 	if !isMirror || !p.SourceBounds.Present() || !p.TargetBounds.Present() {
 		return false
 	}
 	mirrorStart := p.TargetBounds.Value.Start
 	if stored := p.Stored(); stored != nil {
-		mirrorStart = max(mirrorStart, stored.FirstPossibleOffset()) // its first record can lie above its log start offset
+		// If the source began at 1000 when the copy began, the mirror has nothing below 1000, even if its log starts at 0.
+		mirrorStart = max(mirrorStart, stored.FirstPossibleOffset())
 	} else if mirrorStart == p.TargetBounds.Value.End { // the mirror is empty, and no run has begun to copy to it
 		return false
 	}

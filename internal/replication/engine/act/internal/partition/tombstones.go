@@ -24,7 +24,7 @@ func (m *Machine) requestKeyComparisonForGap(now time.Time) []state.Entry {
 	if !m.gapMayHideTombstone(now) {
 		return nil
 	}
-	return m.requestKeyComparison(m.highestLastStable)
+	return m.requestKeyComparison(m.highestLastStable) // it must cover all records seen on the source so far
 }
 
 func (m *Machine) gapMayHideTombstone(now time.Time) bool {
@@ -82,9 +82,11 @@ func (b *backlogAge) updateAge(stored *state.Partition, fetch Fetched) {
 		b.milestone = fetch
 	}
 	backlogIsEmpty := stored.SourcePosition >= fetch.LastStable
-	targetIsEmpty := stored.RecordCount == 0 // so it has no key that a tombstone in the backlog could delete
+	// An empty target will get only values that the source still has now. A tombstone's retention time begins only when
+	// compaction removes the value that it deletes. So for such a target, even an old backlog counts as new.
+	targetIsEmpty := stored.RecordCount == 0
 	if backlogIsEmpty || targetIsEmpty {
-		b.readableAfter = fetch.SentAt // only future records matter
+		b.readableAfter = fetch.SentAt
 	}
 }
 
