@@ -128,8 +128,8 @@ func (a *assessor) warnOfMissedGroups() {
 }
 
 // repeatStoredProblems warns of what the last run has left in the state: a lost tail that the operator has not accepted,
-// ACLs that only the target has, and the run's problems. A source that has lost records may have been restored from a
-// backup, with outdated settings and commits. So a replica stops following those until the operator accepts the loss.
+// ACLs that only the target has, and the run's problems. A source that has lost records may be a restored backup. So
+// until the operator accepts the loss, a replica changes no ACLs, quotas or users, and neither removes nor lowers a commit.
 func (a *assessor) repeatStoredProblems() {
 	mirrorsLeft := slices.ContainsFunc(a.Snapshot.Topics, func(topic *observe.Topic) bool { return !topic.Finished() })
 	if partition := a.Snapshot.State.Notes[state.LostTailNote]; partition != "" && mirrorsLeft {

@@ -98,7 +98,7 @@ func (a *assessor) failing(subject string) bool {
 	verdict := a.topicVerdicts[name]
 	return verdict != nil && slices.ContainsFunc(verdict.Problems, func(p Problem) bool {
 		mayLackRecords := slices.Contains(unreliableKinds, p.Kind)
-		preventsCopying := mayLackRecords && p.Kind != Stale // Stale says that some keys differ, but the copying goes on
+		preventsCopying := mayLackRecords && p.Kind != Stale // a stale topic differs from its source, but is still copied
 		return preventsCopying && p.Severity != silent
 	})
 }

@@ -24,7 +24,7 @@ func (a *assessor) checkNeeds(group *observe.Group, verdict *Group) {
 		unselected := strings.Join(group.UnselectedTopics, ", ")
 		verdict.markUnsafe("incomplete", "it also has offsets for topics that are not selected: "+unselected)
 	case strings.HasPrefix(group.Name, sinkPrefix) && a.needsUnfinishedTopic(group, a.Snapshot.ConnectTopics):
-		// Connect's workers write to their internal topics, and a copy accepts no producers until it is finished.
+		// Connect's workers cannot use their internal topics on the target until those are finished.
 		verdict.markUnsafe("waiting", "it is a sink connector of Kafka Connect; start the workers on the target after finish")
 	case group.IsStreamsApp:
 		// The names of an application's internal topics begin with that of its group.

@@ -135,43 +135,55 @@ func (a *assessor) repeatLastRunError(partition *observe.Partition, verdict *Top
 	verdict.addFor(partition.Name, kind, silent, "%s", describeRunProblem(lastRunError))
 }
 
-// checkPosition compares how far a partition is copied with the source's log. It adds a problem if records are left to
-// copy, producers still write to the source, or a transaction is open there.
+// checkPosition compares how far a partition is copied with the source's log.
 func (a *assessor) checkPosition(partition *observe.Partition, verdict *Topic) {
 	if !partition.SourceBounds.Present() {
 		return
 	}
-	name, source, target := partition.Name, partition.SourceBounds.Value, partition.TargetBounds.Value
+	if partition.Topic.Promoted() {
+		checkDiverged(partition, verdict)
+		return
+	}
+	a.checkMirrorStart(partition, verdict)
+	sourceEnd := partition.SourceBounds.Value.End
+	sourceEndHasMoved := a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, partition.Name) != sourceEnd
+	if sourceEndHasMoved {
+		verdict.addFor(partition.Name, ProducersActive, silent, "the source is still receiving records; stop its producers")
+	}
+	a.checkRecordsLeft(partition, verdict)
+}
+
+// checkDiverged adds a problem if the source of a promoted mirror has records that were never copied.
+func checkDiverged(partition *observe.Partition, verdict *Topic) {
+	name, source := partition.Name, partition.SourceBounds.Value
 	var position int64 // the next source offset to copy
 	if partition.Stored() != nil {
 		position = partition.Stored().SourcePosition
 	}
-	if partition.Topic.Promoted() {
-		if source.End > position {
-			verdict.addFor(name, Diverged, Error,
-				"the source has received records that the promoted topic lacks: offsets %d to %d of partition %d",
-				position, source.End-1, name.Index)
-		}
-		return
+	if source.End > position {
+		verdict.addFor(name, Diverged, Error,
+			"the source has received records that the promoted topic lacks: offsets %d to %d of partition %d",
+			position, source.End-1, name.Index)
 	}
+}
+
+// checkMirrorStart adds a problem if a mirror has deleted its first records, although the source still has them all.
+func (a *assessor) checkMirrorStart(partition *observe.Partition, verdict *Topic) {
+	source, target := partition.SourceBounds.Value, partition.TargetBounds.Value
 	isMirror := a.Snapshot.SameOffsets && partition.Stored() != nil
-	if isMirror && source.Start < target.Start && target.Start <= source.End {
-		verdict.addFor(name, Notice, Warning,
+	startsWithinSourceLog := source.Start < target.Start && target.Start <= source.End
+	if isMirror && startsWithinSourceLog {
+		verdict.addFor(partition.Name, Notice, Warning,
 			"the target has deleted the offsets %d to %d, which the source has; trim them there, or %s",
 			source.Start, target.Start-1, observe.RecopyAdvice)
 	}
-	sourceEndHasMoved := a.EarlierSnapshot != nil && sourceEndIn(a.EarlierSnapshot, name) != source.End
-	if sourceEndHasMoved {
-		verdict.addFor(name, ProducersActive, silent, "the source is still receiving records; stop its producers")
-	}
-	a.checkRecordsLeft(partition, verdict)
 }
 
 // checkRecordsLeft adds a problem if the copy has not reached the source's log end. An open transaction becomes a finding
 // once a run has copied up to it, and waits. That is an error if the run is about to end.
 func (a *assessor) checkRecordsLeft(partition *observe.Partition, verdict *Topic) {
 	name, source := partition.Name, partition.SourceBounds.Value
-	runAwaitsIdleProducers := a.run.QuietRule != nil
+	runAwaitsIdleProducers := a.run.QuietRule != nil // it finishes a topic once that has had no records for a while
 	runCopiesRestLater := a.run.Following || runAwaitsIdleProducers
 	switch {
 	case partition.WaitsForTransaction && runCopiesRestLater:

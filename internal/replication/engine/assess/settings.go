@@ -12,7 +12,7 @@ import (
 // SettingRules is what Reconcile depends on, beside the settings.
 type SettingRules struct {
 	// Gateway describes the gateway in which a replica runs. It is nil for any other run, such as migrate run.
-	// Reconcile changes no ACLs or quotas for such a run, which adds the missing ones by itself.
+	// Such a run adds the missing ACLs and quotas by itself, so reconcileItems returns no changes of those for it.
 	Gateway *pair.Gateway
 	// State says what the replica owns, and whether the source has lost a tail.
 	State *state.State
@@ -44,7 +44,7 @@ type Changes struct {
 // permissions for a new password. If none fails, this many passes are enough for the longest such chain.
 const MaxPasses = 6
 
-// reconciler holds one call of Reconcile.
+// reconciler holds one call of Reconcile. Each step returns its changes, and adds the rest, such as Differences, in place.
 type reconciler struct {
 	SettingRules
 	Changes
@@ -64,9 +64,10 @@ func Reconcile(settings observe.Settings, rules SettingRules) Changes {
 	r.Users = r.reconcileUsers(settings.Users)
 	r.reportTopics(settings.Topics)
 	// Ignore a cluster-wide default that an operator has set on the target to match the source's server.properties.
-	settings.TopicDefaults.Value.Pairs = r.withoutMatchedDefaults(settings)
-	r.reportBrokers(settings)
-	r.Configs = r.reconcileAllConfigs(settings)
+	relevant := settings
+	relevant.TopicDefaults.Value.Pairs = r.withoutMatchedDefaults(settings)
+	r.reportBrokers(relevant)
+	r.Configs = r.reconcileAllConfigs(relevant)
 	if r.isReplica() {
 		r.dropChangesThatWait(acls.Value.Pairs) // for example, a new permission waits for its user's new password
 	}

@@ -73,35 +73,41 @@ func (o *Observer) CompareACLs(ctx context.Context, scope pair.Scope) (Fact[ACLD
 // pairACLs lists and pairs the selected ACLs of both sides.
 func (o *Observer) pairACLs(ctx context.Context, scope pair.Scope) (ACLDifference, error) {
 	sourceClient := o.checkingClusterID(o.pair.Source) // a replica must not act on a list from another cluster
-	source, sourceErr := selectedACLs(ctx, sourceClient, scope)
-	sourceHasAuthorizer := !errors.Is(sourceErr, kerr.SecurityDisabled)
-	if sourceHasAuthorizer && sourceErr != nil {
-		return ACLDifference{}, sourceErr
+	source, err := selectedACLs(ctx, sourceClient, scope)
+	sourceHasAuthorizer := !errors.Is(err, kerr.SecurityDisabled)
+	if sourceHasAuthorizer && err != nil {
+		return ACLDifference{}, err
 	}
-	// Without an authorizer, the source has no ACLs to copy. But a replica may have copied some while the source had one.
-	// It still lists the target's ACLs, so that package assess can find those among the Pairs, and warn of them.
-	if !sourceHasAuthorizer && !o.pair.Options.InGateway() {
+	if !o.needsTargetACLs(source, sourceHasAuthorizer) {
 		return ACLDifference{}, nil
 	}
-	// A target with translated copies may have ACLs of its own, so they matter only if there are some to copy.
-	if len(source) == 0 && !o.pair.SameOffsets() {
-		return ACLDifference{}, sourceErr
-	}
-	target, targetErr := selectedACLs(ctx, o.pair.Target, scope)
-	if errors.Is(targetErr, kerr.SecurityDisabled) {
+	target, err := selectedACLs(ctx, o.pair.Target, scope)
+	if errors.Is(err, kerr.SecurityDisabled) {
 		return ACLDifference{UnenforcedCount: len(source)}, nil
 	}
-	return differenceOfACLs(source, target, sourceHasAuthorizer), targetErr
+	return differenceOfACLs(source, target, sourceHasAuthorizer), err
 }
 
-// differenceOfACLs pairs two lists of ACLs. OnlyOnTarget stays empty unless the source was able to list its ACLs.
-func differenceOfACLs(source, target []ACL, sourceListed bool) ACLDifference {
-	difference := ACLDifference{Comparison: Compare(source, target, sourceListed, Identical)}
+// needsTargetACLs reports whether the target's ACLs have to be listed too.
+func (o *Observer) needsTargetACLs(source []ACL, sourceHasAuthorizer bool) bool {
+	if !sourceHasAuthorizer {
+		// There is nothing to copy. Only a replica goes on, to warn of the ACLs that it copied while the source had them.
+		return o.pair.Options.InGateway()
+	}
+	// A target with mirrors should have the source's ACLs and no others, so it is always checked. A target with
+	// translated copies may have ACLs of its own, so it is checked only if there are some to copy.
+	return o.pair.SameOffsets() || len(source) > 0
+}
+
+// differenceOfACLs pairs two lists of ACLs. A source without an authorizer lists none, which does not mean that it has
+// deleted them, so OnlyOnTarget then stays empty.
+func differenceOfACLs(source, target []ACL, sourceHasAuthorizer bool) ACLDifference {
+	difference := ACLDifference{Comparison: Compare(source, target, sourceHasAuthorizer, Identical)}
 	for _, acl := range difference.Pairs {
 		switch {
 		case acl.Target == nil:
 			difference.MissingOnTarget = append(difference.MissingOnTarget, *acl.Source)
-		case acl.Source == nil && sourceListed:
+		case acl.Source == nil && sourceHasAuthorizer:
 			difference.OnlyOnTarget = append(difference.OnlyOnTarget, *acl.Target)
 		}
 	}

@@ -40,7 +40,7 @@ const maxKeys = 1 << 21
 // then have removed the key's records within the range.
 func (c Comparer) CompareKeys(ctx context.Context, copied CopiedRange) (difference KeyDifference, _ error) {
 	allKeys := keyShard{limit: maxKeys}
-	// A scan can read a key's value, and then miss its tombstone because compaction has just removed both. The key then
+	// A scan can read a key's value, and then miss its tombstone if that expires before the scan reaches it. The key then
 	// seems to differ. So if any key differs, the comparison is repeated, and only the second result counts.
 	for range 2 {
 		difference = KeyDifference{}

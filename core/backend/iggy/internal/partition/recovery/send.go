@@ -124,7 +124,7 @@ func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state WriterSta
 
 // Prepare makes sure that no earlier send has left unsaved messages, or can still add messages that readers would get.
 func (s *Sender) Prepare(ctx context.Context) error {
-	if s.Suspension.DiskGuard.Rejects(s.Partition.ID) { // unsaved messages were found earlier
+	if s.Suspension.DiskGuard.Rejects(s.Partition.ID) { // the server has failed to save an earlier write
 		return diskguard.ErrUnsaved
 	}
 	if !s.checkedForUnsaved {

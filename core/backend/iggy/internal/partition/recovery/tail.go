@@ -10,7 +10,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
-	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // This file handles a log that has lost its end, as after a power failure of the server. Examine is called when a response
@@ -26,9 +25,12 @@ func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
 	case err != nil || verdict.Step == loss.NothingLost:
 		return err
 	case verdict.Step == loss.EndRefusal:
-		return l.endRefusal(ctx, verdict.Shortfall.BeforeRequest.Lineage)
+		if err := l.endRefusal(ctx, verdict.Shortfall.BeforeRequest.Lineage); err != nil {
+			return err
+		}
+		return stored.ErrTruncatedMeanwhile // the next poll is served
 	case !l.AcceptTruncation:
-		return l.refuse(ctx, verdict.Finding)
+		return l.refuseIfRecordsLost(ctx, verdict.Finding)
 	}
 	// The setting consents to the loss in place of an operator.
 	accepted, err := l.Accept(ctx, verdict.Finding, settingAsPrincipal)
@@ -41,9 +43,9 @@ func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
 // hasGrownAgain reports whether a truncated log has new messages, as when it was cut back to 90 and now ends at 95.
 func hasGrownAgain(shortfall loss.Shortfall) bool { return shortfall.LogEnd > shortfall.FirstLost }
 
-// refuse stops serving a truncated log, and stores its loss in the journal. Only a log that turns out to have lost no
-// records continues, such as an empty one that was recreated.
-func (l *LossHandler) refuse(ctx context.Context, finding loss.Finding) error {
+// refuseIfRecordsLost stops serving a truncated log, and stores its loss in the journal. A log that turns out to have lost
+// no records continues, such as an empty one that was recreated.
+func (l *LossHandler) refuseIfRecordsLost(ctx context.Context, finding loss.Finding) error {
 	return l.withPartitionLocks(func() (err error) {
 		finding.Shortfall, err = l.recordShortfall(finding.Shortfall)
 		if err != nil {
@@ -58,68 +60,8 @@ func (l *LossHandler) refuse(ctx context.Context, finding loss.Finding) error {
 	})
 }
 
-// recordShortfall notes a shortfall in the log's lineage, so that the loss is remembered even if the log grows again. It
-// returns the shortfall, extended by any earlier loss. The caller holds l.truncationLock.
-func (l *LossHandler) recordShortfall(shortfall loss.Shortfall) (loss.Shortfall, error) {
-	knownBefore := shortfall.BeforeRequest // what the gateway knew before it asked the server
-	if l.truncatedOrRestoredSince(knownBefore) {
-		return shortfall, stored.ErrTruncatedMeanwhile
-	}
-	if err := l.Partition.CheckServed(); err != nil { // the request may have reached a new topic of the same name
-		return shortfall, err
-	}
-	// HighestEnd is the furthest that the log is known to have reached, so it must be at least the floor.
-	l.Bounds.ObserveDurable(knownBefore.Floor)
-	logWasLonger := l.Bounds.HighestEnd() > shortfall.FirstLost
-	if logWasLonger {
-		shortfall.FirstLost = l.joinWithEarlierLoss(shortfall)
-	}
-	return l.readyForAccept(shortfall), nil
-}
-
-// joinWithEarlierLoss adds a shortfall to the lineage, and returns the first position of the joined loss.
-//
-// Say that the lineage already has a loss from position 80 on, and this shortfall begins at 90. Normally the two are
-// joined, and begin at 80. But if the records 80 to 89 are back, the log is partly restored, and the loss begins at 90.
-func (l *LossHandler) joinWithEarlierLoss(shortfall loss.Shortfall) message.Position {
-	if shortfall.PartlyRestored {
-		l.Bounds.RestoreUpTo(shortfall.BeforeRequest.Lineage, shortfall.FirstLost)
-	}
-	return l.Bounds.RecordLoss(shortfall.FirstLost, shortfall.NoticedAt)
-}
-
-// truncatedOrRestoredSince reports whether a truncation has been accepted since then, or lost records have come back.
-func (l *LossHandler) truncatedOrRestoredSince(then logend.PollStart) bool {
-	now := l.Bounds.Snapshot()
-	restored := then.Lineage.Lost && !now.Lineage.Lost
-	return now.TruncationCount != then.TruncationCount || restored
-}
-
-// readyForAccept adds to a recorded shortfall what Accept needs, which an operator may call much later.
-//
-// Accept records the shortfall again, and must notice then if the records have come back meanwhile. It can do so only by
-// comparing with a lineage that has the loss, so the present lineage replaces the one from before the request. Accept
-// also needs the offset at which the base ends, its cut, to keep the base's records.
-func (l *LossHandler) readyForAccept(shortfall loss.Shortfall) loss.Shortfall {
-	shortfall.BeforeRequest.Lineage = l.Bounds.Snapshot().Lineage
-	shortfall.Cut = l.Hidden.Base().Cut
-	return shortfall
-}
-
-// findLostOffsets translates the positions that a truncated log has lost into Kafka offsets, and returns the finding
-// with them. If the log has all the records that the gateway knows of, the returned finding is Empty.
-func (l *LossHandler) findLostOffsets(ctx context.Context, finding loss.Finding) (loss.Finding, error) {
-	survivingEnd, err := l.Format.SurvivingEnd(ctx, finding.Shortfall.FirstLost)
-	highestEnd, highestOffset := l.Bounds.HighestEndAndOffset()
-	nothingLost := survivingEnd.Position >= highestEnd
-	if err != nil || nothingLost {
-		return loss.Finding{Shortfall: finding.Shortfall, SurvivingEnd: survivingEnd}, err
-	}
-	return finding.ContinuedAt(survivingEnd, highestOffset), nil // the loss is from survivingEnd up to highestOffset
-}
-
-// continueOrRefuse is the last step of refuse and of Accept. If earlierErr is nil, no records are lost or their loss is
-// accepted, so it lets the log continue. Otherwise, or if that fails, it refuses the partition, and returns the error.
+// continueOrRefuse ends the handling of a truncation. If earlierErr is nil, no records are lost or their loss is accepted,
+// so it lets the log continue. Otherwise, or if that fails, it refuses the partition, and returns the error.
 func (l *LossHandler) continueOrRefuse(ctx context.Context, finding loss.Finding, earlierErr error) error {
 	if earlierErr != nil {
 		return l.refuseWith(earlierErr)
@@ -169,8 +111,7 @@ func (l *LossHandler) saveLoss(ctx context.Context) {
 	})
 }
 
-// endRefusal serves a partition again whose lost records are back. Even if it succeeds, it returns
-// stored.ErrTruncatedMeanwhile, so that the caller polls again.
+// endRefusal serves a partition again whose lost records are back.
 func (l *LossHandler) endRefusal(ctx context.Context, lineageBeforeRequest logend.Lineage) error {
 	return l.withAllLocks(ctx, func() error {
 		lineage := l.Bounds.Snapshot().Lineage
@@ -182,6 +123,6 @@ func (l *LossHandler) endRefusal(ctx context.Context, lineageBeforeRequest logen
 		}
 		l.Bounds.Restore()
 		l.Partition.Log.Info("a partition is served again, because its records are back")
-		return stored.ErrTruncatedMeanwhile
+		return nil
 	})
 }

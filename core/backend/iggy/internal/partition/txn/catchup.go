@@ -81,11 +81,12 @@ func (t *Index) readAndApply(
 	start := max(positions.Start, t.bounds.Positions().Start)
 	err = log.ScanToTornTail(ctx, start, positions.End, func(m *message.Message) (more bool) {
 		_, endOffset, visible := logFormat.Offsets(m)
+		if !visible {
+			return true // readers skip this message, so it has no offsets
+		}
 		var found *transactionalBatch
 		if batch, ok := logFormat.Transactional(m); ok {
 			found = &transactionalBatch{batch: batch, storedAtMs: t.Clock.LocalMs(m.Header.Timestamp)}
-		} else if !visible {
-			return true // readers skip this message, so it has no offsets
 		}
 		truncated := t.advance(offsets.truncationCount, endOffset, found)
 		return !truncated

@@ -35,6 +35,7 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	losses := slices.DeleteFunc(t.storedLosses(), func(earlier txnindex.Loss) bool {
 		return earlier.At < logStart || (isTruncation && earlier.At > lost.From)
 	})
+	// The index lists the aborted and the open transactions. The last two arguments say what it may conclude from that.
 	knownOutcomes := t.index.Loss(lost.From, t.inferCommitsBefore(lost), t.hasAppliedAll(lost))
 	losses = append(losses, knownOutcomes)
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })

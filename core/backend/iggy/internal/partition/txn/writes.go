@@ -71,8 +71,8 @@ func (t *Index) Admit(candidate Candidate, nowMs int64) (fenced bool, err error)
 
 // admitMarker checks a marker. The caller holds mu.
 //
-// A transaction that may have lost records must not commit, so the writer calls Resolve before it queues a marker, which
-// turns the marker into an abort in that case. If Resolve would change the marker now, records were lost while it waited.
+// Before a marker is queued, Resolve turns it into an abort if a loss has left the transaction's outcome in doubt. If
+// Resolve would change the marker now, records were lost while it waited.
 func (t *Index) admitMarker(marker backend.Marker, nowMs int64) error {
 	if t.index.Resolve(marker) != marker {
 		return fmt.Errorf("%w: the log has lost records since the marker was queued", backend.ErrUnavailable)

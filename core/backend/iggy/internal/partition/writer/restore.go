@@ -40,7 +40,7 @@ func (s *appendState) addSavedProducers(ctx context.Context) error {
 	slices.SortStableFunc(producers, newestFirst)
 	for _, producer := range producers {
 		for _, saved := range slices.Backward(producer.Sent()) { // its last batches, newest first
-			if saved.Offset < logStart && !s.tableReachesBackTo(producer.ID, saved.Offset) {
+			if saved.Offset < logStart && s.precedesKnownBatches(producer.ID, saved.Offset) {
 				s.addEarlier(asFoundBatch(producer, saved))
 			}
 		}
@@ -72,10 +72,10 @@ func (s *appendState) loadSavedProducers(ctx context.Context) (producers []*prod
 	return append(fromBase, fromJournal...), cut, nil
 }
 
-// tableReachesBackTo reports whether the table has a batch of the producer at or before the offset.
-func (s *appendState) tableReachesBackTo(producerID, offset int64) bool {
+// precedesKnownBatches reports whether an offset is below all batches that the table has of a producer.
+func (s *appendState) precedesKnownBatches(producerID, offset int64) bool {
 	producer := s.table.Get(producerID)
-	return producer != nil && producer.Sent()[0].Offset <= offset
+	return producer == nil || offset < producer.Sent()[0].Offset
 }
 
 // asFoundBatch gives a saved batch the form of one that was found in the log.

@@ -45,15 +45,7 @@ type appendState struct {
 
 // observeLogEnd takes the end of the log, which the writer has just found, and the number of truncations before that.
 func (s *appendState) observeLogEnd(end message.Mark, truncationCount int) {
-	// Lost records take their producers' state with them, even if native clients have refilled the log.
-	lostRecords := end.Position < s.tableEnd || truncationCount != s.truncationCount
-	if lostRecords {
-		s.resetTable()
-		s.truncationCount = truncationCount
-	}
-	if s.skippedHoleIsResolved() {
-		s.resetTable()
-	}
+	s.resetTableIfOutdated(end.Position, truncationCount)
 	if end.Position > s.logEnd.Position {
 		s.nativeClientWrote = true // the log is longer than the writer has left it
 	}
@@ -66,6 +58,16 @@ func (s *appendState) observeLogEnd(end message.Mark, truncationCount int) {
 	// The log may have batches that the table lacks. tableEnd stays behind, so that they are read before the next check.
 	s.logEnd = end
 	s.endTrusted, s.hasReadEnd = true, true
+}
+
+// resetTableIfOutdated empties the table if the part of the log that it was built from has changed.
+func (s *appendState) resetTableIfOutdated(end message.Position, truncationCount int) {
+	// Lost records take their producers' state with them, even if native clients have refilled the log.
+	lostRecords := end < s.tableEnd || truncationCount != s.truncationCount
+	if lostRecords || s.skippedHoleIsResolved() {
+		s.resetTable()
+		s.truncationCount = truncationCount
+	}
 }
 
 // skippedHoleIsResolved reports whether the table was rebuilt around a hole that has healed since, or whose loss has been

@@ -71,8 +71,8 @@ func (g *gate) admit(ctx context.Context, observer *observe.Observer, snapshot *
 func (g *gate) isHolding() bool { return g.mark != nil }
 
 // passIfMarkReached lets the held reading pass once no mirror is behind the mark. Partitions with checkpoints do not
-// count as behind, because their records wait for this very step. Nor do mirrors that get no more records, such as
-// those whose source topic has been deleted.
+// count as behind, because their records wait for this very step. Nor do mirrors that are promoted, or whose source
+// has lost its tail or has been deleted or recreated.
 func (g *gate) passIfMarkReached(snapshot *observe.Snapshot) {
 	if !g.isHolding() || len(assess.BehindMark(snapshot, g.mark)) > 0 {
 		return

@@ -68,7 +68,7 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (deliveries []delive
 			t.dropChunk(partition.TooLarge{BatchBytes: len(batches), RequestLimit: w.requestLimit})
 		case len(batches) > 0:
 			// If the source's offsets have a gap, compaction may have removed a tombstone there, which the mirror then never
-			// gets. The job responds with an entry that asks for the keys of both sides to be compared later.
+			// gets. Unless the job can rule that out, it asks for the keys of both sides to be compared later.
 			actions := t.job.Handle(partition.Packed{SpansGap: t.chunk.PassedGap})
 			entries = append(entries, actions.Entries...)
 			deliveries = append(deliveries, delivery{task: t, batches: batches, recordCount: recordCount})

@@ -84,7 +84,8 @@ func (t *task) dropChunk(failure partition.Event) {
 
 // dropChunkUnlessUsable is called after a write. It keeps the rest of the chunk only if that begins at the job's position.
 // Say that a worker takes the records 10 to 19 from the chunk, and fails to write them. The position is still 10, but the
-// rest of the chunk begins at 20, so the worker has to fetch again.
+// rest of the chunk begins at 20, so the worker has to fetch again. The two can also differ if the target has stored an
+// earlier run's delayed batch in place of this one.
 func (t *task) dropChunkUnlessUsable() {
 	if !t.hasChunk() {
 		return

@@ -82,8 +82,8 @@ func (b *backlogAge) updateAge(stored *state.Partition, fetch Fetched) {
 		b.milestone = fetch
 	}
 	backlogIsEmpty := stored.SourcePosition >= fetch.LastStable
-	// An empty target will get only values that the source still has now. A tombstone's retention time begins only when
-	// compaction removes the value that it deletes. So for such a target, even an old backlog counts as new.
+	// An empty target gets only values that the source still has, so even an old backlog counts as new. This assumes that a
+	// tombstone outlives the value that it deletes by delete.retention.ms, which Kafka guarantees only since KIP-534.
 	targetIsEmpty := stored.RecordCount == 0
 	if backlogIsEmpty || targetIsEmpty {
 		b.readableAfter = fetch.SentAt
