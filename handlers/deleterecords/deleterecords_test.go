@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -65,24 +66,27 @@ func TestFailing(t *testing.T) {
 	}
 }
 
-// The timeout expires after the first partition, so the second is not started.
+// The timeout expires after the first partition, so the second is not started. In real time, it could expire
+// before the first.
 func TestTimeRunsOut(t *testing.T) {
 	t.Parallel()
-	h, s := open(t)
-	for _, name := range []string{"a", "b"} {
-		_, err := s.Create(name, 1, nil)
+	synctest.Test(t, func(t *testing.T) {
+		h, s := open(t)
+		for _, name := range []string{"a", "b"} {
+			_, err := s.Create(name, 1, nil)
+			require.NoError(t, err)
+		}
+		var begun atomic.Int32
+		slow := New(slowStore{s, &begun})
+		req := request(0, "a", "b")
+		req.TimeoutMillis = 1
+		resp, err := slow.Handle(t.Context(), handler.Call{}, req)
 		require.NoError(t, err)
-	}
-	var begun atomic.Int32
-	slow := New(slowStore{s, &begun})
-	req := request(0, "a", "b")
-	req.TimeoutMillis = 1
-	resp, err := slow.Handle(t.Context(), handler.Call{}, req)
-	require.NoError(t, err)
-	require.Equal(t, []int16{7, 7}, codes(t)(resp))
-	require.EqualValues(t, 1, begun.Load())
+		require.Equal(t, []int16{7, 7}, codes(t)(resp))
+		require.EqualValues(t, 1, begun.Load())
 
-	handlertest.Gone(t, h, request(0, "a"))
+		handlertest.Gone(t, h, request(0, "a"))
+	})
 }
 
 // slowStore blocks until the request's timeout.
