@@ -2,13 +2,16 @@
 
 package simulation
 
-const frozenCommits = "replica: a commit that a power failure brings back counts as the group's own"
+const (
+	frozenCommits  = "replica: a commit that a power failure brings back counts as the group's own"
+	endlessRetries = "replica: an offline partition stops all others"
+)
 
 // mutantFlags narrows the faults for a mutant that the usual mix rarely finds. The first needs a power failure
 // that takes more commits than the state remembers, and most other faults sync them.
 var mutantFlags = map[string][]string{
-	frozenCommits: {"-faults=replica loses power"},
-	unreachedLog:  {"-faults=power failure of all"}, unsyncedBase: {"-faults=power failure"}, missingPin: {"-faults=late request"},
+	frozenCommits: {"-faults=replica loses power"}, endlessRetries: {"-faults=partition is offline"},
+	unreachedLog: {"-faults=power failure of all"}, unsyncedBase: {"-faults=power failure"}, missingPin: {"-faults=late request"},
 	staleFiles: {"-faults=removes files"}, unemptiedBase: {"-faults=removes files"}, uncheckedCopy: {"-faults=little space"}, forgottenWait: {"-faults=frequent restarts"},
 }
 
@@ -31,7 +34,7 @@ var replicaMutants = []mutant{
 		always, "false signal: ",
 	},
 	{
-		"replica: an offline partition stops all others", "Retry",
+		endlessRetries, "Retry",
 		"case c.limit == 0 || ", "case c.limit >= 0 || ",
 		always, "stuck: nothing has prevented the copy .* the record",
 	},
