@@ -168,7 +168,8 @@ func (f *finisher) waitsFor() (busy, pausing bool) {
 	for _, name := range slices.Sorted(maps.Keys(waiting)) {
 		p, last := waiting[name], f.announced[name]
 		busy, pausing = busy || p.Kind != assess.MaybePausing, pausing || p.Kind == assess.MaybePausing
-		if f.announced[name] = p; f.OnFinding != nil && (p.Kind != last.Kind || p.Kind != assess.TransactionOpen && p.Message != last.Message) {
+		f.announced[name] = p
+		if f.OnFinding != nil && (p.Kind != last.Kind || p.Kind != assess.TransactionOpen && p.Message != last.Message) {
 			f.OnFinding(assess.Finding{Severity: assess.Warning, Subject: name, Message: "waiting: " + p.Message})
 		}
 	}

@@ -22,7 +22,7 @@ func (p *preparer) beginCopies(ctx context.Context, snapshot *observe.Snapshot) 
 			continue
 		}
 		if p.isNewCopy(topic) {
-			topic.Stored = nil // forget any earlier topic of this name, so that every partition begins anew
+			topic.Stored = nil // forget any earlier topic of this name, so that every partition starts over
 			adopted = append(adopted, topic)
 			entries = append(entries, adoptEntries(topic, &sourceSummary)...)
 		}

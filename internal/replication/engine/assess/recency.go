@@ -65,7 +65,7 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 // checks whether the target still has those records.
 func (a *assessor) restoreMarks(topic *observe.Topic, verdict *Topic) {
 	previous := a.previousTopics[topic.Name]
-	if previous == nil || previous.stored != topic.Stored { // the pointer changes when a topic is copied anew
+	if previous == nil || previous.stored != topic.Stored { // the pointer changes when a topic is copied again
 		verdict.nextMark = storedMark(topic.Stored)
 		return
 	}

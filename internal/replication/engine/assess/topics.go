@@ -43,7 +43,7 @@ type Topic struct {
 	hiddenBySource bool
 	// recordsDiffer is true if a comparison has found records that differ, so that RecordsAsOf must stay zero.
 	recordsDiffer bool
-	// stored is the topic's entry in the state. A topic that is copied anew gets a new entry, so comparing this
+	// stored is the topic's entry in the state. A topic that is copied again gets a new entry, so comparing this
 	// pointer tells whether two verdicts are about the same copy.
 	stored *state.Topic
 	// nextMark has the source offsets that the copy must reach before RecordsAsOf advances.

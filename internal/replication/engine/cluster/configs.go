@@ -114,7 +114,8 @@ func (c *Cluster) description(r kmsg.DescribeConfigsResponseResource) Descriptio
 		if config.Value == nil {
 			continue
 		}
-		if d.Effective[config.Name] = *config.Value; config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Source == kmsg.ConfigSourceGroupConfig {
+		d.Effective[config.Name] = *config.Value
+		if config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Source == kmsg.ConfigSourceGroupConfig {
 			d.Overrides[config.Name] = *config.Value
 		}
 	}

@@ -162,7 +162,8 @@ func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log B
 		more = visit(r)
 		return more
 	})
-	if from.Offset = max(from.Offset, log.LastStable); err != nil || !more || from.Offset >= end {
+	from.Offset = max(from.Offset, log.LastStable)
+	if err != nil || !more || from.Offset >= end {
 		return err
 	}
 	committed, open := map[int64]bool{}, map[int64][]int64{} // base offsets; the latter by producer

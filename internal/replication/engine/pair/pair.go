@@ -85,11 +85,13 @@ type Pair struct {
 func New(source, target *kgo.Client, o Options) (p *Pair, err error) {
 	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
 	p = &Pair{Options: o}
-	if p.Target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.OnLastingError}, cluster.ImportOptions()...); err != nil {
+	p.Target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.OnLastingError}, cluster.ImportOptions()...)
+	if err != nil {
 		return nil, err
 	}
 	if source != nil {
-		if p.Source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.OnLastingError}); err != nil {
+		p.Source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.OnLastingError})
+		if err != nil {
 			p.Target.Close()
 			return nil, err
 		}

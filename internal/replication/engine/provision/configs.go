@@ -61,7 +61,8 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 			c.Final[name] = value
 		}
 	}
-	if c.WhileCopying = maps.Clone(c.Final); t.SameOffsets() {
+	c.WhileCopying = maps.Clone(c.Final)
+	if t.SameOffsets() {
 		// Retention and limits do not apply to a mirror. The target refuses this config, and so all of them, after the promotion.
 		c.WhileCopying[mirror.SourceConfig] = t.MirrorSource
 		return c, nil

@@ -159,7 +159,8 @@ func (l *Log) Claim(ctx context.Context, claim Claim) error {
 
 // claim returns ErrSuperseded instead of taking over from a generation above the latest.
 func (l *Log) claim(ctx context.Context, claim Claim, latest int64) (err error) {
-	if l.producer, err = l.target.NewProducerID(ctx); err != nil {
+	l.producer, err = l.target.NewProducerID(ctx)
+	if err != nil {
 		return err
 	}
 	for { // until no other claim of the same generation comes first

@@ -60,7 +60,8 @@ func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Fou
 		// The stored skew does not cover native clients and earlier releases.
 		skew := max(p.Skew.Get(), bounds.AssumedSkew+p.Clock.ServerBehindMs())
 		l := &timeLookup{p: p, skew: skew, view: p.view()}
-		if l.Bounds, err = p.CurrentBounds(ctx); stored.IsHoleError(err) {
+		l.Bounds, err = p.CurrentBounds(ctx)
+		if stored.IsHoleError(err) {
 			l.Bounds, l.unknownEnd = p.Bounds.Visible(), err
 		} else if err != nil {
 			return NotFound, err

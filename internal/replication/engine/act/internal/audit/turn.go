@@ -119,7 +119,7 @@ func (a audit) foundProblem() bool { return a.err != nil || a.step.Mismatch != "
 
 // conclude applies the outcome of an audit to the partition's progress, and decides how long the partition rests. It
 // returns the entries that store the progress and any error or mismatch. It drops the outcome if the mirror has lost
-// records or was copied anew during the turn, because the compared records may then be gone.
+// records or was copied again during the turn, because the compared records may then be gone.
 func (a audit) conclude(now time.Time, currentState *state.State) (entries []state.Entry) {
 	p := a.progress
 	if !p.job.TargetStillHas(currentState, a.mirror.TargetEnd) {
