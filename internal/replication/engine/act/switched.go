@@ -24,11 +24,11 @@ func switchedGroupsByTopic(snapshot *observe.Snapshot) map[string][]string {
 	return switched
 }
 
-// hasSwitched reports whether a group reads a topic on the target. If the group could not be read in this review, the
-// stored answer still holds.
+// hasSwitched reports whether a group that may be active on the target reads a topic there. If the group could not be read
+// in this review, the stored answer still holds.
 func hasSwitched(group *observe.Group, topic *observe.Topic) bool {
 	if group.Known() {
-		return group.ActiveOnTarget() && group.Reads(topic.Name)
+		return group.Reads(topic.Name)
 	}
 	return topic.Stored != nil && slices.Contains(topic.Stored.CommitStatus.SwitchedGroups, group.Name)
 }

@@ -89,8 +89,7 @@ func (o *Observer) pairQuotas(ctx context.Context) (difference QuotaDifference, 
 	for _, quota := range difference.Pairs {
 		switch {
 		case quota.Source != nil && !quota.Equal:
-			const remove = false
-			difference.MissingOnTarget = append(difference.MissingOnTarget, quota.Source.Change(remove))
+			difference.MissingOnTarget = append(difference.MissingOnTarget, quota.Source.Change(false)) // sets it
 		case quota.Source == nil && sourceListed:
 			difference.OnlyOnTargetCount++
 		}

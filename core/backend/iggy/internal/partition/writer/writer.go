@@ -119,9 +119,10 @@ func (SharedProducerIDs) Issued(int64) bool { return false }
 
 // New returns a writer with an empty queue.
 func New(d Deps) *Writer {
+	w := &Writer{Deps: d}
 	// If this gateway has issued no producer ID so far, nothing that is now in the log can have one of its IDs.
-	w := &Writer{Deps: d, state: &appendState{Deps: &d, logPredatesIssuedIDs: d.ProducerIDs.Unused()}}
-	startWriter := func() bool { return d.Tasks.Go(w.writeLoop) }
+	w.state = &appendState{Deps: &w.Deps, logPredatesIssuedIDs: d.ProducerIDs.Unused()}
+	startWriter := func() bool { return w.Tasks.Go(w.writeLoop) }
 	w.queue = newQueue(d.SendBytes, d.queuedBytes, startWriter)
 	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)
 	w.state.checkLastMessage = w.sender.CheckLastMessage
