@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,30 +15,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
-
-// contents returns every file below a directory, by path.
-func contents(t testing.TB, files vfs.FS, dir string) map[string][]byte {
-	all := map[string][]byte{}
-	names, err := files.List(dir)
-	require.NoError(t, err)
-	for _, name := range names {
-		name = path.Join(dir, name)
-		info, err := files.Stat(name)
-		require.NoError(t, err)
-		if info.IsDir() {
-			for name, data := range contents(t, files, name) {
-				all[name] = data
-			}
-			continue
-		}
-		f, err := files.Open(name)
-		require.NoError(t, err)
-		all[name], err = io.ReadAll(f)
-		require.NoError(t, err)
-		require.NoError(t, f.Close())
-	}
-	return all
-}
 
 // metaFile returns the path of the newest file in meta/ whose name contains part.
 func metaFile(b *box, part string) string {

@@ -43,15 +43,11 @@ func TestLogIsBounded(t *testing.T) {
 // logBytes is the size of the metadata store's logs.
 func logBytes(t *testing.T, files vfs.FS) (sum int64) {
 	t.Helper()
-	const folder = "/data/meta"
-	names, err := files.List(folder)
-	require.NoError(t, err)
-	require.NotEmpty(t, names)
-	for _, name := range names {
+	meta := contents(t, files, "/data/meta")
+	require.NotEmpty(t, meta)
+	for name, data := range meta {
 		if strings.HasSuffix(name, ".log") {
-			info, err := files.Stat(files.PathJoin(folder, name))
-			require.NoError(t, err)
-			sum += info.Size()
+			sum += int64(len(data))
 		}
 	}
 	return sum
