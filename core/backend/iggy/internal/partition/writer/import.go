@@ -37,7 +37,7 @@ func (w *Writer) Import(ctx context.Context, request backend.Import) backend.Imp
 		err = w.importBatches(ctx, &request)
 	default:
 		err = w.runBetweenSends(ctx, func(context.Context) error {
-			return w.checkImport(request.Source, request.ExpectedEnd, w.state.logEnd.Offset)
+			return w.state.checkImport(request.Source, request.ExpectedEnd, w.state.logEnd.Offset)
 		})
 	}
 	// A caller that expected the wrong end gets the bounds too, and so learns where the log ends.
@@ -69,7 +69,7 @@ var errImportBroken = fmt.Errorf("%w: an earlier batch of the import was not sto
 
 // admitImported returns nil if an imported batch can be added to the send that is being planned. It has to be the next
 // batch of its import: the one after those that are stored, or that are in the plan already.
-func (w *Writer) admitImported(plan *sendPlan, b *pendingBatch) error {
+func (s *appendState) admitImported(plan *sendPlan, b *pendingBatch) error {
 	nextIndex := b.imported.storedCount
 	if len(plan.batches) > 0 {
 		previous := plan.batches[len(plan.batches)-1]
@@ -80,12 +80,12 @@ func (w *Writer) admitImported(plan *sendPlan, b *pendingBatch) error {
 	if b.indexInCall != nextIndex {
 		return errImportBroken
 	}
-	return w.checkImport(b.imported.source, b.batch.BaseOffset, plan.end.Offset)
+	return s.checkImport(b.imported.source, b.batch.BaseOffset, plan.end.Offset)
 }
 
 // checkImport returns an error unless the topic is a mirror of source, and the log end offset is the expected one.
-func (w *Writer) checkImport(source string, expectedEnd, actualEnd int64) error {
-	switch topic := w.Partition.Topic(); {
+func (s *appendState) checkImport(source string, expectedEnd, actualEnd int64) error {
+	switch topic := s.Partition.Topic(); {
 	case topic == nil:
 		return backend.ErrUnknownTopic
 	case source == "" || topic.Info.Config.MirrorSource != source:

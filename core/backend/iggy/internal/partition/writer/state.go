@@ -22,8 +22,6 @@ type appendState struct {
 	*Deps
 	// checkLastMessage fails if Iggy does not find the log's last message at its position.
 	checkLastMessage func(ctx context.Context, last message.Position) error
-	// admitImported fails if a batch that is copied from another cluster cannot be the next one in the planned send.
-	admitImported func(*sendPlan, *pendingBatch) error
 
 	logEnd     message.Mark // where the writer expects the log to end
 	endTrusted bool         // false at first, and after a failure that may have made logEnd wrong

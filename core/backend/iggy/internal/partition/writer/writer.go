@@ -126,7 +126,6 @@ func New(d Deps) *Writer {
 	w.queue = newQueue(d.SendBytes, d.queuedBytes, startWriter)
 	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)
 	w.state.checkLastMessage = w.sender.CheckLastMessage
-	w.state.admitImported = w.admitImported
 	w.state.resetTable()
 	return w
 }
