@@ -106,7 +106,7 @@ func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
 }
 
 func (f *finisher) finish(ctx context.Context) error {
-	if err := f.pair.StateLog.Append(ctx, f.pair.State().EntriesToSetNote("", state.DrillNote, "")...); err != nil {
+	if err := f.pair.StateLog.Append(ctx, f.pair.State().EntriesToSetNote(state.NoTopic, state.DrillNote, "")...); err != nil {
 		return err
 	}
 	for again := true; again; {

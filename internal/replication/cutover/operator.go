@@ -43,7 +43,7 @@ func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string
 	var entries []state.Entry
 	for _, name := range users { // whatever credentials it has now count as copies
 		key := observe.User{Name: name}.Key()
-		entries = slices.Concat(entries, state.OwnershipEntries([]string{key}, true), p.State().EntriesToSetNote("", state.CopiedValuesNote(key), ""))
+		entries = slices.Concat(entries, state.OwnershipEntries([]string{key}, true), p.State().EntriesToSetNote(state.NoTopic, state.CopiedValuesNote(key), ""))
 	}
 	if err := p.StateLog.Interject(ctx, entries...); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func Accept(ctx context.Context, p *pair.Pair) (partition string, _ error) {
 		return "", err
 	}
 	partition = p.State().Notes[state.LostTailNote]
-	return partition, p.StateLog.Interject(ctx, p.State().EntriesToSetNote("", state.LostTailNote, "")...)
+	return partition, p.StateLog.Interject(ctx, p.State().EntriesToSetNote(state.NoTopic, state.LostTailNote, "")...)
 }
 
 // Discard deletes mirrors whose topics a run has seen deleted on the source, and returns their names.

@@ -107,7 +107,7 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 		err = p.StateLog.StoreEnd(ctx)
 	}
 	if err == nil {
-		err = p.StateLog.Append(ctx, p.State().EntriesToSetNote("", state.DrillNote, map[bool]string{true: "yes"}[drill])...)
+		err = p.StateLog.Append(ctx, p.State().EntriesToSetNote(state.NoTopic, state.DrillNote, map[bool]string{true: "yes"}[drill])...)
 	}
 	if err == nil {
 		err = observer.AddTargetOffsets(ctx, s)

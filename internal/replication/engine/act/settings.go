@@ -149,7 +149,7 @@ func (s *settingsSync) apply(ctx context.Context, changes assess.Changes, failur
 	own, disown := state.OwnershipEntries(changes.KeysToOwn, true), state.OwnershipEntries(toDisown, false)
 	entries := slices.Concat(own, changes.NoteEntries, disown)
 	for _, key := range toDisown { // also clear the note with the hash of the item's value, which belongs to no topic
-		entries = append(entries, s.env.pair.State().EntriesToSetNote(noTopic, state.CopiedValuesNote(key), "")...)
+		entries = append(entries, s.env.pair.State().EntriesToSetNote(state.NoTopic, state.CopiedValuesNote(key), "")...)
 	}
 	if err := s.env.pair.StateLog.Append(ctx, entries...); err != nil {
 		return false, err

@@ -13,9 +13,6 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// noTopic stands for the topic in a note that concerns the whole copy.
-const noTopic = ""
-
 // minAdvance keeps the state topic small. The time up to which a mirror is complete is stored again only once it has
 // advanced by this many review intervals, which is 4 seconds by default.
 const minAdvance = 2
@@ -34,14 +31,14 @@ func (r recorder) storeVerdict(
 	// not replace that list with what its own options exclude.
 	if snapshot.SameOffsets && !r.env.Finishing {
 		exclusions := strings.Join(verdict.Exclusions, "\n")
-		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.ExclusionsNote, exclusions)...)
+		entries = append(entries, snapshot.State.EntriesToSetNote(state.NoTopic, state.ExclusionsNote, exclusions)...)
 	}
 	// When a mirror's source loses its tail, the run sets LostTailNote. The source may have been restored from a backup,
 	// so the run then stops changing access and moving commits back. It reports the lost tail, and each change that it
 	// holds back, as an error. If a complete review finds no error, neither is left, and the note can be cleared.
 	completeAndClean := comparedAllSettings && snapshot.AllGroupsKnown() && !assess.HasErrors(verdict.Findings)
 	if r.env.Following && completeAndClean {
-		entries = append(entries, snapshot.State.EntriesToSetNote(noTopic, state.LostTailNote, "")...)
+		entries = append(entries, snapshot.State.EntriesToSetNote(state.NoTopic, state.LostTailNote, "")...)
 	}
 	return r.env.pair.StateLog.Append(ctx, entries...)
 }

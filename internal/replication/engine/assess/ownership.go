@@ -35,8 +35,7 @@ func (r *itemReconciler[T]) own(key, fingerprints string) {
 	if r.rules.keyPrefix == "" {
 		return
 	}
-	const noTopic = ""
-	r.NoteEntries = append(r.NoteEntries, r.State.EntriesToSetNote(noTopic, state.CopiedValuesNote(key), fingerprints)...)
+	r.NoteEntries = append(r.NoteEntries, r.State.EntriesToSetNote(state.NoTopic, state.CopiedValuesNote(key), fingerprints)...)
 	if !r.State.OwnedKeys[key] {
 		r.KeysToOwn = append(r.KeysToOwn, key)
 	}

@@ -41,8 +41,10 @@ func (t *Topic) PurgedCount(partition int32) int64 {
 	return n
 }
 
-// NoteEntry returns the entry that sets a note of a topic's copy or, without a topic, of the migration. An empty value
-// removes it.
+// NoTopic stands for the topic in a note that concerns the whole migration or replica.
+const NoTopic = ""
+
+// NoteEntry returns the entry that sets a note of a topic's copy, or of [NoTopic]. An empty value removes it.
 func NoteEntry(topic, key, value string) Entry {
 	return &Problem{Subject: notePrefix + topic + "\x00" + strings.ReplaceAll(value, "\x00", " ") + "\x00" + key}
 }
@@ -59,7 +61,7 @@ func (s *State) EntriesToSetNote(topic, key, value string) []Entry {
 func (s *State) HasLostTail() bool { return s.Notes[LostTailNote] != "" }
 
 func (s *State) notesOf(topic string) *map[string]string {
-	if topic == "" {
+	if topic == NoTopic {
 		return &s.Notes
 	} else if t := s.Topics[topic]; t != nil {
 		return &t.Notes

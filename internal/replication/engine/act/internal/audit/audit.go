@@ -62,9 +62,8 @@ func (a *Auditor) Review(ctx context.Context, snapshot *observe.Snapshot, jobs [
 		go a.runTurn(ctx, due, a.results)
 	}
 	if asOfMs := comparedAsOf(snapshot, partitions); asOfMs > 0 {
-		const allTopics = ""
 		asOf := time.UnixMilli(asOfMs).UTC().Format(time.RFC3339)
-		entries = append(entries, snapshot.State.EntriesToSetNote(allTopics, state.RecordsComparedNote, asOf)...)
+		entries = append(entries, snapshot.State.EntriesToSetNote(state.NoTopic, state.RecordsComparedNote, asOf)...)
 	}
 	return entries
 }
