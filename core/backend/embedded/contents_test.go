@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 )
 
 // contents returns every file below a directory, by path. It leaves out a file that disappears between the listing and
@@ -58,10 +60,7 @@ func TestContentsLeavesOutAFileThatDisappears(t *testing.T) {
 		mem := vfs.NewMem()
 		require.NoError(t, mem.MkdirAll("/data/meta", 0o700))
 		for _, name := range []string{kept, obsolete} {
-			f, err := mem.Create(name, vfs.WriteCategoryUnspecified)
-			require.NoError(t, err)
-			_, err = f.Write([]byte("options"))
-			require.NoError(t, errors.Join(err, f.Close()))
+			require.NoError(t, volume.NewFS(mem).WriteFile(name, []byte("options")))
 		}
 		files := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == removedBefore && op.Path == obsolete {
