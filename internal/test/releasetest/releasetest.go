@@ -26,12 +26,13 @@ const (
 	V080    = "fe4471d2"
 	V100RC1 = "0899460b"
 	V100RC2 = "ee2644c0"
+	V100RC3 = "23b95b64"
 	// Latest is the commit of release.Latest.
-	Latest = V100RC2
+	Latest = V100RC3
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2}
+var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2, V100RC3}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {
