@@ -31,6 +31,7 @@ var (
 	EmbeddedLayout   = Format{"embedded layout", 4, nil}
 	EmbeddedValue    = Format{"embedded value", 1, firstByte}
 	EmbeddedTopic    = Format{"topic entry", 2, textPrefix}
+	Backup           = Format{"backup", 1, nil}
 	JournalRecord    = Format{"journal record", 5, nil}
 	Offset           = Format{"committed offset", 1, firstByte}
 	GroupSnapshot    = Format{"group snapshot", 3, firstByte}

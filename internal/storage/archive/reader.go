@@ -1,0 +1,191 @@
+package archive
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/iggykafka/gateway/internal/storage/format"
+)
+
+// These errors say what is wrong with an archive.
+var (
+	ErrForeign   = errors.New("this is not an archive of kafka-gateway storage backup; if it is compressed, decompress it first")
+	ErrTruncated = errors.New("the archive is incomplete: its backup has failed, or its transfer was cut off")
+	ErrCorrupt   = errors.New("the archive is corrupt")
+)
+
+// These are the largest members that are read into memory. That grows with the bytes that arrive, and
+// not with the size that a header claims.
+const (
+	maxManifest = 64 << 10
+	maxChunk    = 512 << 20
+)
+
+var (
+	keysName    = regexp.MustCompile(`^keys/[0-9]+$`)
+	segmentName = regexp.MustCompile(`^topics/[0-9a-f-]{36}/[0-9]+-[0-9]{20}(\.[0-9]+)?\.log$`)
+)
+
+// Sink receives an archive's content, which is unchecked until Reader.CopyTo has succeeded. The arguments
+// are valid only during a call.
+type Sink interface {
+	AddKey(key, value []byte) error
+	AddSegment(s Segment, content io.Reader) error
+}
+
+// Discard is the Sink for only checking an archive.
+type Discard struct{}
+
+// AddKey implements Sink.
+func (Discard) AddKey(_, _ []byte) error { return nil }
+
+// AddSegment implements Sink.
+func (Discard) AddSegment(Segment, io.Reader) error { return nil }
+
+// Reader reads and checks an archive.
+type Reader struct {
+	Manifest Manifest
+
+	in  *bufio.Reader
+	tar *tar.Reader
+	sum *xxh3.Hasher
+}
+
+// NewReader reads an archive's manifest.
+func NewReader(from io.Reader) (*Reader, error) {
+	r := &Reader{in: bufio.NewReaderSize(from, bufferSize), sum: xxh3.New()}
+	r.tar = tar.NewReader(io.TeeReader(r.in, r.sum))
+	if err := r.readManifest(); err != nil {
+		return nil, explain(err)
+	}
+	return r, nil
+}
+
+func (r *Reader) readManifest() error {
+	// A tar file begins with the name of its first member.
+	start, err := r.in.Peek(len(manifestName))
+	if !bytes.HasPrefix([]byte(manifestName), start) {
+		return ErrForeign
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := r.next(); err != nil {
+		return err
+	}
+	text, err := io.ReadAll(io.LimitReader(r.tar, maxManifest))
+	if err != nil {
+		return err
+	}
+	invalid := json.Unmarshal(text, &r.Manifest) // a newer version may have changed the other fields
+	if err := format.Backup.CheckVersion(r.Manifest.Version); err != nil {
+		return fmt.Errorf("the archive was %w", err)
+	}
+	if invalid != nil || r.Manifest.Version < 1 {
+		return fmt.Errorf("%w: its manifest is invalid", ErrCorrupt)
+	}
+	return nil
+}
+
+// CopyTo reads the rest of the archive. It succeeds only if the archive is complete and intact.
+func (r *Reader) CopyTo(sink Sink) error {
+	for {
+		member, err := r.next()
+		switch {
+		case err != nil:
+		case member.Name == endName:
+			return r.checkEnd()
+		case keysName.MatchString(member.Name) && member.Size <= maxChunk:
+			err = r.copyKeys(sink)
+		case segmentName.MatchString(member.Name):
+			err = sink.AddSegment(Segment{Name: member.Name, Size: member.Size, Written: member.ModTime}, r.tar)
+		default:
+			err = unexpected(member)
+		}
+		if err != nil {
+			return explain(err)
+		}
+	}
+}
+
+// next returns the next member, which must be a plain file. PAX records could make it sparse, and so
+// much larger than the archive.
+func (r *Reader) next() (*tar.Header, error) {
+	member, err := r.tar.Next()
+	if err == nil && (member.Typeflag != tar.TypeReg || len(member.PAXRecords) > 0) {
+		return nil, unexpected(member)
+	}
+	return member, err
+}
+
+func (r *Reader) copyKeys(sink Sink) error {
+	chunk, err := io.ReadAll(r.tar)
+	if err != nil {
+		return err
+	}
+	for len(chunk) > 0 {
+		key, rest, _ := cutField(chunk)
+		value, rest, ok := cutField(rest)
+		if !ok || len(key) == 0 {
+			return fmt.Errorf("%w: its metadata is invalid", ErrCorrupt)
+		}
+		if err := sink.AddKey(key, value); err != nil {
+			return err
+		}
+		chunk = rest
+	}
+	return nil
+}
+
+// cutField splits off a field that follows its length.
+func cutField(b []byte) (field, rest []byte, ok bool) {
+	length, n := binary.Uvarint(b)
+	if n <= 0 || length > uint64(len(b[n:])) {
+		return nil, nil, false
+	}
+	b = b[n:]
+	return b[:length], b[length:], true
+}
+
+// checkEnd compares all that follows END's header: a block with the checksum, and tar's two empty blocks.
+func (r *Reader) checkEnd() error {
+	const size = 3 * blockSize
+	want := make([]byte, size)
+	copy(want, formatChecksum(r.sum.Sum64()))
+	got, err := io.ReadAll(io.LimitReader(r.in, size+1))
+	switch {
+	case err != nil:
+		return explain(err)
+	case len(got) < size:
+		return ErrTruncated
+	case len(got) > size:
+		return fmt.Errorf("%w: other data follows its end", ErrCorrupt)
+	case !bytes.Equal(got, want):
+		return fmt.Errorf("%w: its checksum does not match", ErrCorrupt)
+	}
+	return nil
+}
+
+func unexpected(member *tar.Header) error {
+	return fmt.Errorf("%w: it has the unexpected member %.100q", ErrCorrupt, member.Name)
+}
+
+// explain translates the errors of package tar.
+func explain(err error) error {
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return ErrTruncated
+	case errors.Is(err, tar.ErrHeader), errors.Is(err, tar.ErrFieldTooLong):
+		return fmt.Errorf("%w: a member's header is invalid", ErrCorrupt)
+	}
+	return err
+}
