@@ -107,6 +107,9 @@ type Options struct {
 	// ClusterID is the ID of a new store, as 22 characters of base64url; "" means a
 	// random one. An existing store keeps its own.
 	ClusterID string
+	// BackupFiles is the number of deleted segments that a backup may keep open until it has copied them,
+	// besides Config.OpenFiles and ReservedFiles. With 0, the store has no socket for the command "storage backup".
+	BackupFiles int
 }
 
 func (o Options) withDefaults() Options {

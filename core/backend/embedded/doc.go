@@ -22,8 +22,10 @@
 //	RESERVE                                 reserves disk space for metadata, up to 16 MiB; needs fallocate
 //	PROBE, SYNC_FAILED                      test the volume, and record a failed sync
 //	SYNCED-*                                say how much the shared log must have, until a clean shutdown
+//	control/socket                          serves backups, while the store is open
 //	quarantine/                             files that recovery or Repair has set aside
 //	meta/                                   the metadata: a Pebble database
+//	meta.restoring/                         becomes meta/ when Restore has finished
 //	topics/<id>/<partition>-<base>.log      a segment: a sequence of record batches
 //	topics/<id>/<partition>-<base>.<n>.log  a segment after its n-th rewrite
 //	topics/wal/                             the shared write-ahead log, until a clean shutdown
@@ -51,6 +53,7 @@
 // Store manages the life cycle, and passes each call on to the packages below internal/, which parts.go
 // connects. Each states the invariants that it keeps, and imports only those below it:
 //
+//	backup      copies the store at one instant, and restores it
 //	repair      finds and removes damage, for Verify and Repair
 //	recovery    reconciles the metadata with the segment files at a start
 //	cleaner     retention, compaction and the size limit

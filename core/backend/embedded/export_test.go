@@ -3,6 +3,7 @@ package embedded
 import (
 	"bytes"
 	"context"
+	"io"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
@@ -143,3 +144,12 @@ func (s *Store) WriteUnsynced(text string) {
 
 // StopMaintainer ends the background work, so that queued syncs wait for Close.
 func (s *Store) StopMaintainer() { s.maintainer.stop() }
+
+// BackUp writes an archive without the socket. It may hold maxHeld deleted files.
+func (s *Store) BackUp(to io.Writer, maxHeld int) error {
+	ctx, abort := context.WithCancelCause(context.Background())
+	defer abort(nil)
+	source := *s.maintainer.backups
+	source.MaxHeld = maxHeld
+	return source.Write(ctx, abort, to)
+}

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/backup"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/disk"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/durability"
@@ -32,13 +33,14 @@ type maintainer struct {
 	retention         *cleaner.Retention
 	compactor         *cleaner.Compactor
 	limiter           *cleaner.Limiter
+	backups           *backup.Source
 	topics            *topics.Table
 	retentionInterval time.Duration
 	wake              watch.Watcher // runs an iteration of the loop in run before the next tick
 }
 
 // start launches the background goroutines: one for compaction, one for the size limit, one for the
-// shared log, and one for everything else.
+// shared log, one for backups, and one for everything else.
 func (m *maintainer) start() {
 	select {
 	case <-m.wake: // work queued by recovery waits for the first tick
@@ -53,6 +55,9 @@ func (m *maintainer) start() {
 	m.tasks.Go(func() { m.compactor.Run(m.tasks.Context()) })
 	m.tasks.Go(func() { m.limiter.Run(m.tasks.Context()) })
 	m.tasks.Go(func() { m.shared.Run(m.tasks.Context()) })
+	if m.backups.MaxHeld > 0 {
+		backup.Serve(m.backups, m.tasks)
+	}
 }
 
 // stop cancels the background work and waits for it.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/backup"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/disk"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/durability"
@@ -70,6 +71,7 @@ func (s *Store) load(ctx context.Context, m *kv.DB) error {
 		meta: m, disk: c.disk, mode: c.mode, shared: c.shared, checkpoints: c.checkpoints, topics: c.topics,
 		retention: c.retention, retentionInterval: s.cfg.RetentionInterval, compactor: compactor,
 		limiter:   cleaner.NewLimiter(s.sizeLimit, compactor, s.limitReport),
+		backups:   &backup.Source{Dir: s.dir, Meta: m, Admin: c.admin, Now: s.opts.Now, MaxHeld: s.opts.BackupFiles},
 		producers: producerDeps.Budget, tasks: background, wake: wake, log: s.log,
 	}
 	s.components = *c

@@ -194,3 +194,28 @@ func TestReportLogsOnceAMinute(t *testing.T) {
 		require.Empty(t, check(reportInterval, met))
 	})
 }
+
+func TestLimitDeletesNothingForTheSpaceThatABackupHolds(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		p, l := f.log("t", strings.Repeat("a=1 | ", 34)), f.limiter(32)
+		var aborted error
+		files := lists.Map(segmentsOf(p), func(g segment.Segment) *volume.KeptFile { return &volume.KeptFile{Path: g.Name, Size: g.Size} })
+		f.Dir.Keeper.Begin(volume.Backup{MaxHeld: len(files), Abort: func(cause error) { aborted = cause }}, files)
+		defer f.Dir.Keeper.End()
+		f.Disk.Usage = &vfs.DiskUsage{TotalBytes: 1 << 30, AvailBytes: 1 << 29}
+		require.Zero(t, f.check(l))
+		time.Sleep(volume.FreeingTime)
+		require.Zero(t, f.check(l))
+		require.NoError(t, aborted, "the volume has room for the two held segments")
+
+		f.Disk.Usage.AvailBytes = volume.MetadataReserve
+		for range 3 { // the file system frees their space late
+			require.Zero(t, f.check(l))
+			require.ErrorIs(t, aborted, volume.ErrSpaceNeeded)
+			require.EqualValues(t, 32*batchSize, segment.SizeOf(segmentsOf(p)))
+		}
+		time.Sleep(volume.FreeingTime)
+		require.Zero(t, f.check(l))
+		require.EqualValues(t, 30*batchSize, segment.SizeOf(segmentsOf(p)), "something else has the space")
+	})
+}

@@ -13,13 +13,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-const (
-	// freeingTime is how long a deleted file may still take space: XFS frees it in the background, and a fetch
-	// may have it open. Without that allowance, the next plan would delete the same amount again.
-	freeingTime = 2 * time.Second
-	// scratchMargin allows for a copy that begins a batch earlier than planned.
-	scratchMargin = 2 << 20
-)
+// scratchMargin allows for a copy that begins a batch earlier than planned.
+const scratchMargin = 2 << 20
 
 // surveyor describes the store to package sizelimit.
 type surveyor struct {
@@ -119,8 +114,16 @@ func (v *surveyor) measureVolume(s *survey) {
 		return
 	}
 	s.Volume = sizelimit.Volume{Total: disk.Total, Free: disk.Usable - volume.MetadataReserve, Scratch: disk.Usable - copyReserve - scratchMargin}
+	// No record is deleted for the space that a backup holds. The backup fails instead.
+	held := v.dir.Keeper.HeldBytes()
+	if s.ShortOfSpace() {
+		v.dir.Keeper.GiveWay()
+	}
+	s.Volume.Free += held
+	s.Volume.Scratch += held
 	s.capacity = s.Size() + s.Volume.Free
-	if time.Since(v.deletedAt) < freeingTime {
+	// Without an allowance for the files that are being freed, the next plan would delete the same amount again.
+	if time.Since(v.deletedAt) < volume.FreeingTime {
 		freeing := max(v.capacity-s.capacity, 0)
 		s.Volume.Free += freeing
 		s.Volume.Scratch += freeing

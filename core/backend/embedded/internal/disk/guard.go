@@ -76,6 +76,7 @@ func (g *Guard) CheckDisk() {
 func (g *Guard) WriteError(err error) error {
 	if volume.IsNoSpace(err) {
 		g.dir.Space.SetFull(true)
+		g.dir.Keeper.GiveWay() // no measurement shows a lack of inodes
 	} else {
 		g.LogError("disk write failed; the operation was rejected", err)
 	}

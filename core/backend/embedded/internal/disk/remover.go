@@ -15,15 +15,16 @@ import (
 // Remover deletes the files of segments that have left the log, and of deleted topics. Their
 // deletion markers let the next start finish an interrupted deletion.
 type Remover struct {
-	fs   *volume.FS
-	root string // the data directory
-	meta *kv.DB
-	disk *Guard
+	fs     *volume.FS
+	root   string // the data directory
+	meta   *kv.DB
+	disk   *Guard
+	keeper *volume.Keeper
 }
 
 // NewRemover returns a remover that tells guard when it has freed space.
 func NewRemover(dir *volume.Dir, meta *kv.DB, guard *Guard) *Remover {
-	return &Remover{fs: dir.FS, root: dir.Path, meta: meta, disk: guard}
+	return &Remover{fs: dir.FS, root: dir.Path, meta: meta, disk: guard, keeper: dir.Keeper}
 }
 
 // RemoveDropped deletes the files of dropped segments. markers maps the file
@@ -43,6 +44,7 @@ func (r *Remover) RemoveDropped(markers map[string][]byte) error {
 	var removeErr error
 	dirs, freed := map[string]bool{}, false
 	for name := range markers {
+		r.keeper.BeforeRemove(name)
 		err := r.fs.Remove(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			removeErr = err
@@ -78,7 +80,9 @@ func (r *Remover) RemoveTopic(id uuid.UUID) error {
 	}
 	defer r.disk.WakeIfFull()
 	dir := r.fs.PathJoin(r.root, volume.TopicsDir)
-	if err := r.fs.RemoveAll(r.fs.PathJoin(dir, id.String())); err != nil {
+	topic := r.fs.PathJoin(dir, id.String())
+	r.keeper.BeforeRemoveAll(topic)
+	if err := r.fs.RemoveAll(topic); err != nil {
 		return err
 	}
 	if err := r.fs.SyncDir(dir); err != nil {

@@ -16,4 +16,5 @@
 // A Log has two locks, so that appends do not block readers. w serializes the writers, and is held during
 // file I/O. mu guards what readers use, and is held only briefly. The order is the store's lifecycle,
 // topics.Admin's mu, Checkpointer.Pause, topics.Table.Pin, w, the locks of the durability.Tracker, and mu.
+// Only Cut holds the mu of several partitions.
 package partition

@@ -292,3 +292,16 @@ func (p *Log) ForgetAborted(markers *txnindex.Markers) {
 		p.markDirty(0)
 	}
 }
+
+// freeze keeps appends from completing until thaw, and returns the log's end. It does not take w, which is
+// held during syncs.
+func (p *Log) freeze() logEnd {
+	p.mu.Lock()
+	segments := p.list.View().Segments
+	if len(segments) == 0 {
+		return logEnd{}
+	}
+	return logEnd{segments: len(segments), last: keptFile(&segments[len(segments)-1])}
+}
+
+func (p *Log) thaw() { p.mu.Unlock() }

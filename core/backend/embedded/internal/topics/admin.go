@@ -38,6 +38,18 @@ type Admin struct {
 	partitions int        // total across all topics
 }
 
+// Pause holds off all changes of topics, checkpoints and removals of segments, until Resume.
+func (a *Admin) Pause() {
+	a.mu.Lock()
+	a.Checkpoints.Pause()
+}
+
+// Resume follows Pause.
+func (a *Admin) Resume() {
+	a.Checkpoints.Resume()
+	a.mu.Unlock()
+}
+
 // LoadTopics reads the topics from the metadata store, and removes the remaining files of deleted
 // topics.
 func (a *Admin) LoadTopics() error {

@@ -23,6 +23,8 @@ const (
 	TopicsDir = "topics"
 	ProbeFile = "PROBE"
 	lockFile  = "LOCK"
+	// RestoreDir has the metadata of an unfinished restore.
+	RestoreDir = "meta.restoring"
 	// sharedLogDir is in TopicsDir, so that every copy of the segments has the log that belongs to them.
 	sharedLogDir = "wal"
 )
@@ -45,10 +47,13 @@ type Dir struct {
 	MustExist bool
 	// ReadOnly makes Acquire create nothing, and share the lock with other readers.
 	ReadOnly bool
+	// Restoring makes Acquire accept a directory with an unfinished restore.
+	Restoring bool
 
 	lock       io.Closer
 	held       osfs.Dir // nil before Acquire, and on a custom file system
 	Space      *Space
+	Keeper     *Keeper
 	Health     *Health
 	Quarantine Quarantine
 
@@ -63,9 +68,10 @@ type Dir struct {
 func New(on vfs.FS, name string, log *zap.Logger, now time.Time) *Dir {
 	files := NewFS(on)
 	path := files.PathJoin(name)
+	keeper := &Keeper{fs: files}
 	return &Dir{
-		FS: files, Name: name, Path: path, Log: log,
-		Space: &Space{fs: files, dir: path, log: log}, Quarantine: newQuarantine(files, path, now),
+		FS: files, Name: name, Path: path, Log: log, Keeper: keeper,
+		Space: &Space{fs: files, dir: path, log: log, keeper: keeper}, Quarantine: newQuarantine(files, path, now),
 		Health: &Health{fs: files, dir: path, log: log, lastHeartbeat: time.Now()},
 	}
 }

@@ -3,6 +3,8 @@ package volume
 import (
 	"errors"
 	"fmt"
+	"os"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -40,6 +42,14 @@ func (v *FS) WriteFile(name string, data []byte) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+// SetModTime sets the time of a file's last change, if the file is the operating system's.
+func (v *FS) SetModTime(name string, modified time.Time) error {
+	if !v.IsOS() {
+		return nil
+	}
+	return os.Chtimes(name, time.Time{}, modified)
 }
 
 // SyncDir makes the names in a directory durable.

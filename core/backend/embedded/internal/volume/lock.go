@@ -35,6 +35,9 @@ func (d *Dir) acquire() error {
 	if err := d.takeLock(); err != nil {
 		return err
 	}
+	if !d.Restoring && d.FS.Exists(d.Join(RestoreDir)) && !d.FS.Exists(d.Join(MetaDir)) {
+		return fmt.Errorf("storage.dir %s contains an unfinished restore: run kafka-gateway storage restore again", d.Name)
+	}
 	return d.syncFiles()
 }
 
@@ -116,6 +119,17 @@ func (d *Dir) Release() (err error) {
 	}
 	d.lock, d.held = nil, nil
 	return err
+}
+
+// Vacate removes what Acquire has created in a vacant directory, unless TopicsDir has files. Only Release may follow.
+func (d *Dir) Vacate() {
+	byName := d.FS.Unwrap()
+	if d.held != nil {
+		byName = osfs.Default // a subdirectory cannot be removed through its own descriptor
+	}
+	if d.CheckPresent() == nil && byName.Remove(d.Join(TopicsDir)) == nil {
+		_ = d.FS.Remove(d.Join(lockFile)) // it does no harm
+	}
 }
 
 // CheckPresent returns a LostError if the directory is gone, or if its name leads elsewhere. Writes would

@@ -38,9 +38,10 @@ const (
 
 // Space decides which writes the free disk space allows.
 type Space struct {
-	fs  *FS
-	dir string
-	log *zap.Logger
+	fs     *FS
+	dir    string
+	log    *zap.Logger
+	keeper *Keeper
 
 	// allowance is how many bytes can be appended before the next measurement.
 	allowance atomic.Int64
@@ -91,8 +92,16 @@ func (s *Space) free() (bytes int64, known bool) {
 
 // Measure renews the allowance and returns the free bytes. The allowance is
 // half of the space above the reserve, so measurements become more frequent as
-// the disk fills.
+// the disk fills. It takes back the space that a backup holds, before appends need that.
 func (s *Space) Measure() int64 {
+	free := s.renewAllowance()
+	if free < keeperReserve && s.keeper.GiveWay() {
+		return s.renewAllowance()
+	}
+	return free
+}
+
+func (s *Space) renewAllowance() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, _ := s.free()

@@ -1,0 +1,159 @@
+package embedded_test
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/storage/archive"
+	"github.com/iggykafka/gateway/internal/storage/format"
+	"github.com/iggykafka/gateway/internal/test/simdisk"
+)
+
+func configAt(dir string) embedded.Config {
+	cfg := embedded.DefaultConfig()
+	cfg.Dir, cfg.MustExist = dir, true
+	return cfg
+}
+
+func restoreInto(files vfs.FS, dir string, saved []byte) error {
+	_, err := embedded.Restore(bytes.NewReader(saved), configAt(dir), embedded.Options{FS: files})
+	return err
+}
+
+// verifiedRecords returns the number of records in a store that must be sound.
+func verifiedRecords(t *testing.T, files vfs.FS, dir string) int64 {
+	report, err := embedded.Verify(t.Context(), configAt(dir), embedded.Options{FS: files})
+	require.NoError(t, err)
+	require.Empty(t, report.Problems)
+	return report.Records
+}
+
+// restoreArchive restores, verifies and opens a backup. With sync, the start is like one on another machine.
+func restoreArchive(t *testing.T, saved []byte, sync bool) *box {
+	files, cfg := vfs.NewMem(), configAt("/data")
+	require.NoError(t, restoreInto(files, cfg.Dir, saved))
+	verifiedRecords(t, files, cfg.Dir)
+	cfg.Sync = sync
+	return newBox(t, files, cfg)
+}
+
+// smallArchive returns a backup with two records, which were written at a time.
+func smallArchive(t *testing.T, written time.Time) []byte {
+	b := newBox(t, nil, embedded.DefaultConfig())
+	b.opts.Now = func() time.Time { return written }
+	b.reopen()
+	for _, name := range []string{"a", "b"} {
+		require.NoError(t, appendOne(b.store, newTopic(b, name), recordtest.Values(name)).Err)
+	}
+	saved, err := backUpWhile(b, 0, func() {})
+	require.NoError(t, err)
+	return saved
+}
+
+func TestRestoreKeepsTheSegmentsTimes(t *testing.T) {
+	t.Parallel()
+	dir, written := t.TempDir(), time.Unix(1_790_000_000, 0)
+	require.NoError(t, restoreInto(nil, dir, smallArchive(t, written)))
+	segments, err := filepath.Glob(dir + "/topics/*/*")
+	require.NoError(t, err)
+	require.Len(t, segments, 2)
+	info, err := os.Stat(segments[0])
+	require.NoError(t, err)
+	require.Equal(t, written, info.ModTime())
+}
+
+func TestRestoreNeverTouchesAStore(t *testing.T) {
+	t.Parallel()
+	saved := smallArchive(t, time.Now())
+	for _, lost := range []string{"LOCK", "meta", "topics"} {
+		dir := t.TempDir()
+		require.NoError(t, restoreInto(nil, dir, saved))
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, lost)))
+		before := contents(t, vfs.Default, dir)
+		require.ErrorContains(t, restoreInto(nil, dir, saved), "already contains a store")
+		require.Equal(t, before, contents(t, vfs.Default, dir))
+	}
+}
+
+func TestRestoreIgnoresTheWitnessOfAFormerStore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(dir+"/SYNCED-0000000000000001-0000000000000001-4096", nil, 0o600))
+	require.NoError(t, restoreInto(nil, dir, smallArchive(t, time.Now())))
+	require.EqualValues(t, 2, verifiedRecords(t, nil, dir))
+}
+
+func TestBadArchiveLeavesNothing(t *testing.T) {
+	t.Parallel()
+	saved := smallArchive(t, time.Now())
+	corrupt := bytes.Clone(saved)
+	corrupt[len(saved)-2500] ^= 1
+	var newer bytes.Buffer
+	w, err := archive.NewWriter(&newer, archive.Manifest{})
+	require.NoError(t, err)
+	require.NoError(t, w.AddKey(schema.PlainKey(schema.KeyFormat), schema.EncodeLayout(format.EmbeddedLayout.Latest+1)))
+	require.NoError(t, w.Finish())
+
+	for want, bad := range map[error][]byte{
+		archive.ErrTruncated: saved[:len(saved)-2048],
+		archive.ErrCorrupt:   corrupt,
+		archive.ErrForeign:   []byte("a text"),
+		format.ErrNewer:      newer.Bytes(),
+	} {
+		dir := t.TempDir()
+		require.ErrorIs(t, restoreInto(nil, dir, bad), want)
+		left, err := os.ReadDir(dir)
+		require.NoError(t, err)
+		require.Empty(t, left, want)
+	}
+}
+
+// A restore is killed at each of its writes, with and without a power failure, and at last after its end.
+func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	saved := smallArchive(t, time.Now())
+	working := func(errorfs.Op) error { return nil }
+	unfinished := 0
+	for allowed, reported := int64(0), false; !reported; allowed++ {
+		disk := simdisk.New(1)
+		var writes atomic.Int64
+		var files *simdisk.FS
+		files = disk.Attach(func(op errorfs.Op) error {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && writes.Add(1) > allowed {
+				files.Kill()
+				return syscall.EIO
+			}
+			return nil
+		})
+		reported = restoreInto(files, "/", saved) == nil
+
+		random := rand.New(rand.NewPCG(uint64(allowed), 0))
+		for _, survival := range []int{0, 50, 100} {
+			after := volume.NewFS(disk.AfterPowerFailure(random, survival).Attach(working))
+			if !after.Exists("/meta") {
+				require.False(t, reported)
+				if after.Exists("/" + volume.RestoreDir) {
+					unfinished++
+					require.ErrorContains(t, embedded.Create(t.Context(), configAt("/"), embedded.Options{FS: after}), "unfinished restore")
+				}
+				require.NoError(t, restoreInto(after, "/", saved), "after %d writes", allowed)
+			}
+			require.EqualValues(t, 2, verifiedRecords(t, after, "/"), "after %d writes", allowed)
+		}
+	}
+	require.NotZero(t, unfinished)
+}
