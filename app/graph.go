@@ -117,6 +117,9 @@ func (l loaded) embeddedOptions(log *zap.Logger, disk *memdisk.Disk) embedded.Op
 		}
 		options.FS, options.Volatile = disk, true
 	}
+	if !options.Volatile {
+		options.BackupFiles = l.wantedDescriptors().forBackups(l.limits.OpenFiles)
+	}
 	if l.kafka != nil {
 		options.ClusterID = l.kafka.ClusterID.Value
 	}

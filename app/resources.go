@@ -70,6 +70,13 @@ func (d descriptors) fitTo(limit int) descriptors {
 	return d
 }
 
+// forBackups returns the number of descriptors that a backup may use: those that nothing else needs, or
+// else a few of the reserved ones.
+func (d descriptors) forBackups(limit int) int {
+	const atLeast = 16
+	return max(limit-d.connections-d.segments-d.reserved, atLeast)
+}
+
 // fittedToFileLimit returns the configuration, fitted to the limit on open files.
 func (l loaded) fittedToFileLimit() Config {
 	c := l.Config

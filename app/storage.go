@@ -14,9 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
-// storageCommand returns the commands "storage init", "storage verify" and "storage repair". They open
-// the files of the embedded store, which is the gateway's built-in storage backend, while no gateway
-// runs.
+// storageCommand returns the commands for the embedded store, which is the gateway's built-in storage
+// backend. All but "storage backup" open its files while no gateway runs.
 func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	var execute bool
 	create := flags.command(&cobra.Command{
@@ -39,7 +38,8 @@ func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		Example: "  kafka-gateway storage repair --storage.dir data\n  kafka-gateway storage repair --storage.dir data --execute",
 	}, func(p program, l loaded, _ []string) error { return p.maintainStorage(ctx, l, "repair", execute) })
 	repair.Flags().BoolVar(&execute, "execute", false, "repair the store, and keep the original files in the quarantine directory of storage.dir")
-	return command.Family("storage", "Create, verify or repair the files of the embedded store", create, verify, repair)
+	return command.Family("storage", "Create, back up, restore, verify or repair the embedded store",
+		create, backupCommand(ctx, flags), restoreCommand(ctx, flags), verify, repair)
 }
 
 // requireEmbedded returns an error that names the action if another backend is selected.
