@@ -12,14 +12,15 @@
 #   footprint   memory, startup, and the cost of filters and of schema validation
 #   codec       consumers of the record format with and without iggy.fetch_compression=none
 #   partitions  memory, open files, CPU time and disk with up to 10,000 partitions
+#   backup      storage backup and storage restore, also on the volume; requires 20 GB in TMPDIR
 #
-# Without a PART, all run, which takes about 45 minutes on two cores. ROUNDS is 5 by default.
+# Without a PART, all run, which takes about an hour on two cores. ROUNDS is 5 by default.
 # BASELINE may name another kafka-gateway program, which then also runs on Iggy in the batch format.
 # The part defaults requires the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production volume network failover footprint codec partitions)
+all=(defaults production volume network failover footprint codec partitions backup)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -219,6 +220,16 @@ partitions() {
 		fill_partitions iggy "$count"
 	done
 	fill_partitions embedded 10000 # Iggy would need 40,000 open files
+}
+
+backup() {
+	local run=("$bench" backup -gateway "$gateway" -rounds 3) mounted=$work/backup-volume
+	"${run[@]}" -partitions 1000 -bytes 1000000000
+	"${run[@]}" -partitions 10000 -segments 10 -bytes 100000000 -rounds 1
+	"${run[@]}" -partitions 100 -bytes 10000000000 -rounds 1
+	mkdir "$mounted"
+	start disk 'is mounted' "$bench" disk "$mounted"
+	TMPDIR=$mounted "${run[@]}" -partitions 12 -bytes 500000000 -fsync -to "$work" -rounds 1
 }
 
 ulimit -n 20000

@@ -143,13 +143,15 @@ func (s *localServer) runGateway(ctx context.Context, iggy, stream string) error
 	s.cmd.Args = slices.Insert(s.cmd.Args, 1, "--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s",
 		"--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
 		"--iggy.stream", stream, "--iggy.internal_stream", internalStream(stream))
-	return s.run(ctx, func() error {
-		c, err := s.dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		_, err = c.Call(kmsg.NewPtrApiVersionsRequest())
+	return s.run(ctx, func() error { return s.ping(ctx) })
+}
+
+func (s *localServer) ping(ctx context.Context) error {
+	c, err := s.dial(ctx)
+	if err != nil {
 		return err
-	})
+	}
+	defer c.Close()
+	_, err = c.Call(kmsg.NewPtrApiVersionsRequest())
+	return err
 }

@@ -27,3 +27,5 @@ func (sleeper) until(due time.Time) error {
 }
 
 func (sleeper) close() {}
+
+func dropFromCache(string) error { return errors.New("bench backup needs Linux") }
