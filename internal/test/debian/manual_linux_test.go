@@ -86,9 +86,8 @@ func TestManualFromInstallationToRestore(t *testing.T) {
 	t.Log("Back up the running gateway.")
 	backUp := steps(t, "tasks/back-up.md", "Back up the embedded store")
 	first.follow(backUp[1])
-	first.run("sudo test ! -e /var/lib/kafka-gateway/links")
-	check, _, _ := strings.Cut(backUp[2], "\n") // its output follows
-	require.Contains(t, first.follow(check), "No problems found.")
+	first.follow(backUp[2])
+	require.Contains(t, first.follow(backUp[3]), "No problems found.")
 	first.produce(1001, 2000)
 
 	t.Log("Move the volume as planned.")

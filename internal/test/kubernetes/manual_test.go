@@ -92,8 +92,7 @@ func TestBackupRepairAndReplica(t *testing.T) {
 	o.run(client + "topics create orders --partitions 1" + secured + asAdmin)
 	saved := o.run("seq 1000")
 	o.run("seq 1000 | " + produce)
-	require.Contains(t, o.follow("kubectl debug"), "No problems found.")
-	o.run("kubectl exec kafka-0 -c $backup -- test ! -e /proc/1/root/var/lib/kafka-gateway/links")
+	require.Contains(t, o.follow("storage backup"), "The archive is complete")
 	o.run("echo later | " + produce)
 
 	o.follow("maintenance.yaml")

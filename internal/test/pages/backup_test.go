@@ -2,12 +2,10 @@ package pages_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
+	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,87 +15,92 @@ import (
 	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
-// backupShims lets the commands of both live backups run on this machine. The long copy of the segments, which is
-// a cp from the links or a tar, first runs the script "meanwhile". GNU tar, unlike that of BusyBox, exits
-// with 1 if a file changes while it is read.
-var backupShims = map[string]string{
-	"sudo":    `exec "$@"`,
-	"kubectl": `[ "$1" = exec ] || exit 0; while [ "$1" != -- ]; do shift; done; shift; exec "$@"`,
-	"cp":      `case "$*" in *"/topics backup") sh -e meanwhile;; esac; PATH=${PATH#*:} exec cp "$@"`,
-	"tar":     `PATH=${PATH#*:}; [ "$1" = -cC ] || exec tar "$@"; sh -e meanwhile >&2; tar "$@" || [ $? = 1 ]`,
-}
-
-// deleteSegments makes retention, DeleteRecords and compaction each delete a segment that the backup needs.
-const deleteSegments = `
-kafka-gateway topics alter expired --set retention.ms=1
-kafka-gateway topics trim trimmed --partitions 0 --before -1
-kafka-gateway topics alter compacted --set cleanup.policy=compact --set min.cleanable.dirty.ratio=0
-for link in volume/links/topics/*/*; do
-	case $link in *[-_]00000000000000000000.log)
-		until [ ! "$link" -ef "volume/data/${link#volume/links/}" ]; do sleep 0.1; done
-		echo "$link" >> deleted
-	esac
-done
+// onThisMachine lets the manual's commands run in a terminal's directory, whose subdirectory volume
+// stands for /var/lib/kafka-gateway.
+const onThisMachine = `
+sudo() { [ "$1" = chown ] || "$@"; }
+sync() { :; }
+kubectl() { while [ "$1" != -- ]; do shift; done; shift; (cd volume; "$@"); }
 `
 
-func checkLiveBackups(t *testing.T, binary string) {
-	for page, section := range map[string]string{"back-up": "Back up the embedded store", "kubernetes-data": "Back up"} {
+// backupSection returns a section of a page, with a terminal's paths.
+func backupSection(t *testing.T, page, title string) pagetest.Page {
+	text := pagetest.Read(t, repository.Path("docs/tasks/"+page+".md")).Section(t, title)
+	return pagetest.Page(strings.NewReplacer("/var/lib/kafka-gateway", "volume", "/mnt/backups", ".").Replace(text))
+}
+
+func checkBackups(t *testing.T, binary string) {
+	const first, later = "seq 3 | kafka-gateway produce orders", "seq 4 6 | kafka-gateway produce orders"
+	start := func(t *testing.T) (terminal, *processtest.Process) {
+		s := shortTerminal(t, binary)
+		gateway := s.serveStore("volume/data")
+		s.run("kafka-gateway topics create orders --partitions 1; " + first)
+		return s, gateway
+	}
+	for page, sections := range map[string][2]string{
+		"back-up": {"Back up the embedded store", "Restore"}, "kubernetes-data": {"Back up", "Restore or repair"},
+	} {
 		t.Run(page, func(t *testing.T) {
-			s := terminal{t, binary, t.TempDir(), porttest.Address(t), ""}
-			volume := filepath.Join(s.dir, "volume")
-			text := pagetest.Read(t, repository.Path("docs/tasks/"+page+".md")).Section(t, section)
-			text = strings.NewReplacer("/proc/1/root/var/lib/kafka-gateway", volume, "/var/lib/kafka-gateway", volume).Replace(text)
-			commands := slices.DeleteFunc(pagetest.Page(text).Blocks(), func(block string) bool { return strings.Contains(block, "No problems found.") })
-			steps := strings.Join(commands, "")
-
-			gateway := s.serveStore(filepath.Join(volume, "data"))
-			topics := []string{"expired", "trimmed", "compacted"}
-			for _, topic := range topics {
-				s.run("kafka-gateway topics create " + topic + " --partitions 1 --set segment.bytes=1MiB")
-				s.run(`for n in 1 2 3; do printf '%0600000d\n' $n | kafka-gateway produce ` + topic + ` -k key -z none; done`)
+			if page == "back-up" && runtime.GOOS != "linux" {
+				t.Skip("the restore needs GNU mv")
 			}
-
-			out, err := s.backUp(steps, "exit 2")
-			require.Error(t, err, out)
-			require.NoDirExists(t, filepath.Join(volume, "links"), "after a failure")
-
-			s.run("rm -r backup*; mkdir -p volume/links/topics/left-by-a-crash")
-			out, err = s.backUp(steps, deleteSegments)
-			require.NoError(t, err, out)
-			require.Contains(t, out, "9 intact records.\nNo problems found.")
-			require.NoDirExists(t, filepath.Join(volume, "links"))
-			s.run(`test $(wc -l < deleted) = 3`)
-
+			s, gateway := start(t)
+			s.run(onThisMachine + strings.Join(backupSection(t, page, sections[0]).Blocks(), ""))
+			s.run(later)
 			gateway.Terminate()
-			s.run("mv backup* restored")
-			s.serveStore(filepath.Join(s.dir, "restored"))
-			s.run("kafka-gateway cluster health")
-			for _, topic := range topics {
-				s.run(`test $(kafka-gateway consume ` + topic + ` -o :end | wc -l) = 3`)
-			}
+
+			restore := onThisMachine + "backup=backup.tar\n" + backupSection(t, page, sections[1]).Blocks()[1]
+			s.run("mv backup*.tar whole; head -c 3072 whole > backup.tar")
+			require.Error(t, s.shell(restore).Run())
+			s.run("kafka-gateway storage verify --storage.dir volume/data | grep '6 intact records'")
+
+			s.run("mv whole backup.tar" + restore)
+			s.serveStore("volume/data")
+			s.run(`kafka-gateway cluster health; test "$(kafka-gateway consume orders -o :end)" = "$(seq 3)"`)
 		})
 	}
+	t.Run("nightly", func(t *testing.T) {
+		s, gateway := start(t)
+		section := backupSection(t, "back-up", "Back up every night")
+		section.Save(t, s.dir, "nightly-backup")
+		check := section.Blocks()[1]
+		s.run("sh -e nightly-backup\n" + check + "touch -t 202001010000 succeeded")
+		gateway.Kill()
+		require.Error(t, s.shell("sh -e nightly-backup").Run())
+		require.Error(t, s.shell(check).Run())
+		s.run("kafka-gateway storage restore kafka-*.tar --dry-run")
+	})
+	t.Run("replica", func(t *testing.T) {
+		primary, _ := start(t)
+		s, source := shortTerminal(t, binary), "--replica.source="+primary.addr
+		awaitCopy := func(last string) {
+			s.run(`for try in $(seq 600); do [ "$(kafka-gateway consume orders -o :end)" != "$(seq ` + last + `)" ] || exit 0; sleep 0.2; done; exit 1`)
+		}
+		replica := s.serveStore("data", source)
+		awaitCopy("3")
+		s.run("kafka-gateway storage backup - | kafka-gateway storage restore - --storage.dir restored")
+		replica.Kill()
+		primary.run(later)
+		s.serveStore("restored", source)
+		awaitCopy("6")
+		out, err := s.shell(first).CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(out), "mirror")
+	})
 }
 
-// serveStore starts the binary on a directory, with frequent retention and compaction.
-func (s terminal) serveStore(dir string) *processtest.Process {
-	gateway := processtest.Program(s.binary).Start(s.t, "--storage.dir="+dir, "--admin.listen=", "--listen="+s.addr,
-		"--storage.retention_interval=1s", "--storage.compaction.interval=100ms")
+// shortTerminal returns a terminal whose directory's path leaves room for a socket.
+func shortTerminal(t *testing.T, binary string) terminal {
+	dir, err := os.MkdirTemp("", "")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return terminal{t, binary, dir, porttest.Address(t), ""}
+}
+
+// serveStore starts the binary on a subdirectory.
+func (s terminal) serveStore(dir string, flags ...string) *processtest.Process {
+	flags = append(flags, "--storage.dir="+filepath.Join(s.dir, dir), "--admin.listen=", "--listen="+s.addr)
+	gateway := processtest.Program(s.binary).Start(s.t, flags...)
 	gateway.AwaitReady()
 	return gateway
-}
-
-// backUp follows the steps of a backup, and runs another script before they copy the segments.
-func (s terminal) backUp(steps, meanwhile string) (string, error) {
-	shims := s.t.TempDir()
-	for name, script := range backupShims {
-		require.NoError(s.t, os.WriteFile(filepath.Join(shims, name), []byte("#!/bin/sh -e\n"+script+"\n"), 0o700)) // #nosec G306 -- a program
-	}
-	require.NoError(s.t, os.WriteFile(filepath.Join(s.dir, "meanwhile"), []byte(meanwhile), 0o600))
-	shell := exec.CommandContext(s.t.Context(), "bash", "-ec", "PATH="+shims+":$PATH\n"+steps) // #nosec G204 -- the manual's commands
-	shell.Dir = s.dir
-	shell.Env = s.shell("").Env
-	shell.WaitDelay = time.Second
-	out, err := shell.CombinedOutput()
-	return string(out), err
 }
