@@ -76,6 +76,7 @@ func unzip(t *testing.T, archive, dir string) {
 
 func zipDir(t *testing.T, dir, archive string) {
 	t.Helper()
+	removeSocket(t, dir)
 	file, err := os.Create(archive)
 	require.NoError(t, err)
 	w := zip.NewWriter(file)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/storage/archive"
 )
 
 var (
@@ -28,6 +29,7 @@ func TestRecord(t *testing.T) {
 		p = program{path: *recordBinary}
 	}
 	for name, record := range map[string]func(*testing.T, program, string){
+		"backup":             recordBackup,
 		"embedded-clean":     recordClean,
 		"embedded-compacted": recordCompacted,
 		"embedded-killed":    recordKilled,
@@ -136,6 +138,7 @@ func recordReplay(t *testing.T, p program, fixture string) {
 	}
 
 	intact := t.TempDir()
+	removeSocket(t, dir)
 	require.NoError(t, os.CopyFS(intact, os.DirFS(dir)))
 	for segment := range readSegments(t, dir) {
 		writeFile(t, segment, synced[segment])
@@ -186,6 +189,11 @@ func populateFeatures(t *testing.T, p program, fixture string, storage []string,
 		populate(s)
 	}
 	s.kill()
+}
+
+// removeSocket removes the one that a killed gateway leaves, which cannot be copied.
+func removeSocket(t *testing.T, dir string) {
+	require.NoError(t, os.RemoveAll(archive.SocketPath(dir)))
 }
 
 func recordDir(t *testing.T, p program, fixture, dir string) {

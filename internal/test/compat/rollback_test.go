@@ -16,6 +16,7 @@ import (
 func TestRollbackToLatestRelease(t *testing.T) {
 	t.Parallel()
 	old := program{path: releasetest.Build(t, releasetest.Latest)}
+	t.Run("backup", func(t *testing.T) { rollBackAfterBackup(t, old) })
 	for name, test := range map[string]struct {
 		record  func(t *testing.T, p program, fixture string)
 		observe func(t *testing.T, p program, fixture string) string
@@ -40,6 +41,19 @@ func TestRollbackToLatestRelease(t *testing.T) {
 			require.Equal(t, readFile(t, fixture, expectedFile), test.observe(t, old, fixture))
 		})
 	}
+}
+
+// rollBackAfterBackup gives a release a store that still has a killed gateway's socket, and its restored backup.
+func rollBackAfterBackup(t *testing.T, old program) {
+	t.Parallel()
+	fixture := t.TempDir()
+	original := backUpFeatures(t, current(), fixture)
+	for _, dir := range []string{original, restoreBackup(t, current(), fixture)} {
+		require.Contains(t, old.run(t, "storage", "verify", "--storage.dir="+dir), "No problems found.")
+	}
+	restored, _ := inspect(t, old, fixture, embeddedFlags(restoreBackup(t, current(), fixture)))
+	observed, _ := inspect(t, old, fixture, embeddedFlags(original))
+	require.Equal(t, observed, restored)
 }
 
 // recordOnFake is recordFeatures on the fake of Iggy 0.9, with a value of iggy.format.

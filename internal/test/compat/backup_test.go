@@ -1,0 +1,49 @@
+package compat_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// backupFile is the archive in a fixture's dataFile.
+const backupFile = "backup.tar"
+
+// recordBackup records an archive, and what clients see in the store of which it was taken.
+func recordBackup(t *testing.T, p program, fixture string) {
+	if !strings.Contains(p.run(t, "storage", "--help"), "backup") {
+		t.Skip("this release has no backups")
+	}
+	recordExpected(t, p, fixture, embeddedFlags(backUpFeatures(t, p, fixture)))
+}
+
+// backUpFeatures fills a store, backs it up into a fixture, kills its gateway, and returns its directory.
+func backUpFeatures(t *testing.T, p program, fixture string) string {
+	dir, err := os.MkdirTemp("", "") // the path of t.TempDir can be too long for a socket
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	saved := t.TempDir()
+	populateFeatures(t, p, fixture, embeddedFlags(dir), func(*server) {
+		p.run(t, "storage", "backup", filepath.Join(saved, backupFile), "--storage.dir="+dir)
+	})
+	zipDir(t, saved, filepath.Join(fixture, dataFile))
+	return dir
+}
+
+func restoreBackup(t *testing.T, p program, fixture string) (dir string) {
+	saved := t.TempDir()
+	unzip(t, filepath.Join(fixture, dataFile), saved)
+	dir = t.TempDir()
+	p.run(t, "storage", "restore", filepath.Join(saved, backupFile), "--storage.dir="+dir)
+	return dir
+}
+
+func TestBackupFixtures(t *testing.T) {
+	t.Parallel()
+	eachRecording(t, "backup", func(t *testing.T, fixture string) {
+		requireUnchanged(t, fixture, embeddedFlags(restoreBackup(t, current(), fixture)))
+	})
+}
