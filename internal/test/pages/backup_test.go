@@ -83,9 +83,7 @@ func checkBackups(t *testing.T, binary string) {
 		primary.run(later)
 		s.serveStore("restored", source)
 		awaitCopy("6")
-		out, err := s.shell(first).CombinedOutput()
-		require.Error(t, err)
-		require.Contains(t, string(out), "mirror")
+		s.run("kafka-gateway topics describe orders | grep mirror.source")
 	})
 }
 
