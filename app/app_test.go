@@ -39,7 +39,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"offsets":                  "offsets needs a command: export, import, list; see kafka-gateway offsets",
 		"group seek billing":       `unknown command "seek" of groups (did you mean groups reset?); it has alter, configs, delete, describe, forget, list, reset; see kafka-gateway groups`,
 		"topic produce orders":     `unknown command "produce" of topics (did you mean produce?); it has accept-loss, alter, create, delete, describe, list, move, trim; see kafka-gateway topics`,
-		"storage fix":              `unknown command "fix" of storage; it has init, repair, verify; see kafka-gateway storage`,
+		"storage fix":              `unknown command "fix" of storage; it has backup, init, repair, restore, verify; see kafka-gateway storage`,
 		"storage verify --execute": "unknown flag: --execute; see kafka-gateway storage verify",
 		"offsets import a b":       `offsets import takes no "b"; see kafka-gateway offsets import`,
 		"--node_id=7 topics list":  "unknown flag: --node_id; see kafka-gateway topics list",

@@ -24,9 +24,9 @@ import (
 func backupCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	return flags.command(&cobra.Command{
 		Use: "backup FILE", Short: "Save a running gateway's whole store, as it is at one instant", Args: archiveArgument,
-		Long: "Save the whole embedded store, as it is at one instant, while its gateway keeps serving. Run\n" +
-			"the command on the gateway's machine, as its user or as root. FILE is replaced only by a\n" +
-			"complete backup. With -, the archive goes to standard output.",
+		Long: "Save the whole embedded store, as it is at one instant, while its gateway keeps serving.\n" +
+			"Run the command on the gateway's machine, as its user or as root. FILE is replaced only\n" +
+			"by a complete backup. With -, the archive goes to standard output.",
 		Example: "  kafka-gateway storage backup backup.tar --config gateway.yaml\n" +
 			"  docker exec gateway kafka-gateway storage backup - > backup.tar",
 	}, func(p program, l loaded, args []string) error { return p.backUp(p.interruptible(ctx), l, args[0]) })
