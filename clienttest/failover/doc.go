@@ -1,7 +1,8 @@
 // Package failover tests what clients see while gateways and Iggy fail. Gateway processes use an Iggy
 // server or cluster, and the tests restart, kill, pause and disconnect them under the workload of
 // package history. The workload also runs against one gateway on the embedded store.
-// The tests that wait for a lease to end need the tag clients.
+// The tests that wait for a lease to end need the tag clients. Those that use realServer
+// run on the fake server only with the tag stress.
 //
 // This package is for contributors, who run its tests.
 //

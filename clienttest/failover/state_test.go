@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -45,7 +44,7 @@ func carryStateOver(t *testing.T, lease time.Duration, stop, resume func(*proces
 	for i := range p.gateways {
 		secure := porttest.Address(t)
 		p.gateways[i] = startStandby(t, server, lease, "--authorization.authorizer=acls", "--authorization.super_users=User:ANONYMOUS",
-			"--listeners.secure.listen", secure, "--listeners.secure.protocol=SASL_PLAINTEXT", "--sasl.mechanisms=SCRAM-SHA-256")
+			"--listeners.secure.listen", secure, "--listeners.secure.protocol=SASL_PLAINTEXT", "--sasl.mechanisms=SCRAM-SHA-256", "--sasl.failure_delay=0s")
 		s.secure[p.gateways[i]] = secure
 	}
 	first, second := p.roles()
@@ -66,7 +65,7 @@ func carryStateOver(t *testing.T, lease time.Duration, stop, resume func(*proces
 
 func (s *state) create(p *process) {
 	t, client := s.t, newClient(s.t, []string{p.addr})
-	for _, topic := range []string{stateTopic, "topic-0", "topic-1"} {
+	for _, topic := range []string{stateTopic, access(0).topic(), access(1).topic()} {
 		_, err := kadm.NewClient(client).CreateTopic(s.ctx, 1, -1, nil, topic)
 		require.NoError(t, err)
 	}
@@ -90,8 +89,6 @@ func (s *state) create(p *process) {
 	require.NoError(t, kerr.ErrorForCode(synced.ErrorCode))
 }
 
-var quotaEntity = kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}}
-
 func (s *state) write(p *process, version int32) {
 	t, client := s.t, newClient(s.t, []string{p.addr})
 	admin := kadm.NewClient(client)
@@ -110,27 +107,11 @@ func (s *state) write(p *process, version int32) {
 
 	_, err = admin.AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Name: "max.message.bytes", Value: new(fmt.Sprint(1000 + version))}}, stateTopic)
 	require.NoError(t, err)
-	_, err = admin.AlterClientQuotas(s.ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: quotaEntity, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: float64(1_000_000 + version)}},
-	}})
-	require.NoError(t, err)
-	_, err = admin.AlterUserSCRAMs(s.ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password(version)}})
-	require.NoError(t, err)
-	_, err = admin.DeleteACLs(s.ctx, mayDescribe(version-1))
-	require.NoError(t, err)
-	_, err = admin.CreateACLs(s.ctx, mayDescribe(version))
-	require.NoError(t, err)
+	access(version).write(s.ctx, t, admin)
 	s.writeDynamicConfigs(client, version)
 	s.replaceConsumer(client, version)
-	s.checkAccess(p, version) // which also fills any cache
+	access(version).check(s.ctx, t, admin, s.secure[p]) // which also fills any cache
 	s.leaderEpoch = s.describe(client).Partitions[0].LeaderEpoch
-}
-
-func password(version int32) string { return fmt.Sprint("password-", version) }
-
-func mayDescribe(version int32) *kadm.ACLBuilder {
-	return kadm.NewACLs().Topics(fmt.Sprint("topic-", version)).ResourcePatternType(kadm.ACLPatternLiteral).
-		Allow("User:alice").AllowHosts("*").Operations(kadm.OpDescribe)
 }
 
 func (s *state) check(p *process, version int32) {
@@ -157,21 +138,9 @@ func (s *state) check(p *process, version int32) {
 	}
 	require.Equal(t, fmt.Sprint(1000+version), values["max.message.bytes"])
 
-	quotas, err := admin.DescribeClientQuotas(s.ctx, false, nil)
-	require.NoError(t, err)
-	require.Len(t, quotas, 1)
-	require.EqualValues(t, 1_000_000+version, quotas[0].Values[0].Value)
 	s.checkDynamicConfigs(client, version)
 	s.checkConsumer(client, version)
-	s.checkAccess(p, version)
-}
-
-// checkAccess authenticates with the version's password, and sees only the version's topic.
-func (s *state) checkAccess(p *process, version int32) {
-	client := newClient(s.t, []string{s.secure[p]}, kgo.SASL(scram.Auth{User: "alice", Pass: password(version)}.AsSha256Mechanism()))
-	topics, err := kadm.NewClient(client).ListTopics(s.ctx)
-	require.NoError(s.t, err)
-	require.Equal(s.t, []string{fmt.Sprint("topic-", version)}, topics.Names())
+	access(version).check(s.ctx, t, admin, s.secure[p])
 }
 
 func (s *state) describe(client *kgo.Client) kadm.TopicDetail {

@@ -157,19 +157,34 @@ func TestStressSingleServer(t *testing.T) {
 }
 
 func TestStressEmbedded(t *testing.T) {
-	for _, coordinator := range []string{"durable", "memory"} {
-		t.Run(coordinator, func(t *testing.T) {
-			s, kill := startEmbedded(t, "--groups.coordinator", coordinator), killAndRestartGateway
-			random := s.seeded()
-			killTwice := fault{"gateway: kill -9, and again in its start", func(s *scene) {
-				kill.inject(s)
-				time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
-				s.lone.Kill()
-				s.lone.Start()
-			}}
-			s.stress(kill, kill, kill, killTwice, restartGateway)
-		})
-	}
+	eachCoordinator(t, func(t *testing.T, coordinator string) {
+		s, kill := startEmbedded(t, "--groups.coordinator", coordinator), killAndRestartGateway
+		random := s.seeded()
+		killTwice := fault{"gateway: kill -9, and again in its start", func(s *scene) {
+			kill.inject(s)
+			time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
+			s.lone.Kill()
+			s.lone.Start()
+		}}
+		s.stress(kill, kill, kill, killTwice, restartGateway)
+	})
+}
+
+func TestStressKill(t *testing.T) {
+	kills := int(setting(t, "KAFKA_GATEWAY_TEST_FAULTS", 30))
+	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) { testKill(t, start, kills) })
+}
+
+func TestStressPause(t *testing.T) { iggytest.Each(t, testPause) }
+
+func TestStressPauseAmidRebalance(t *testing.T) { iggytest.Each(t, testPauseAmidRebalance) }
+
+func TestStressToolsOutliveKills(t *testing.T) { iggytest.Each(t, testToolsOutliveKills) }
+
+func TestStressTrustOutlivesKills(t *testing.T) { iggytest.Each(t, testTrustOutlivesKills) }
+
+func TestStressFullDiskOfIggy09(t *testing.T) {
+	testFullDisk(t, iggytest.StandIn(t, iggytest.At(iggytest.V09Release)))
 }
 
 func setting(t *testing.T, name string, fallback uint64) uint64 {

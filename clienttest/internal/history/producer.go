@@ -42,6 +42,7 @@ type producer struct {
 
 	varied, uncompressed bool
 	padding              int
+	flushTimeout         time.Duration // for the last records of run
 }
 
 // send produces the next record, and calls done with the result after recording it.
@@ -67,9 +68,9 @@ func (p *producer) send(client *kgo.Client, done func(error)) Value {
 	return value
 }
 
-// runIdempotent keeps several requests in flight. The client retries without limit, so a
+// run sends without waiting for acknowledgements. The client retries without limit, so a
 // failed send means that the broker lost the producer's state or gave a fatal error.
-func (p *producer) runIdempotent(ctx context.Context) {
+func (p *producer) run(ctx context.Context) {
 	var inFlight sync.WaitGroup
 	defer inFlight.Wait()
 	options := []kgo.Opt{kgo.StopProducerOnDataLossDetected()}
@@ -100,7 +101,7 @@ func (p *producer) runIdempotent(ctx context.Context) {
 			})
 		}
 	}
-	flushCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	flushCtx, cancel := context.WithTimeout(context.Background(), p.flushTimeout)
 	defer cancel()
 	_ = client.Flush(flushCtx) // What remains is recorded as unacknowledged.
 }

@@ -80,13 +80,20 @@ type Workload struct {
 	table    *table
 }
 
-// Start creates the topics and starts the clients. It returns once all have made progress.
-func Start(t testing.TB, config Config) *Workload {
+// newWorkload creates the main topic, and starts no client.
+func newWorkload(t testing.TB, config Config) *Workload {
 	t.Helper()
 	w := &Workload{config: config, recorder: newRecorder(config.Pause)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.shutDown)
 	w.input = w.createTopic(t, config.Topic, partitions, config.TopicConfigs)
+	return w
+}
+
+// Start creates the topics and starts the clients. It returns once all have made progress.
+func Start(t testing.TB, config Config) *Workload {
+	t.Helper()
+	w := newWorkload(t, config)
 
 	// Topics come first, because they are slow to create under load.
 	if config.Copiers {
@@ -110,7 +117,7 @@ func Start(t testing.TB, config Config) *Workload {
 		if i == 0 {
 			p.uncompressed, w.uncompressed = true, p.id
 		}
-		w.run(p.name, p.runIdempotent)
+		w.run(p.name, p.run)
 		if config.Transactions {
 			p := w.newProducer("transactional")
 			w.run(p.name, p.runTransactional)
@@ -261,7 +268,7 @@ func (w *Workload) newProducer(kind string) *producer {
 	w.producers++
 	return &producer{
 		id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient,
-		varied: w.config.Varied, padding: w.config.Padding,
+		varied: w.config.Varied, padding: w.config.Padding, flushTimeout: 5 * time.Second,
 	}
 }
 

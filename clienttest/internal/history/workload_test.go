@@ -90,3 +90,18 @@ func TestDeletedRecordIsReportedAsLost(t *testing.T) {
 		require.Contains(t, anomaly.Detail, "at partition 0 offset 0 was")
 	}
 }
+
+func TestOnlyRetriesAreExcused(t *testing.T) {
+	const plain, idempotent = 0, 1
+	// check takes the offset at which a record was acknowledged. The log has it at offsets 0 and 1.
+	check := func(producer int, acknowledged int64) []Anomaly {
+		at := func(offset int64) Record {
+			return Record{Value: Value{Producer: producer}, Position: Position{Offset: offset}}
+		}
+		h := History{Sends: []Send{{Record: at(acknowledged), Acknowledged: true}}, Log: []Record{at(0), at(1)}, Runs: [][]Record{{at(0), at(1)}}}
+		return withoutRetries(h, plain).Check()
+	}
+	require.Empty(t, check(plain, 1))
+	require.NotEmpty(t, check(plain, 2), "the acknowledged copy is lost")
+	require.NotEmpty(t, check(idempotent, 1))
+}

@@ -1,10 +1,12 @@
-package faults
+package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -64,7 +66,7 @@ func (r *responses) await(t *testing.T, key kmsg.Key, n int) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return r.count[key] >= n
-	}, patience, 10*time.Millisecond, "too few %s responses", key.Name())
+	}, timeout, 10*time.Millisecond, "too few %s responses", key.Name())
 }
 
 // noneFailed fails the test if a request got no response, and logs the longest waits.
@@ -84,14 +86,14 @@ func (r *responses) noneFailed(t *testing.T) {
 // response, and the commit must not be acknowledged.
 func (s *scene) probe() {
 	s.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.gateway.addr), kgo.RequestTimeoutOverhead(patience))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.lone.addr), kgo.RequestTimeoutOverhead(timeout))
 	require.NoError(s.t, err)
 	defer client.Close()
 	broker := client.SeedBrokers()[0]
 
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group = "probe"
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: once, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
+	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
 	committed, err := commit.RequestWith(s.t.Context(), broker)
 	require.NoError(s.t, err)
 	require.True(s.t, kerr.IsRetriable(kerr.ErrorForCode(committed.Topics[0].Partitions[0].ErrorCode)), "%+v", committed)
@@ -104,34 +106,37 @@ func (s *scene) probe() {
 	}
 }
 
+// minimumPause is how long Iggy stays paused, even if all responses come sooner.
+func minimumPause(t *testing.T) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(os.Getenv("KAFKA_GATEWAY_TEST_PAUSE"), "5s"))
+	require.NoError(t, err, "KAFKA_GATEWAY_TEST_PAUSE")
+	return d
+}
+
 // TestPause stops Iggy where it stands, under load. Requests get responses while Iggy is still paused, the
 // group does not rebalance, and everything continues when Iggy does.
 func TestPause(t *testing.T) { testPause(t, realServer) }
 
-func testPause(t *testing.T, with servers) {
-	with.eachCoordinator(t, func(t *testing.T, iggy iggytest.Server, coordinator string) {
+func testPause(t *testing.T, start iggytest.Start) {
+	eachCoordinator(t, func(t *testing.T, coordinator string) {
 		got := newResponses()
-		s := startScene(t, iggy, coordinator, kgo.WithHooks(got))
-		s.steady()
-		s.progress("the start") // a member that still has to list offsets would send no Fetch during the pause
-		lost := s.group.lost()
-		before := [2]int{s.producers[0].total(), s.producers[1].total()}
-		iggy.Pause()
-		got.reset()
-		over := time.After(pause(t))
-		s.probe()
-		got.await(t, kmsg.Produce, 1)
-		got.await(t, kmsg.Fetch, 1)
-		got.await(t, kmsg.Heartbeat, 4)
-		<-over
-		during := [2]int{s.producers[0].total(), s.producers[1].total()}
-		iggy.Resume()
-		acked, consumed := s.progress("the pause")
-		t.Logf("paused %v (%d and %d records were on their way): all partitions took records %v after it, and handed them out after %v",
-			pause(t), during[0]-before[0], during[1]-before[1], acked, consumed)
+		s := startBasic(t, start(t, iggytest.NoFsync()), coordinator, kgo.WithHooks(got))
+		s.basic.AwaitProgress(t) // a member that still has to list offsets would send no Fetch during the pause
+		revoked := s.basic.Generations.Revoked()
+		s.survive("server: SIGSTOP", func() {
+			s.server.Pause()
+			defer s.server.Resume()
+			got.reset()
+			over := time.After(minimumPause(t))
+			s.probe()
+			got.await(t, kmsg.Produce, 1)
+			got.await(t, kmsg.Fetch, 1)
+			got.await(t, kmsg.Heartbeat, 4)
+			<-over
+		})
 		got.noneFailed(t)
-		require.Equal(t, lost, s.group.lost(), "partitions that members lost: the group has rebalanced")
-		s.end()
+		require.Equal(t, revoked, s.basic.Generations.Revoked(), "the group has rebalanced")
+		s.verify()
 	})
 }
 
@@ -140,40 +145,21 @@ func testPause(t *testing.T, with servers) {
 // and the new member gets its partitions when Iggy resumes.
 func TestPauseAmidRebalance(t *testing.T) { testPauseAmidRebalance(t, realServer) }
 
-func testPauseAmidRebalance(t *testing.T, with servers) {
-	with(t, func(t *testing.T, iggy iggytest.Server) {
-		got := newResponses()
-		s := startScene(t, iggy, durable, kgo.WithHooks(got))
-		s.steady()
-		members := s.group.members()
-		iggy.Pause()
+func testPauseAmidRebalance(t *testing.T, start iggytest.Start) {
+	got := newResponses()
+	s := startBasic(t, start(t, iggytest.NoFsync()), "durable", kgo.WithHooks(got))
+	members := s.basic.Generations.Members()
+	s.survive("server: SIGSTOP", func() {
+		s.server.Pause()
+		defer s.server.Resume()
 		got.reset()
-		s.group.join()
-		over := time.After(pause(t))
+		s.basic.AddMember()
+		over := time.After(minimumPause(t))
 		got.await(t, kmsg.JoinGroup, 2) // the first only gives the new member its ID
 		<-over
 		got.noneFailed(t)
-		iggy.Resume()
-		began := time.Now()
-		s.shared(3)
-		t.Logf("a member that had joined in a pause of %v had its share %v after it", pause(t), time.Since(began))
-		require.Subset(t, s.group.members(), members, "members that were not known any more")
-		s.progress("the pause")
-		s.end()
 	})
-}
-
-// steady waits until both members have shared the partitions, and nothing moves any more.
-func (s *scene) steady() {
-	s.t.Helper()
-	s.shared(2)
-}
-
-// shared is steady for so many members.
-func (s *scene) shared(members int) {
-	s.t.Helper()
-	require.Eventually(s.t, func() bool {
-		group := s.observer.Describe(s.t, s.group.group, once)
-		return group.State == "Stable" && len(group.Members) == members && s.group.settled(members)
-	}, patience, 10*time.Millisecond, "the members do not share the partitions")
+	s.awaitMembers(3)
+	require.Subset(t, s.basic.Generations.Members(), members, "the coordinator has forgotten a member")
+	s.verify()
 }

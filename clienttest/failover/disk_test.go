@@ -1,4 +1,4 @@
-package faults
+package failover
 
 import (
 	"io"
@@ -20,13 +20,13 @@ func TestFullDiskOfIggy09(t *testing.T) {
 }
 
 func testFullDisk(t *testing.T, iggy iggytest.DiskServer) {
-	s := startScene(t, iggy, durable)
+	s := startBasic(t, iggy, "durable")
 	for round := range 2 {
 		iggy.FillDisk()
 		s.awaitStall()
 		if round == 0 { // it takes over half a minute
-			s.awaitHealth("cluster health does not name a partition", func(out string, err error) bool {
-				return err != nil && strings.Contains(out, `"subject": "`+once+`/0"`)
+			s.awaitHealth("cluster health to name a partition", func(out string, err error) bool {
+				return err != nil && strings.Contains(out, `"subject": "`+topic+`/0"`)
 			})
 		}
 		iggy.Kill()
@@ -36,30 +36,28 @@ func testFullDisk(t *testing.T, iggy iggytest.DiskServer) {
 			require.NoError(t, err, "%s", out)
 			t.Logf("%s", out)
 		}
-		iggy.Start()
-		s.progress("restart after a full disk")
-		s.commitsKept()
-		s.awaitHealth("cluster health still fails", func(_ string, err error) bool { return err == nil })
+		s.survive("server: restart after a full disk", iggy.Start)
+		s.awaitHealth("cluster health to pass", func(_ string, err error) bool { return err == nil })
 	}
-	s.end()
+	s.verify()
 }
 
 // awaitHealth runs cluster health until it has a result.
-func (s *scene) awaitHealth(otherwise string, so func(out string, err error) bool) {
-	s.await(otherwise, func() bool {
+func (s *scene) awaitHealth(what string, so func(out string, err error) bool) {
+	await(s.t, what, func() bool {
 		time.Sleep(time.Second)
 		var out strings.Builder
-		err := cli.Run(s.t.Context(), []string{"cluster", "health", "--json", "--timeout", "10s", "-b", s.gateway.addr}, nil, &out, io.Discard)
+		err := cli.Run(s.t.Context(), []string{"cluster", "health", "--json", "--timeout", "10s", "-b", s.lone.addr}, nil, &out, io.Discard)
 		return so(out.String(), err)
 	})
 }
 
-// awaitStall waits until a producer gets no acknowledgement for two seconds.
+// awaitStall waits until the producers get no acknowledgement for two seconds.
 func (s *scene) awaitStall() {
-	counts, since := s.producers[0].counts(), time.Now()
-	s.await("records are acknowledged although the disk is full", func() bool {
-		if now := s.producers[0].counts(); now != counts {
-			counts, since = now, time.Now()
+	sends, since := len(s.workload.History().Sends), time.Now()
+	await(s.t, "the full disk to stop acknowledgements", func() bool {
+		if now := len(s.workload.History().Sends); now != sends {
+			sends, since = now, time.Now()
 		}
 		return time.Since(since) > 2*time.Second
 	})
