@@ -135,13 +135,3 @@ func TestRestartKeepsAddressesAndData(t *testing.T) {
 		})
 	}
 }
-
-// BenchmarkStart reports the time of a start alone, because a stop may wait for the clock.
-func BenchmarkStart(b *testing.B) {
-	for b.Loop() {
-		gw := gatewaytest.Run(b, gatewaytest.Dev())
-		b.StopTimer()
-		gw.Stop()
-		b.StartTimer()
-	}
-}

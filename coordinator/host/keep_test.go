@@ -236,19 +236,3 @@ func TestEmptyGroupsAreSmall(t *testing.T) {
 	require.Less(t, each, int64(1024))
 	runtime.KeepAlive(c)
 }
-
-// BenchmarkListKept is ListGroups of 10,000 empty groups and 1,000 live ones.
-func BenchmarkListKept(b *testing.B) {
-	c := kept(b, quick(), nowhere)
-	for i := range 11_000 {
-		id := fmt.Sprintf("group-%06d", i)
-		if a := stable(b, c, id); i%11 > 0 {
-			leave(b, c, id, a.MemberID)
-		}
-	}
-	require.Equal(b, 10_000, c.Count().Groups[coordinator.Empty])
-	b.ReportAllocs()
-	for b.Loop() {
-		require.Len(b, c.List(b.Context(), coordinator.Filter{}), 11_000)
-	}
-}

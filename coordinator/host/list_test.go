@@ -94,15 +94,3 @@ func TestListIsMadeOnceAChange(t *testing.T) {
 	require.Len(t, first, 3, "who has a list keeps it as it was")
 	require.Len(t, c.List(t.Context(), coordinator.Filter{States: []string{"stable"}}), 3)
 }
-
-// BenchmarkListChanged is BenchmarkList10000 with one group that comes and goes
-// between any two lists.
-func BenchmarkListChanged(b *testing.B) {
-	c, ids, _ := groups(b, 10_000)
-	b.ReportAllocs()
-	for b.Loop() {
-		j := c.Join(b.Context(), newcomer("another", "x"))
-		require.Len(b, c.List(b.Context(), coordinator.Filter{}), len(ids)+1)
-		c.Leave(b.Context(), "another", []coordinator.Identity{{MemberID: j.MemberID}})
-	}
-}

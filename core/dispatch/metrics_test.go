@@ -171,18 +171,6 @@ func TestRequestsAreTraced(t *testing.T) {
 	require.Equal(t, otelcodes.Error, ended[1].Status().Code)
 }
 
-// The cost of finding the error codes in a response about 1,000 partitions.
-func BenchmarkErrorCodes(b *testing.B) {
-	resp := kmsg.NewPtrListOffsetsResponse()
-	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, 1)
-	resp.Topics[0].Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 1000)
-	c := codesOf(resp)
-	counted := codeCounter{route: &route{metrics: mustMetrics(b)}}
-	for b.Loop() {
-		c.countCodes(resp, &counted)
-	}
-}
-
 // The total cost of dispatching a request, including metrics.
 func BenchmarkDispatchHeartbeat(b *testing.B) {
 	d := open(b, defaults, dispatchtest.Heartbeat(nil))

@@ -50,17 +50,3 @@ func BenchmarkParseAndCheck(b *testing.B) {
 		}
 	}
 }
-
-func BenchmarkFindTime(b *testing.B) {
-	for name, batch := range codecs(sized(1000, 1<<10)) {
-		b.Run(name, func(b *testing.B) {
-			parsed := batch.Batch(b)
-			b.ReportAllocs()
-			for b.Loop() {
-				_, _, ok, err := record.FindTime(parsed, recordtest.Time)
-				require.NoError(b, err)
-				require.True(b, ok)
-			}
-		})
-	}
-}

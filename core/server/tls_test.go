@@ -9,7 +9,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/binary"
 	"io"
 	"math/big"
 	"net"
@@ -164,47 +163,4 @@ func TestFramesOverTLS(t *testing.T) {
 	require.NoError(t, r.Stop(context.Background()))
 	_, err := c.Read(make([]byte, 1))
 	require.Equal(t, io.EOF, err, "the end is told")
-}
-
-func benchmarkTLS(b *testing.B, size int, secured bool, request []byte, handlers ...handler.Handler) {
-	r := startWith(b, []Option{newTLS(b).protocol()}, func(c *Config) {
-		if secured {
-			byTLS(c)
-		}
-	}, handlers...)
-	c := r.dial()
-	if secured {
-		c.Conn = tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true})
-	}
-	require.NoError(b, c.SetDeadline(time.Time{}))
-	answer := make([]byte, 64<<10)
-	b.SetBytes(int64(size))
-	b.ReportAllocs()
-	for b.Loop() {
-		c.sendRaw(request)
-		_, err := io.ReadFull(c, answer[:4])
-		require.NoError(b, err)
-		for left := int(binary.BigEndian.Uint32(answer)); left > 0; {
-			n, err := c.Read(answer[:min(left, len(answer))])
-			require.NoError(b, err)
-			left -= n
-		}
-	}
-}
-
-func BenchmarkTransport(b *testing.B) {
-	records := make([]byte, 1<<20)
-	fetch := dispatchtest.Fetch(
-		func(context.Context, handler.Call, *kmsg.FetchRequest) ([]byte, error) { return records, nil })
-	for name, secured := range map[string]bool{"plain": false, "tls": true} {
-		b.Run("fetch1MiB/"+name, func(b *testing.B) {
-			benchmarkTLS(b, 1<<20, secured, frame(kmsg.NewPtrFetchRequest(), 11, 1), fetch)
-		})
-		b.Run("produce1MiB/"+name, func(b *testing.B) {
-			benchmarkTLS(b, 1<<20, secured, frame(produceOf(1<<20), 9, 1), dispatchtest.Produce())
-		})
-		b.Run("heartbeat/"+name, func(b *testing.B) {
-			benchmarkTLS(b, 1, secured, frame(quick(0), 4, 1), dispatchtest.Heartbeat(nil))
-		})
-	}
 }

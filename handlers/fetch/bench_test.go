@@ -2,7 +2,6 @@ package fetch_test
 
 import (
 	"context"
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,29 +41,5 @@ func BenchmarkFetch(b *testing.B) {
 				require.NoError(b, err)
 			}
 		})
-	}
-}
-
-// BenchmarkIdlePartitions appends one record to one of many partitions and fetches it.
-func BenchmarkIdlePartitions(b *testing.B) {
-	for _, partitions := range []int32{20, 2000, 20_000} {
-		for _, session := range []bool{true, false} {
-			b.Run(fmt.Sprintf("partitions=%d/session=%t", partitions, session), func(b *testing.B) {
-				s := embeddedtest.Open(b)
-				topic := createTopic(b, s, "a", partitions)
-				c, req := consumer{t: b, handler: fetch.New(s, limits), epoch: -1}, request(fromStart("a", partitions)...)
-				if session {
-					c.epoch = 0
-					c.send(req)
-					req = request(ask{"a", 0, 0, mib})
-				}
-				b.ReportAllocs()
-				for b.Loop() {
-					produce(b, s, topic, 0)
-					require.NotEmpty(b, c.send(req).Topics[0].Partitions[0].RecordBatches)
-					req.Topics[0].Partitions[0].FetchOffset++
-				}
-			})
-		}
 	}
 }

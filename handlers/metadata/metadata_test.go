@@ -195,29 +195,3 @@ func TestFailingCreation(t *testing.T) {
 		require.Equal(t, want, resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode, name)
 	}
 }
-
-func BenchmarkOneTopic(b *testing.B)    { bench(b, 1, 1) }
-func BenchmarkTenThousand(b *testing.B) { bench(b, 10000, 10) }
-
-func bench(b *testing.B, topics int, partitions int32) {
-	s := admintest.New(b)
-	for i := range topics {
-		_, err := s.Create(fmt.Sprintf("topic-%06d", i), partitions, nil)
-		require.NoError(b, err)
-	}
-	h, call := open(s, defaults), handler.Call{MaxFrame: 100 << 20}
-	req := ask(12)
-	if topics == 1 {
-		req = ask(12, "topic-000000")
-	}
-	var buf []byte
-	b.ReportAllocs()
-	for b.Loop() {
-		resp, err := h.Handle(context.Background(), call, req)
-		if err != nil {
-			b.Fatal(err)
-		}
-		resp.SetVersion(12)
-		buf = resp.AppendTo(buf[:0])
-	}
-}

@@ -167,23 +167,3 @@ func TestTenThousandPartitions(t *testing.T) {
 		}
 	}
 }
-
-func BenchmarkTenThousandPartitions(b *testing.B) {
-	l := newLive(b)
-	topic := l.create("t", 10_000)
-	b.Run("commit", func(b *testing.B) {
-		for b.Loop() {
-			l.commitAll(8, "g", topic, 5, "md")
-		}
-	})
-	b.Run("fetch named", func(b *testing.B) {
-		for b.Loop() {
-			l.fetched(8, "g", topic)
-		}
-	})
-	b.Run("fetch all", func(b *testing.B) {
-		for b.Loop() {
-			l.fetched(8, "g")
-		}
-	})
-}

@@ -139,20 +139,3 @@ func BenchmarkRead(b *testing.B) {
 		}
 	})
 }
-
-func BenchmarkCommitOffsets(b *testing.B) {
-	for _, sync := range []bool{false, true} {
-		b.Run(fmt.Sprintf("sync=%v", sync), func(b *testing.B) {
-			s := benchStore(b, sync)
-			p := benchTopic(b, s, 1)[0]
-			b.RunParallel(func(pb *testing.PB) {
-				for pb.Next() {
-					err := s.CommitOffsets(b.Context(), "g", []backend.Commit{{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: 1}}})
-					if err != nil {
-						b.Fatal(err)
-					}
-				}
-			})
-		})
-	}
-}

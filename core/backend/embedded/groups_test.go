@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -95,28 +94,4 @@ func TestLogDir(t *testing.T) {
 	require.Equal(t, cfg.Dir, dir.Path)
 	require.Positive(t, dir.Usable)
 	require.GreaterOrEqual(t, dir.Total, dir.Usable)
-}
-
-// BenchmarkEachGroup iterates over 100,000 groups, half of which have only
-// offsets. Their names have one length, or fifty different lengths.
-func BenchmarkEachGroup(b *testing.B) {
-	const n = 100_000
-	for name, lengths := range map[string]int{"one length": 1, "fifty lengths": 50} {
-		b.Run(name, func(b *testing.B) {
-			s := benchStore(b, false)
-			p := benchTopic(b, s, 1)[0]
-			for i := range n {
-				g := fmt.Sprintf("group-%06d%s", i*7919%n, strings.Repeat("x", i%lengths))
-				require.NoError(b, s.CommitOffsets(b.Context(), g, []backend.Commit{{Partition: p}}))
-				if i%2 == 0 {
-					require.NoError(b, s.SaveGroup(b.Context(), g, make([]byte, 200)))
-				}
-			}
-			for b.Loop() {
-				got := 0
-				require.NoError(b, s.EachGroup(b.Context(), func(string, []byte) error { got++; return nil }))
-				require.Equal(b, n, got)
-			}
-		})
-	}
 }

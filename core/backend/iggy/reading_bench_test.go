@@ -6,9 +6,6 @@ import (
 	"sync"
 	"testing"
 
-	iggyclient "github.com/apache/iggy/foreign/go/client"
-	"github.com/apache/iggy/foreign/go/client/tcp"
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -55,8 +52,8 @@ func each(b *testing.B, f func(partition uint32) (messages int)) {
 	b.ReportMetric(float64(total)/b.Elapsed().Seconds(), "messages/s")
 }
 
-// Consuming four partitions, 1 KiB a record, about 1,000 records a request: the
-// SDK alone, this store from the server, and this store from its cache.
+// Consuming four partitions, 1 KiB a record, about 1,000 records a request:
+// from the server, and from the store's cache.
 func BenchmarkConsume(b *testing.B) {
 	server := iggytest.Real(b, iggytest.NoFsync())
 	box := newBox(b, server)
@@ -70,20 +67,6 @@ func BenchmarkConsume(b *testing.B) {
 			require.NoError(b, box.send(context.Background(), at, p, ms))
 		}
 	}
-	b.Run("SDK", func(b *testing.B) { benchSDK(b, iggytest.SDKAddress(b, server), at) })
-	b.Run("client", func(b *testing.B) {
-		each(b, func(p uint32) (n int) {
-			for n < benchMessages {
-				polled, err := box.store.server.Poll(context.Background(), at, p, iggcon.OffsetPollingStrategy(uint64(n)), benchBatch)
-				if err != nil {
-					b.Error(err)
-					return n
-				}
-				n += len(polled.Messages)
-			}
-			return n
-		})
-	})
 	read := func(b *testing.B) {
 		bufs := make([][]byte, benchPartitions)
 		each(b, func(p uint32) (n int) {
@@ -120,31 +103,4 @@ func BenchmarkConsume(b *testing.B) {
 		}
 	}
 	b.Run("cache", read)
-}
-
-func benchSDK(b *testing.B, address string, at driver.Topic) {
-	clients := make([]iggcon.Client, benchPartitions)
-	for i := range clients {
-		c, err := iggyclient.NewIggyClient(iggyclient.WithTcp(tcp.WithServerAddress(address)))
-		require.NoError(b, err)
-		b.Cleanup(func() { _ = c.Close() })
-		_, err = c.LoginUser(iggytest.Username, iggytest.Password)
-		require.NoError(b, err)
-		clients[i] = c
-	}
-	stream, err := iggcon.NewIdentifier(at.Stream)
-	require.NoError(b, err)
-	topic, err := iggcon.NewIdentifier(at.Name)
-	require.NoError(b, err)
-	each(b, func(p uint32) (n int) {
-		for n < benchMessages {
-			polled, err := clients[p].PollMessages(stream, topic, iggcon.DefaultConsumer(), iggcon.OffsetPollingStrategy(uint64(n)), benchBatch, false, &p)
-			if err != nil {
-				b.Error(err)
-				return n
-			}
-			n += len(polled.Messages)
-		}
-		return n
-	})
 }

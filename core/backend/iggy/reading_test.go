@@ -279,20 +279,3 @@ func (b *box) awaitWrite(id backend.Partition, end int64, write func()) []string
 	}
 	return values(b.consume(id, end, 1<<20))
 }
-
-// BenchmarkWake measures the time from a write until a waiting consumer has read it.
-func BenchmarkWake(b *testing.B) {
-	for _, writer := range []string{"kafka", "native"} {
-		b.Run(writer, func(b *testing.B) {
-			box := newBox(b, iggytest.Real(b, iggytest.NoFsync()))
-			id, at := box.topic("t")
-			write := func() { box.produce(id, recordtest.Values("x")) }
-			if writer == "native" {
-				write = func() { box.native(at, natives("x")...) }
-			}
-			for end := int64(0); b.Loop(); end++ {
-				box.awaitWrite(id, end, write)
-			}
-		})
-	}
-}

@@ -3,7 +3,6 @@ package iggy
 import (
 	"context"
 	"encoding/binary"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -237,34 +236,6 @@ func (d withoutArrivals) Capabilities() driver.Capabilities {
 	caps := d.Driver.Capabilities()
 	caps.Arrivals = nil
 	return caps
-}
-
-// BenchmarkNativeDelay measures, on the fake of Iggy 0.10, the time from the start of a native send
-// until a consumer that has been idle for about a second has read the message.
-func BenchmarkNativeDelay(b *testing.B) {
-	for _, mode := range []string{"waiting", "polling"} {
-		b.Run(mode, func(b *testing.B) {
-			box, _ := newBox010(b)
-			id, at := box.topic("t")
-			if mode == "polling" {
-				box.wrap(func(d driver.Driver) driver.Driver { return withoutArrivals{d} })
-			}
-			var delays []time.Duration
-			for end := int64(0); b.Loop(); end++ {
-				var sent atomic.Pointer[time.Time]
-				box.awaitWrite(id, end, func() {
-					time.AfterFunc(700*time.Millisecond+rand.N(600*time.Millisecond), func() {
-						sent.Store(new(time.Now()))
-						_ = box.send(b.Context(), at, 0, natives("x"))
-					})
-				})
-				delays = append(delays, time.Since(*sent.Load()))
-			}
-			slices.Sort(delays)
-			b.ReportMetric(delays[len(delays)/2].Seconds()*1000, "median-ms")
-			b.ReportMetric(delays[len(delays)*9/10].Seconds()*1000, "p90-ms")
-		})
-	}
 }
 
 func TestNativeWritesToATopicOnOneNodeAreNoticed(t *testing.T) {

@@ -145,13 +145,3 @@ func TestCallsAreTraced(t *testing.T) {
 	require.Equal(t, request.SpanContext().SpanID(), spans.Ended()[0].Parent().SpanID())
 	require.Equal(t, "backend unavailable", spans.Ended()[0].Status().Description)
 }
-
-// What measuring adds to a call.
-func BenchmarkMeasured(b *testing.B) {
-	m, err := measured.New(scripted{}, prometheus.NewRegistry(), nil)
-	require.NoError(b, err)
-	b.ReportAllocs()
-	for b.Loop() {
-		_, _, _ = m.Read(b.Context(), backend.Read{})
-	}
-}

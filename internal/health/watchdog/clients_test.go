@@ -433,10 +433,3 @@ func TestSuccessNeitherAllocatesNorLocks(t *testing.T) {
 	w.End(t.Context(), problem.Ticket{}, producedTo("orders", 0, kerr.NotEnoughReplicas, "").Exchange)
 	check()
 }
-
-func BenchmarkRequest(b *testing.B) {
-	w, e := newWatchdog(new(store), false, 0, nil), produced(noError)
-	for ctx := b.Context(); b.Loop(); {
-		w.End(ctx, w.Begin(e.Request), e.Exchange)
-	}
-}

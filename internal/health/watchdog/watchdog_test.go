@@ -334,14 +334,3 @@ func TestWatchingAllocatesNothing(t *testing.T) {
 	b := newWatched(inner, newWatchdog(inner, false, 0, nil))
 	require.Zero(t, testing.AllocsPerRun(10_000, func() { _, _, _ = b.Read(t.Context(), backend.Read{Partition: partition}) }))
 }
-
-func BenchmarkRead(b *testing.B) {
-	inner := new(store)
-	for name, logs := range map[string]backend.Logs{"bare": inner, "watched": newWatched(inner, newWatchdog(inner, false, 0, nil))} {
-		b.Run(name, func(b *testing.B) {
-			for ctx := b.Context(); b.Loop(); {
-				_, _, _ = logs.Read(ctx, backend.Read{Partition: partition})
-			}
-		})
-	}
-}

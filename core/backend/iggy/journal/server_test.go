@@ -334,33 +334,3 @@ func TestServerForgets(t *testing.T) {
 		require.NoError(t, j.Close())
 	})
 }
-
-// BenchmarkCommit: callers share sends. The server writes with fsync.
-func BenchmarkCommit(b *testing.B) {
-	for _, callers := range []int{1, 10, 100, 1000} {
-		b.Run(fmt.Sprint(callers, "-callers"), func(b *testing.B) {
-			j := open(b, connect(b, iggytest.Real(b)))
-			change := []Change{{"group/topic/0", make([]byte, 50)}}
-			work := make(chan struct{}, callers)
-			var wg sync.WaitGroup
-			for range callers {
-				wg.Go(func() {
-					for range work {
-						if err := j.Commit(context.Background(), change); err != nil {
-							b.Error(err)
-						}
-					}
-				})
-			}
-			b.ResetTimer()
-			for range b.N {
-				work <- struct{}{}
-			}
-			close(work)
-			wg.Wait()
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "commits/s")
-			b.StopTimer()
-			require.NoError(b, j.Close())
-		})
-	}
-}

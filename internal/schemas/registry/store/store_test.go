@@ -292,35 +292,3 @@ func TestReplicaWithoutTheTopic(t *testing.T) {
 	follows = false
 	require.Greater(t, register(t, s, 1), catalog.MinReplicaMargin)
 }
-
-func BenchmarkCatalog(b *testing.B) {
-	for _, versions := range []int{10, 10_000} {
-		topic := &fakeTopic{id: uuid.New()}
-		for n := 1; n <= versions; n++ {
-			topic.records = append(topic.records, catalog.Record{
-				Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":"s%d","version":1,"magic":1}`, n),
-				Value: fmt.Appendf(nil, `{"id":%d,"schema":%q}`, n, fmt.Sprintf(`{"type":"int","label":"%01000d"}`, n)),
-			})
-		}
-		b.Run(fmt.Sprint("replay/", versions), func(b *testing.B) {
-			for b.Loop() {
-				require.Equal(b, versions, current(b, topic.gateway()).Len())
-			}
-		})
-		b.Run(fmt.Sprint("first-registration/", versions), func(b *testing.B) {
-			for b.Loop() {
-				b.StopTimer()
-				c := current(b, topic.gateway())
-				b.StartTimer()
-				_, _, err := c.Register(b.Context(), "new", catalog.Registration{Schema: numbered(1)})
-				require.NoError(b, err)
-			}
-		})
-		b.Run(fmt.Sprint("id/", versions), func(b *testing.B) {
-			c := current(b, topic.gateway())
-			for b.Loop() {
-				catalog.First(c.WithID(7))
-			}
-		})
-	}
-}

@@ -1,7 +1,6 @@
 package acls
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
@@ -28,34 +27,6 @@ func filled(t testing.TB, n int) *List {
 	}
 	create(t, l, acls...)
 	return l
-}
-
-// ACLs for other names or users do not slow down a check:
-//
-//	go test ./security/acls -run - -bench .
-func BenchmarkAuthorize(b *testing.B) {
-	for _, n := range []int{0, 10, 10_000} {
-		b.Run(fmt.Sprintf("ACLs=%d", 3*n+1), func(b *testing.B) {
-			l := filled(b, n)
-			ctx := context.Background()
-			on := security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: "orders"}
-			b.ReportAllocs()
-			for b.Loop() {
-				if !l.Authorize(ctx, producer, kmsg.ACLOperationWrite, on) {
-					b.Fatal("denied")
-				}
-			}
-		})
-	}
-}
-
-func BenchmarkCreate(b *testing.B) {
-	l := filled(b, 3333)
-	extra := acl("a", "extra", kmsg.ACLOperationRead)
-	for b.Loop() {
-		l.CreateACLs(context.Background(), []security.ACL{extra})
-		l.DeleteACLs(context.Background(), []security.ACLFilter{filterOf(extra)})
-	}
 }
 
 func TestQuestionsAllocateNothing(t *testing.T) {
