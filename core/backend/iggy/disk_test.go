@@ -28,8 +28,8 @@ func (d *diskServer) Stats(context.Context) (*iggcon.Stats, error) { return &d.s
 func TestLogDir(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	d := &diskServer{Admin: f.server}
-	f.wire.Admin = d
+	d := &diskServer{Admin: f.Server}
+	f.Wire.Admin = d
 	for name, c := range map[string]struct {
 		stats         iggcon.Stats
 		err           error

@@ -7,16 +7,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 var (
@@ -46,54 +42,36 @@ func isRetriable(err error) bool {
 // fakes is a store over a fake server and a fake journal.
 type fakes struct {
 	testing.TB
-	server  *faketest.Server
-	wire    *faketest.Client
-	journal *faketest.Journal
-	cfg     Config
-	opts    Options
-	logs    *observer.ObservedLogs
+	*faketest.Fixture
+	cfg  Config
+	opts Options
 	*Store
 }
 
 // newFakes starts a store after prepare has changed the fakes.
 func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	t.Helper()
-	core, logs := observer.New(zapcore.InfoLevel)
-	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs}
-	f.cfg, f.opts = DefaultConfig(), Options{Log: zap.New(core), checkpointInterval: time.Hour, skipChecks: true}
+	f := &fakes{TB: t, Fixture: faketest.NewFixture(t)}
+	f.cfg, f.opts = DefaultConfig(), Options{Log: f.Logger, checkpointInterval: time.Hour, skipChecks: true}
 	for _, p := range prepare {
 		p(f)
 	}
-	f.start()
-	t.Cleanup(func() { require.NoError(t, f.Store.Close()) })
+	f.Run(f.open)
 	return f
 }
 
-func (f *fakes) create(name string, partitions int32, configs ...string) backend.Topic {
-	f.Helper()
-	overrides := map[string]string{}
-	for i := 0; i+1 < len(configs); i += 2 {
-		overrides[configs[i]] = configs[i+1]
-	}
-	topic, err := f.CreateTopic(context.Background(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
-	require.NoError(f, err)
-	return topic
-}
-
-// start starts a store in place of the last one.
-func (f *fakes) start() {
+// open starts a store in place of the last one.
+func (f *fakes) open() faketest.Store {
 	f.Helper()
 	f.opts.dial = f.dial
 	f.opts.openJournal = func(context.Context, driver.Storage, journal.Options) (metastore.Journal, error) {
-		return f.journal, nil
+		return f.Journal, nil
 	}
-	configs, err := topicconfig.NewCatalog(nil)
-	require.NoError(f, err)
-	f.Store = New(f.cfg, configs, f.opts)
+	f.Store = New(f.cfg, f.NewConfigs(), f.opts)
 	require.NoError(f, f.Store.Start(context.Background()))
+	return f.Store
 }
 
 func (f *fakes) dial(context.Context, Config, Options) (driver.Driver, error) {
-	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
-	return faketest.Driver(f.wire), nil
+	return f.Dial(), nil
 }

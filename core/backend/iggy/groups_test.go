@@ -29,7 +29,7 @@ func (f *fakes) commitAt(group string, topic backend.Topic, index int32, at time
 func TestExpireAndCommit(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 3)
+	topic := f.Create("t", 3)
 	old, now := time.UnixMilli(1000), time.UnixMilli(5000)
 	for i := range int32(3) {
 		f.commitAt("g", topic, i, old)
@@ -52,7 +52,7 @@ func TestExpireMany(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
 	const partitions = 2500
-	topic := f.create("t", partitions)
+	topic := f.Create("t", partitions)
 	group := strings.Repeat("g", 10_000)
 	var all []backend.Commit
 	for i := range int32(partitions) {
@@ -60,7 +60,7 @@ func TestExpireMany(t *testing.T) {
 	}
 	require.NoError(t, f.CommitOffsets(t.Context(), group, all))
 	commits := 0
-	f.journal.Before = func(changes []journal.Change) {
+	f.Journal.Before = func(changes []journal.Change) {
 		commits++
 		size := 0
 		for _, c := range changes {
@@ -73,7 +73,7 @@ func TestExpireMany(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, left)
 	require.Greater(t, commits, 2)
-	require.Zero(t, f.journal.Keys(metastore.KeyOffset))
+	require.Zero(t, f.Journal.Keys(metastore.KeyOffset))
 }
 
 // While the journal refuses, states and offsets stay as they are, and are read from
@@ -81,11 +81,11 @@ func TestExpireMany(t *testing.T) {
 func TestGroupsWhileIggyIsAway(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
+	topic := f.Create("t", 1)
 	require.NoError(t, f.SaveGroup(t.Context(), "g", []byte("state")))
 	f.commitAt("g", topic, 0, time.UnixMilli(1))
-	f.journal.Fail(backend.ErrUnavailable)
-	f.server.Set(func() { f.server.Err = backend.ErrUnavailable })
+	f.Journal.Fail(backend.ErrUnavailable)
+	f.Server.Set(func() { f.Server.Err = backend.ErrUnavailable })
 	require.ErrorIs(t, f.SaveGroup(t.Context(), "g", []byte("other")), backend.ErrUnavailable)
 	require.ErrorIs(t, f.SaveGroup(t.Context(), "g", nil), backend.ErrUnavailable)
 	_, err := f.ExpireOffsets(t.Context(), "g", time.UnixMilli(2), nil)

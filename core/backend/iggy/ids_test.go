@@ -47,7 +47,7 @@ func TestDeleteTopicOfLongGroups(t *testing.T) {
 func deleteTopicOfLongGroups(t *testing.T, group string, partitions int32) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", partitions)
+	topic := f.Create("t", partitions)
 	all := make([]backend.Commit, topic.Partitions)
 	for i := range all {
 		all[i].Partition = backend.Partition{Topic: topic.ID, Index: int32(i)}
@@ -57,14 +57,14 @@ func deleteTopicOfLongGroups(t *testing.T, group string, partitions int32) {
 		for half := range slices.Chunk(all, len(all)/2) {
 			require.NoError(t, f.CommitOffsets(t.Context(), group, half))
 		}
-		require.Equal(t, len(all), f.journal.Keys(metastore.KeyOffset))
+		require.Equal(t, len(all), f.Journal.Keys(metastore.KeyOffset))
 	}
 	require.ErrorIs(t, f.CommitOffsets(t.Context(), group, all), backend.ErrTooLarge)
 	commit()
 	require.NoError(t, f.DeleteOffsets(t.Context(), group))
-	require.Zero(t, f.journal.Keys(metastore.KeyOffset))
+	require.Zero(t, f.Journal.Keys(metastore.KeyOffset))
 	commit()
 	require.NoError(t, f.DeleteTopic(t.Context(), topic.ID))
-	require.Zero(t, f.journal.Keys(metastore.KeyOffset))
-	f.create("t", 1)
+	require.Zero(t, f.Journal.Keys(metastore.KeyOffset))
+	f.Create("t", 1)
 }

@@ -15,12 +15,12 @@ import (
 func TestOffsetsWhileIggyIsAway(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
+	topic := f.Create("t", 1)
 	p := backend.Partition{Topic: topic.ID}
 	one := backend.Commit{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: 3, LeaderEpoch: -1, Metadata: "\xff"}}
 	require.NoError(t, f.CommitOffsets(t.Context(), "g\x00", []backend.Commit{one}))
-	f.server.Set(func() { f.server.Err = backend.ErrUnavailable })
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Server.Set(func() { f.Server.Err = backend.ErrUnavailable })
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.ErrorIs(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{one}), backend.ErrUnavailable)
 	got, err := f.FetchOffsets(t.Context(), "g\x00", []backend.Partition{p})
 	require.NoError(t, err)
@@ -35,7 +35,7 @@ func TestOffsetsWhileIggyIsAway(t *testing.T) {
 func TestOffsetsAreBounded(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, func(f *fakes) { f.opts.maxJournalBytes = 2000 })
-	topic := f.create("t", 2)
+	topic := f.Create("t", 2)
 	annotate := func(group string, index int32, offset int64, metadata string) error {
 		p := backend.Partition{Topic: topic.ID, Index: index}
 		return f.CommitOffsets(t.Context(), group,
@@ -52,10 +52,10 @@ func TestOffsetsAreBounded(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrTooLarge)
 	require.Greater(t, groups, 10)
 	require.ErrorIs(t, commit("0", 1, 1), backend.ErrTooLarge, "another partition")
-	size := f.journal.Size()
+	size := f.Journal.Size()
 	require.ErrorIs(t, annotate("0", 0, 2, "m"), backend.ErrTooLarge, "metadata where there was none")
 	require.ErrorIs(t, annotate("noted", 0, 2, "fives"), backend.ErrTooLarge, "longer metadata")
-	require.Equal(t, size, f.journal.Size())
+	require.Equal(t, size, f.Journal.Size())
 	require.NoError(t, annotate("noted", 0, 2, "for4"), "as much as there was")
 	require.NoError(t, annotate("noted", 0, 3, "f"), "less")
 	require.NoError(t, annotate("noted", 0, -1, ""), "one that deletes")
@@ -67,7 +67,7 @@ func TestOffsetsAreBounded(t *testing.T) {
 func TestAdmittedOffsetsPassTheLimit(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, func(f *fakes) { f.opts.maxJournalBytes = 2000 })
-	commits := []backend.Commit{{Partition: backend.Partition{Topic: f.create("t", 1).ID}}}
+	commits := []backend.Commit{{Partition: backend.Partition{Topic: f.Create("t", 1).ID}}}
 	require.ErrorIs(t, f.AdmitOffsets(t.Context(), strings.Repeat("g", 1<<15), slices.Repeat(commits, 1024)), backend.ErrTooLarge, "above journal.MaxCommit")
 	require.NoError(t, f.AdmitOffsets(t.Context(), "admitted", commits))
 	require.NoError(t, f.CommitOffsets(t.Context(), strings.Repeat("g", 2000), commits))

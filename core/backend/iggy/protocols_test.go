@@ -27,10 +27,10 @@ func TestStartRetries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t, func(f *fakes) {
-			f.server.Errs["EnsureStream"] = backend.ErrOutcomeUnknown
-			f.server.Errs["Topics"] = backend.ErrUnavailable
+			f.Server.Errs["EnsureStream"] = backend.ErrOutcomeUnknown
+			f.Server.Errs["Topics"] = backend.ErrUnavailable
 			for i, method := range []string{"EnsureStream", "Topics"} {
-				time.AfterFunc(time.Duration(i+1)*time.Second, func() { f.server.Set(func() { delete(f.server.Errs, method) }) })
+				time.AfterFunc(time.Duration(i+1)*time.Second, func() { f.Server.Set(func() { delete(f.Server.Errs, method) }) })
 			}
 		})
 		require.NoError(t, f.Healthy(t.Context()))

@@ -49,8 +49,8 @@ func TestTheLeaseIsLost(t *testing.T) {
 	t.Parallel()
 	lost := make(chan error, 1)
 	f := newFakes(t, func(f *fakes) { f.opts.OnLost = func(err error) { lost <- err } })
-	topic := f.create("t", 1)
-	close(f.journal.LeaseLost)
+	topic := f.Create("t", 1)
+	close(f.Journal.LeaseLost)
 	require.ErrorContains(t, <-lost, "iggy.internal_stream")
 	_, err := f.Topic(t.Context(), "t")
 	require.ErrorIs(t, err, backend.ErrUnavailable)
@@ -58,7 +58,7 @@ func TestTheLeaseIsLost(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	_, err = f.NewProducerID(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
-	require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1)
 }
 
 func TestNothingBeforeTheStartAndAfterTheEnd(t *testing.T) {
@@ -90,7 +90,7 @@ func TestAStartThatFails(t *testing.T) {
 func TestStartWithoutPermissions(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	f.server.Set(func() { f.server.Errs["EnsureStream"] = ierror.ErrUnauthorized })
+	f.Server.Set(func() { f.Server.Errs["EnsureStream"] = ierror.ErrUnauthorized })
 	s := New(f.cfg, f.configs, f.opts)
 	s.opts.dial = f.dial
 	err := s.Start(t.Context())
@@ -102,7 +102,7 @@ func TestStartWithoutPermissions(t *testing.T) {
 func TestToolsAfterClose(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	p := backend.Partition{Topic: f.create("t", 1).ID}
+	p := backend.Partition{Topic: f.Create("t", 1).ID}
 	require.NoError(t, f.Close())
 	for _, call := range []func() error{
 		func() error { _, err := f.DeleteRecords(context.Background(), p, 1); return err },

@@ -26,13 +26,13 @@ import (
 func TestTopicsKeepTheirIDs(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	made := f.create("made", 2)
-	f.server.Native(t, "kafka", "native", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	made := f.Create("made", 2)
+	f.Server.Native(t, "kafka", "native", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	native, err := f.find("native")
 	require.NoError(t, err)
 	f.Store.Close()
-	f.server.Restart()
-	f.start()
+	f.Server.Restart()
+	f.Restart()
 	for range 2 {
 		for _, want := range []backend.Topic{made, native} {
 			got, err := f.Topic(t.Context(), want.Name)
@@ -42,8 +42,8 @@ func TestTopicsKeepTheirIDs(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, want, got)
 		}
-		f.server.Restart() // changes nothing any more
-		f.restart()
+		f.Server.Restart() // changes nothing any more
+		f.Restart()
 	}
 }
 
@@ -52,8 +52,8 @@ func TestTopicsKeepTheirIDs(t *testing.T) {
 func TestTopicsKeepTheirIDsWhenTheServerRestartsDuringALook(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
-	f.server.Set(func() { f.server.Listed = f.server.Restart })
+	f.Server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	f.Server.Set(func() { f.Server.Listed = f.Server.Restart })
 	topic, err := f.find("t")
 	require.NoError(t, err)
 	got, err := f.find("t")
@@ -66,16 +66,16 @@ func TestRefreshOutlastsTheOpeningOfAllConnections(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
 	f.deps.Connections = 34
-	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	f.Server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	left := f.deps.Connections
 	var connect func()
 	connect = func() {
-		f.server.Restart()
+		f.Server.Restart()
 		if left--; left > 0 {
-			f.server.Set(func() { f.server.Listed = connect })
+			f.Server.Set(func() { f.Server.Listed = connect })
 		}
 	}
-	f.server.Set(func() { f.server.Listed = connect })
+	f.Server.Set(func() { f.Server.Listed = connect })
 	_, err := f.find("t")
 	require.NoError(t, err)
 }
@@ -84,12 +84,12 @@ func TestRefreshOutlastsTheOpeningOfAllConnections(t *testing.T) {
 func TestTopicsMadeAgainBeforeTheServerCanBeAsked(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	first := f.create("t", 1)
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
-	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
-	f.server.Set(func() { f.server.Errs["Stats"] = backend.ErrUnavailable })
+	first := f.Create("t", 1)
+	require.NoError(t, f.Server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
+	f.Server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	f.Server.Set(func() { f.Server.Errs["Stats"] = backend.ErrUnavailable })
 	require.ErrorIs(t, f.Refresh(t.Context(), time.Now()), backend.ErrUnavailable)
-	f.server.Set(func() { delete(f.server.Errs, "Stats") })
+	f.Server.Set(func() { delete(f.Server.Errs, "Stats") })
 	second, err := f.find("t")
 	require.NoError(t, err)
 	require.NotEqual(t, first.ID, second.ID)
@@ -99,9 +99,9 @@ func TestTopicsMadeAgainBeforeTheServerCanBeAsked(t *testing.T) {
 func TestTopicsOfIggyClients(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, func(f *fakes) {
-		f.server.Native(t, "kafka", "weekly", 3, 7*24*iggcon.Hour, driver.Unlimited)
-		f.server.Native(t, "kafka", "forever", 2, iggcon.IggyExpiryNeverExpire, 4<<30)
-		f.server.Native(t, "kafka", "no/topic", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+		f.Server.Native(t, "kafka", "weekly", 3, 7*24*iggcon.Hour, driver.Unlimited)
+		f.Server.Native(t, "kafka", "forever", 2, iggcon.IggyExpiryNeverExpire, 4<<30)
+		f.Server.Native(t, "kafka", "no/topic", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	})
 	all, err := f.AllTopics(t.Context())
 	require.NoError(t, err)
@@ -109,28 +109,28 @@ func TestTopicsOfIggyClients(t *testing.T) {
 	require.Equal(t, map[string]string{"retention.ms": "-1", "retention.bytes": "2147483648"}, all[0].Overrides)
 	require.EqualValues(t, -1, all[0].Config.RetentionMs)
 	require.Empty(t, all[1].Overrides, "that is the default of Kafka too")
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
-	require.Contains(t, messages(f.logs, zapcore.WarnLevel)[0], "no/topic")
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1, "said once")
+	require.Contains(t, messages(f.Logged, zapcore.WarnLevel)[0], "no/topic")
 
 	at := client.Topic{Stream: "kafka", Name: "weekly"}
-	require.NoError(t, f.server.AddPartitions(t.Context(), at, 2))
-	require.NoError(t, f.server.UpdateTopic(t.Context(), at, iggcon.Hour, driver.Unlimited))
+	require.NoError(t, f.Server.AddPartitions(t.Context(), at, 2))
+	require.NoError(t, f.Server.UpdateTopic(t.Context(), at, iggcon.Hour, driver.Unlimited))
 	got, err := f.find("weekly")
 	require.NoError(t, err)
 	require.EqualValues(t, 5, got.Partitions)
 	require.Equal(t, map[string]string{"retention.ms": "3600000"}, got.Overrides)
-	require.NoError(t, f.server.DeleteTopic(t.Context(), at))
+	require.NoError(t, f.Server.DeleteTopic(t.Context(), at))
 	_, err = f.find("weekly")
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "still once")
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1, "still once")
 }
 
 // A partition that native tools have added is found by who asks for it.
 func TestPartitionsOfIggyClients(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
-	require.NoError(t, f.server.AddPartitions(t.Context(), client.Topic{Stream: "kafka", Name: "t"}, 1))
+	topic := f.Create("t", 1)
+	require.NoError(t, f.Server.AddPartitions(t.Context(), client.Topic{Stream: "kafka", Name: "t"}, 1))
 	require.Eventually(t, func() bool {
 		err := f.CheckPartition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
 		return err == nil
@@ -143,10 +143,10 @@ func TestPartitionsOfIggyClients(t *testing.T) {
 func TestForget(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
+	topic := f.Create("t", 1)
 	p := backend.Partition{Topic: topic.ID}
 	require.NoError(t, f.CheckPartition(t.Context(), p))
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
+	require.NoError(t, f.Server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
 	f.Invalidate(topic.ID)
 	err := f.CheckPartition(t.Context(), p)
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
@@ -156,8 +156,8 @@ func TestForget(t *testing.T) {
 func TestTopicsWhileIggyIsAway(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
-	f.server.Set(func() { f.server.Err = backend.ErrUnavailable })
+	topic := f.Create("t", 1)
+	f.Server.Set(func() { f.Server.Err = backend.ErrUnavailable })
 	f.age()
 	require.ErrorIs(t, f.Refresh(t.Context(), time.Now()), backend.ErrUnavailable)
 	got, err := f.Topic(t.Context(), "t")
@@ -172,7 +172,7 @@ func TestTopicsWhileIggyIsAway(t *testing.T) {
 	_, err = f.CreateTopic(t.Context(), backend.NewTopic{Name: "u", Partitions: 1})
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.ErrorIs(t, f.DeleteTopic(t.Context(), topic.ID), backend.ErrUnavailable)
-	f.server.Set(func() { f.server.Err = nil })
+	f.Server.Set(func() { f.Server.Err = nil })
 	require.Eventually(t, func() bool {
 		_, err := f.Topic(t.Context(), "other")
 		return errors.Is(err, backend.ErrUnknownTopic)
@@ -185,9 +185,9 @@ func TestTopicsWhileIggyIsSilent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
-		topic := f.create("t", 1)
+		topic := f.Create("t", 1)
 		silent := make(chan struct{})
-		f.server.Set(func() { f.server.Silent = silent })
+		f.Server.Set(func() { f.Server.Silent = silent })
 		f.age()
 		defer close(silent)
 		f.Invalidate(topic.ID)
@@ -206,13 +206,13 @@ func TestMissingTopicsAreNotAskedForEveryTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
-		before := f.server.Count("Topics")
+		before := f.Server.Count("Topics")
 		began := time.Now()
 		for range 1000 {
 			_, err := f.Topic(t.Context(), "missing")
 			require.ErrorIs(t, err, backend.ErrUnknownTopic)
 		}
-		require.LessOrEqual(t, f.server.Count("Topics")-before, 2+int(time.Since(began)/missAge))
+		require.LessOrEqual(t, f.Server.Count("Topics")-before, 2+int(time.Since(began)/missAge))
 	})
 }
 
@@ -220,10 +220,10 @@ func TestStreamsAreBounded(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, func(f *fakes) {
 		for i := range 4096 - 1 {
-			f.server.Native(t, "kafka", fmt.Sprint("hidden ", i), 0, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+			f.Server.Native(t, "kafka", fmt.Sprint("hidden ", i), 0, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 		}
 	})
-	f.create("last", 1)
+	f.Create("last", 1)
 	_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "more", Partitions: 1})
 	require.ErrorIs(t, err, backend.ErrTooManyTopics)
 	require.ErrorContains(t, err, "stream kafka has 4096 topics")
@@ -248,10 +248,10 @@ func TestRetentionIsIggys(t *testing.T) {
 		{[]string{"cleanup.policy", "", "retention.ms", "5"}, limits(iggcon.IggyExpiryNeverExpire, driver.Unlimited)},
 	} {
 		name := fmt.Sprint("t", i)
-		topic := f.create(name, 3, one.configs...)
+		topic := f.Create(name, 3, one.configs...)
 		require.Equal(t, one.want, f.settings(name), one.configs)
 		require.Len(t, topic.Overrides, len(one.configs)/2)
-		f.server.Restart()
+		f.Server.Restart()
 		again, err := f.find(name)
 		require.NoError(t, err)
 		require.Equal(t, topic, again)
@@ -264,7 +264,7 @@ func TestRetentionIsIggys(t *testing.T) {
 		return map[string]string{"retention.bytes": "2147483648", "max.message.bytes": "5"}, nil
 	}))
 	require.Equal(t, limits(7*day, 8<<30), f.settings("t2"))
-	f.restart()
+	f.Restart()
 	topic, err = f.find("t2")
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"retention.bytes": "2147483648", "max.message.bytes": "5"}, topic.Overrides)
@@ -273,15 +273,15 @@ func TestRetentionIsIggys(t *testing.T) {
 // A server that checks sizes in updates too refuses what is below a segment.
 func TestSizesBelowASegment(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t, func(f *fakes) { f.server.Strict = true })
+	f := newFakes(t, func(f *fakes) { f.Server.Strict = true })
 	_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{"retention.bytes": "100"}})
 	var refused *backend.ConfigError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, "retention.bytes", refused.Name)
 	_, err = f.find("t")
 	require.ErrorIs(t, err, backend.ErrUnknownTopic, "nothing is left")
-	require.Zero(t, f.journal.Keys(metastore.KeyPending))
-	topic := f.create("t", 1)
+	require.Zero(t, f.Journal.Keys(metastore.KeyPending))
+	topic := f.Create("t", 1)
 	err = f.AlterTopic(t.Context(), topic.ID, func(map[string]string) (map[string]string, error) {
 		return map[string]string{"retention.bytes": "100"}, nil
 	})
@@ -292,50 +292,50 @@ func TestSizesBelowASegment(t *testing.T) {
 func TestCreateTopicIsCutShort(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	f.journal.Before = func(changes []journal.Change) {
+	f.Journal.Before = func(changes []journal.Change) {
 		if len(changes) > 1 { // the entry
-			f.journal.Fail(backend.ErrUnavailable)
+			f.Journal.Fail(backend.ErrUnavailable)
 		}
 	}
 	_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{"max.message.bytes": "5"}})
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 	require.ErrorIs(t, f.Refresh(t.Context(), time.Now()), backend.ErrUnavailable, "a topic without an entry is not given out")
 	require.Zero(t, len(f.Cached()))
-	f.journal.Before = nil
-	f.journal.Fail(nil)
-	f.server.Restart()
-	f.restart()
+	f.Journal.Before = nil
+	f.Journal.Fail(nil)
+	f.Server.Restart()
+	f.Restart()
 	topic, err := f.Topic(t.Context(), "t")
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"max.message.bytes": "5"}, topic.Overrides)
-	require.Zero(t, f.journal.Keys(metastore.KeyPending))
+	require.Zero(t, f.Journal.Keys(metastore.KeyPending))
 }
 
 // And in the middle of DeleteTopic: the next start removes what is left.
 func TestDeleteTopicIsCutShort(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1, "max.message.bytes", "5")
+	topic := f.Create("t", 1, "max.message.bytes", "5")
 	p := backend.Partition{Topic: topic.ID}
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p}}))
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.NoError(t, f.DeleteTopic(t.Context(), topic.ID))
 	offsets, err := f.FetchOffsets(t.Context(), "g", nil)
 	require.NoError(t, err)
 	require.Empty(t, offsets)
-	f.journal.Fail(nil)
-	f.restart()
-	require.Zero(t, f.journal.Keys(metastore.KeyOffset)+f.journal.Keys(metastore.KeyConfigs)+f.journal.Keys(metastore.KeyTopic))
+	f.Journal.Fail(nil)
+	f.Restart()
+	require.Zero(t, f.Journal.Keys(metastore.KeyOffset)+f.Journal.Keys(metastore.KeyConfigs)+f.Journal.Keys(metastore.KeyTopic))
 }
 
 func TestTopicMap(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, func(f *fakes) {
-		f.cfg.TopicMap = "orders = sales/orders 2024 , old=kafka/new"
-		f.server.Native(t, "sales", "orders 2024", 2, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
-		f.server.Native(t, "sales", "not mapped", 2, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
-		f.server.Native(t, "kafka", "new", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
-		f.server.Native(t, "kafka", "old", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+		f.topicMap = "orders = sales/orders 2024 , old=kafka/new"
+		f.Server.Native(t, "sales", "orders 2024", 2, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+		f.Server.Native(t, "sales", "not mapped", 2, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+		f.Server.Native(t, "kafka", "new", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+		f.Server.Native(t, "kafka", "old", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	})
 	all, err := f.AllTopics(t.Context())
 	require.NoError(t, err)
@@ -347,11 +347,11 @@ func TestTopicMap(t *testing.T) {
 	require.Equal(t, driver.Topic{Stream: "sales", Name: "orders 2024"}, f.cache.get(p.Topic).At)
 	// What lies in a stream that is not looked at is kept.
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p}}))
-	f.cfg.TopicMap = ""
-	f.restart()
-	require.Equal(t, 1, f.journal.Keys(metastore.KeyOffset))
-	f.cfg.TopicMap = "orders=sales/orders 2024"
-	f.restart()
+	f.topicMap = ""
+	f.Restart()
+	require.Equal(t, 1, f.Journal.Keys(metastore.KeyOffset))
+	f.topicMap = "orders=sales/orders 2024"
+	f.Restart()
 	offsets, err := f.FetchOffsets(t.Context(), "g", nil)
 	require.NoError(t, err)
 	require.Len(t, offsets, 1)

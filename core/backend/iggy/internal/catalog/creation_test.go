@@ -34,7 +34,7 @@ var slowTopic = backend.NewTopic{Name: "slow", Partitions: 3, Overrides: map[str
 
 func timeOutCreation(t *testing.T, up bool) (*fakes, *slowCreator) {
 	f := newFakes(t)
-	f.create("first", 1)
+	f.Create("first", 1)
 	server := &slowCreator{Driver: f.deps.Server, up: up}
 	f.deps.Server = server
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -64,14 +64,14 @@ func TestAbandonedCreationEndsInAnOutage(t *testing.T) {
 		_, err := f.find(slowTopic.Name)
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
 		synctest.Wait()
-		require.Equal(t, 1, f.logs.FilterMessageSnippet("has not completed").Len())
+		require.Equal(t, 1, f.Logged.FilterMessageSnippet("has not completed").Len())
 	})
 }
 
 func TestCreationEndsWithTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := timeOutCreation(t, true)
-		f.restart()
+		f.Restart()
 		_, err := f.find(slowTopic.Name)
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
 	})
@@ -80,7 +80,7 @@ func TestCreationEndsWithTheStore(t *testing.T) {
 func TestCollidingCreationWaitsForOneThatHasOutlastedItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
-		f.create("first", 1)
+		f.Create("first", 1)
 		f.deps.Server = &slowCreator{Driver: f.deps.Server, up: true}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

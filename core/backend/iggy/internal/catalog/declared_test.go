@@ -13,12 +13,12 @@ func TestDeclaredConfigsAreStored(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withBatches)
 	f.deps.BatchByDefault = true
-	f.create("default", 1)
-	declared := f.create("declared", 1, topicconfig.Format, topicconfig.FormatBatch)
-	stored, _ := f.journal.Get(metastore.TopicKey(metastore.KeyFormat, declared.ID) + "d")
+	f.Create("default", 1)
+	declared := f.Create("declared", 1, topicconfig.Format, topicconfig.FormatBatch)
+	stored, _ := f.Journal.Get(metastore.TopicKey(metastore.KeyFormat, declared.ID) + "d")
 	require.Equal(t, `{"iggy.format":"batch"}`, string(stored), "version 1 of the stored format")
 
-	f.restart()
+	f.Restart()
 	for name, want := range map[string][]string{"default": {topicconfig.Format}, "declared": nil} {
 		topic, err := f.find(name)
 		require.NoError(t, err)

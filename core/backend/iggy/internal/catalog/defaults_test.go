@@ -15,17 +15,17 @@ import (
 func TestTopicDefaultsReachOnlyManagedTopics(t *testing.T) {
 	t.Parallel()
 	const week = 7 * 24 * iggcon.Hour
-	f := newFakes(t, func(f *fakes) { f.server.Native(t, "kafka", "old", 1, week, driver.Unlimited) })
-	plain := f.create("plain", 2)
-	f.create("own", 1, "retention.ms", "5000")
+	f := newFakes(t, func(f *fakes) { f.Server.Native(t, "kafka", "old", 1, week, driver.Unlimited) })
+	plain := f.Create("plain", 2)
+	f.Create("own", 1, "retention.ms", "5000")
 	alter := func() error {
 		return f.AlterTopicDefaults(t.Context(), func(topicconfig.Defaults) (topicconfig.Defaults, error) {
 			return topicconfig.Defaults{Cluster: map[string]string{"log.retention.ms": "1000", "message.max.bytes": "77"}}, nil
 		})
 	}
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.ErrorIs(t, alter(), backend.ErrUnavailable)
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	_, err := f.find("plain")
 	require.NoError(t, err)
 	require.NoError(t, alter(), "repeating the request completes it")
@@ -41,6 +41,6 @@ func TestTopicDefaultsReachOnlyManagedTopics(t *testing.T) {
 		require.Equal(t, retention.Limits{Ms: -1, Bytes: -1}, old.Limits())
 		require.Equal(t, map[string]string{"retention.ms": "604800000"}, old.Info.Overrides)
 		require.EqualValues(t, 77, old.Info.Config.MaxMessageBytes)
-		f.restart()
+		f.Restart()
 	}
 }

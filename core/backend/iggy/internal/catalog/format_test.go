@@ -29,34 +29,34 @@ func (f *fakes) isBatch(name string) bool {
 }
 
 func (f *fakes) versionRaised() bool {
-	_, raised := f.journal.Get(journal.KeyBatchTopics)
+	_, raised := f.Journal.Get(journal.KeyBatchTopics)
 	return raised
 }
 
 func TestDefaultFormatAppliesOnlyAtCreation(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withBatches)
-	f.create("before", 1)
+	f.Create("before", 1)
 	f.deps.BatchByDefault = true
-	chosen := f.create("chosen", 1, topicconfig.Format, " record ")
+	chosen := f.Create("chosen", 1, topicconfig.Format, " record ")
 	require.Equal(t, topicconfig.FormatRecord, chosen.Overrides[topicconfig.Format])
-	require.Zero(t, f.journal.Keys(metastore.KeyConfigs), "release 0.4.0 refuses to alter a topic with an unknown config")
+	require.Zero(t, f.Journal.Keys(metastore.KeyConfigs), "release 0.4.0 refuses to alter a topic with an unknown config")
 	require.False(t, f.versionRaised())
-	f.create("after", 1)
+	f.Create("after", 1)
 	require.True(t, f.versionRaised())
-	f.server.Native(t, "kafka", "native", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	f.Server.Native(t, "kafka", "native", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	for range 2 {
 		for name, batch := range map[string]bool{"before": false, "chosen": false, "after": true, "native": false} {
 			require.Equal(t, batch, f.isBatch(name), name)
 		}
-		f.restart()
+		f.Restart()
 	}
 }
 
 func TestFormatFollowsTheTopic(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withBatches)
-	id := f.create("t", 1, topicconfig.Format, topicconfig.FormatBatch).ID
+	id := f.Create("t", 1, topicconfig.Format, topicconfig.FormatBatch).ID
 	replace := func(with map[string]string) error {
 		return f.AlterTopic(t.Context(), id, func(map[string]string) (map[string]string, error) { return with, nil })
 	}
@@ -66,35 +66,35 @@ func TestFormatFollowsTheTopic(t *testing.T) {
 	require.ErrorAs(t, replace(map[string]string{topicconfig.Format: topicconfig.FormatRecord}), new(*backend.ConfigError))
 	require.True(t, f.isBatch("t"))
 
-	f.server.RenameStream("kafka", "elsewhere")
-	f.restart()
+	f.Server.RenameStream("kafka", "elsewhere")
+	f.Restart()
 	_, err := f.find("t")
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
-	f.server.RenameStream("elsewhere", "kafka")
+	f.Server.RenameStream("elsewhere", "kafka")
 	require.True(t, f.isBatch("t"))
 
 	require.NoError(t, f.DeleteTopic(t.Context(), id))
-	require.Zero(t, f.journal.Keys(metastore.KeyFormat))
-	require.False(t, f.create("t", 1).Config.BatchFormat)
+	require.Zero(t, f.Journal.Keys(metastore.KeyFormat))
+	require.False(t, f.Create("t", 1).Config.BatchFormat)
 }
 
 func TestCrashDuringTheCreationOfABatchTopic(t *testing.T) {
 	t.Parallel()
 	crash := func(f *fakes) {
 		pending := metastore.SetPending(driver.Topic{Stream: "kafka", Name: "t"}, batchOverrides)
-		require.NoError(t, f.journal.Commit(t.Context(), append(f.deps.Meta.RaiseVersion(batchOverrides), pending)))
+		require.NoError(t, f.Journal.Commit(t.Context(), append(f.deps.Meta.RaiseVersion(batchOverrides), pending)))
 	}
-	create := func(f *fakes) { f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited) }
+	create := func(f *fakes) { f.Server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited) }
 
 	after := newFakes(t, withBatches)
 	crash(after)
 	create(after)
-	after.restart()
+	after.Restart()
 	require.True(t, after.isBatch("t"))
 
 	before := newFakes(t, withBatches)
 	crash(before)
-	before.restart()
+	before.Restart()
 	create(before)
 	require.False(t, before.isBatch("t"))
 
@@ -102,14 +102,14 @@ func TestCrashDuringTheCreationOfABatchTopic(t *testing.T) {
 	crash(used)
 	changes, err := used.adoptPending(found{Listing{At: driver.Topic{Stream: "kafka", Name: "t"}}, totals{messages: 1}}, uuid.New())
 	require.NoError(t, err)
-	require.Equal(t, metastore.Deletions(used.journal, metastore.KeyPending), changes, "a native client has created and written the topic")
+	require.Equal(t, metastore.Deletions(used.Journal, metastore.KeyPending), changes, "a native client has created and written the topic")
 }
 
 // The catalog identifies the topic again, and no longer finds its pending configs.
 func TestFormatSurvivesACommitWithAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withBatches)
-	f.create("t", 1, topicconfig.Format, topicconfig.FormatBatch)
+	f.Create("t", 1, topicconfig.Format, topicconfig.FormatBatch)
 	require.NoError(t, f.lock(t.Context()))
 	f.cache.apply(Changes{f.cache.byName("t").Info.ID: nil})
 	clear(f.entries)
@@ -131,12 +131,12 @@ func TestBatchFormatIsRefused(t *testing.T) {
 	f := newFakes(t, withBatches)
 	refused(f, map[string]string{topicconfig.Format: topicconfig.FormatRecord, topicconfig.MirrorSource: "a"}, "a mirror needs the batch format")
 	member := protocol.Member{Node: 2, Incarnation: uuid.New(), Address: "b:9094", Lease: time.Second}
-	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
+	require.NoError(t, f.Journal.Commit(t.Context(), []journal.Change{member.Set()}))
 	refused(f, batchOverrides, "gateway 2 at b:9094")
 	refused(f, map[string]string{topicconfig.MirrorSource: "a"}, "gateway 2 at b:9094")
 	member.JournalVersion = journal.BatchVersion
-	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
-	require.True(t, f.create("t", 1, topicconfig.MirrorSource, "a").Config.BatchFormat)
+	require.NoError(t, f.Journal.Commit(t.Context(), []journal.Change{member.Set()}))
+	require.True(t, f.Create("t", 1, topicconfig.MirrorSource, "a").Config.BatchFormat)
 }
 
 func TestRewritingWaitsForAllGateways(t *testing.T) {
@@ -144,12 +144,12 @@ func TestRewritingWaitsForAllGateways(t *testing.T) {
 	f := newFakes(t, withBatches)
 	f.caps.Segments, f.Catalog.deps.Rewriting = struct{ driver.Segments }{}, RewriteAlways
 	member := protocol.Member{Node: 2, Incarnation: uuid.New(), Address: "b:9094", Lease: time.Second, JournalVersion: journal.BatchVersion}
-	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
+	require.NoError(t, f.Journal.Commit(t.Context(), []journal.Change{member.Set()}))
 	compacted := map[string]string{topicconfig.Format: topicconfig.FormatBatch, cleanupPolicy: "compact"}
 	require.Equal(t, compacted, f.withDefaultRewrite(compacted), "a rolling upgrade must not refuse a topic")
 	require.ErrorContains(t, f.checkRewriteConfig(topicconfig.WithRewrite(compacted)), "gateway 2 at b:9094")
 
 	member.JournalVersion = journal.RewriteVersion
-	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
+	require.NoError(t, f.Journal.Commit(t.Context(), []journal.Change{member.Set()}))
 	require.True(t, topicconfig.Rewrites(f.withDefaultRewrite(compacted)))
 }

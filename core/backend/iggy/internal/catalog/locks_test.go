@@ -75,7 +75,7 @@ func (f *fakes) useAnotherTopic() {
 	f.Helper()
 	_, err := f.find("other")
 	require.ErrorIs(f, err, backend.ErrUnknownTopic)
-	other := f.create("other", 1)
+	other := f.Create("other", 1)
 	require.NoError(f, f.GrowTopic(f.Context(), other.ID, 2))
 	require.NoError(f, f.AlterTopic(f.Context(), other.ID, replaceOverrides(map[string]string{retentionMs: "1000"})))
 	require.NoError(f, f.DeleteTopic(f.Context(), other.ID))
@@ -104,7 +104,7 @@ func TestCreationDelaysOnlyWhatConcernsItsTopic(t *testing.T) {
 func TestShortRequestsNeedNoPermit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
-		old, doomed := f.create("old", 1), f.create("doomed", 1)
+		old, doomed := f.Create("old", 1), f.Create("doomed", 1)
 		results := f.holdChanges(driver.Protocol08)
 		creation := f.blocked(f.createHeld)
 		deletion := f.blocked(func() error { return f.DeleteTopic(t.Context(), doomed.ID) })
@@ -123,7 +123,7 @@ func TestAddedPartitionsAppearOnlyWhenTheyAreReady(t *testing.T) {
 	for _, outcome := range []error{nil, backend.ErrOutcomeUnknown} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakes(t)
-			before := f.create("held", 1, retentionBytes, "2000000000")
+			before := f.Create("held", 1, retentionBytes, "2000000000")
 			results := f.holdChanges(driver.Protocol09)
 			grow := func() error { return f.GrowTopic(t.Context(), before.ID, 3) }
 			first, retry := f.blocked(grow), f.blocked(grow)
@@ -143,25 +143,25 @@ func TestAddedPartitionsAppearOnlyWhenTheyAreReady(t *testing.T) {
 func TestDeletionSparesTheTopicThatTakesItsNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
-		held := f.create("held", 1, retentionMs, "1000")
+		held := f.Create("held", 1, retentionMs, "1000")
 		results := f.holdChanges(driver.Protocol09)
 		deletion := f.blocked(func() error { return f.DeleteTopic(t.Context(), held.ID) })
 		f.useAnotherTopic()
-		heir := f.create("heir", 1, retentionMs, "2000")
+		heir := f.Create("heir", 1, retentionMs, "2000")
 		close(results)
 		require.NoError(t, <-deletion)
 		require.False(t, f.deps.Meta.HasTopic(held.ID))
 		require.Equal(t, heir, f.cache.byName("heir").Info)
-		require.Empty(t, messages(f.logs, zapcore.WarnLevel))
+		require.Empty(t, messages(f.Logged, zapcore.WarnLevel))
 	})
 }
 
 func TestDeletionOfBasesDelaysNoOtherTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
-		topic := f.create("rewritten", 1, cleanupPolicy, "compact")
+		topic := f.Create("rewritten", 1, cleanupPolicy, "compact")
 		require.NoError(t, f.deps.Meta.Commit(t.Context(), []journal.Change{metastore.SetOverrides(topic.ID, topicconfig.WithRewrite(topic.Overrides))}))
-		f.restart()
+		f.Restart()
 		results := f.holdChanges(driver.Protocol09)
 		deletion := f.blocked(func() error { return f.DeleteTopic(t.Context(), topic.ID) })
 		f.useAnotherTopic()

@@ -60,7 +60,7 @@ func TestDefaultSizeSurvivesOtherChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFakes(t)
-			f.server.Native(t, "kafka", "native", 1, driver.KeepAll.Expiry, 0)
+			f.Server.Native(t, "kafka", "native", 1, driver.KeepAll.Expiry, 0)
 			topic, err := f.find("native")
 			require.NoError(t, err)
 			require.NoError(t, change(f, topic.ID))

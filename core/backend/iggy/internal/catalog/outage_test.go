@@ -21,19 +21,19 @@ func replaceOverrides(overrides map[string]string) func(map[string]string) (map[
 func (f *fakes) alterWithUnknownOutcome(topic backend.Topic, overrides map[string]string) (store func()) {
 	f.Helper()
 	var late []journal.Change
-	f.journal.Before = func(changes []journal.Change) { late = changes }
-	f.journal.Fail(backend.ErrOutcomeUnknown)
+	f.Journal.Before = func(changes []journal.Change) { late = changes }
+	f.Journal.Fail(backend.ErrOutcomeUnknown)
 	require.ErrorIs(f, f.AlterTopic(f.Context(), topic.ID, replaceOverrides(overrides)), backend.ErrOutcomeUnknown)
-	f.journal.Before = nil
-	f.journal.Fail(nil)
-	return func() { require.NoError(f, f.journal.Commit(f.Context(), late)) }
+	f.Journal.Before = nil
+	f.Journal.Fail(nil)
+	return func() { require.NoError(f, f.Journal.Commit(f.Context(), late)) }
 }
 
 // A change that is stored after its request has failed applies without a restart.
 func TestAlterationThatIsStoredLate(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic, overrides := f.create("t", 1), map[string]string{"max.message.bytes": "5000"}
+	topic, overrides := f.Create("t", 1), map[string]string{"max.message.bytes": "5000"}
 	cached := f.cache.get(topic.ID)
 	store := f.alterWithUnknownOutcome(topic, overrides)
 	_, err := f.find("t")
@@ -50,13 +50,13 @@ func TestAlterationThatIsStoredLate(t *testing.T) {
 func TestAlterationThatIsStoredLateCanBeUndone(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
+	topic := f.Create("t", 1)
 	store := f.alterWithUnknownOutcome(topic, map[string]string{"max.message.bytes": "5000"})
-	f.journal.Overtaker.Store(&store) // the journal keeps the order of commits
+	f.Journal.Overtaker.Store(&store) // the journal keeps the order of commits
 	require.NoError(t, f.AlterTopic(t.Context(), topic.ID, replaceOverrides(nil)))
-	require.NoError(t, f.journal.Commit(t.Context(), nil))
+	require.NoError(t, f.Journal.Commit(t.Context(), nil))
 
-	f.restart()
+	f.Restart()
 	topic, err := f.find("t")
 	require.NoError(t, err)
 	require.Empty(t, topic.Overrides)
@@ -65,19 +65,19 @@ func TestAlterationThatIsStoredLateCanBeUndone(t *testing.T) {
 func TestKeysOfReplacedTopicAreRemovedAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	f.create("t", 1, "max.message.bytes", "5000")
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
-	f.server.Native(t, "kafka", "t", 1, driver.KeepAll.Expiry, driver.Unlimited)
-	f.journal.Before = func(changes []journal.Change) {
+	f.Create("t", 1, "max.message.bytes", "5000")
+	require.NoError(t, f.Server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
+	f.Server.Native(t, "kafka", "t", 1, driver.KeepAll.Expiry, driver.Unlimited)
+	f.Journal.Before = func(changes []journal.Change) {
 		if changes[0].Value == nil {
-			f.journal.Fail(backend.ErrUnavailable)
+			f.Journal.Fail(backend.ErrUnavailable)
 		}
 	}
 	require.ErrorIs(t, f.refreshLocked(t.Context()), backend.ErrUnavailable)
-	require.Equal(t, 1, f.journal.Keys(metastore.KeyConfigs))
+	require.Equal(t, 1, f.Journal.Keys(metastore.KeyConfigs))
 
-	f.journal.Before = nil
-	f.journal.Fail(nil)
+	f.Journal.Before = nil
+	f.Journal.Fail(nil)
 	require.NoError(t, f.refreshLocked(t.Context()))
-	require.Zero(t, f.journal.Keys(metastore.KeyConfigs))
+	require.Zero(t, f.Journal.Keys(metastore.KeyConfigs))
 }

@@ -17,15 +17,15 @@ import (
 func TestFlushSettingsAreLogged(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	f.create("ledger", 1, "flush.messages", "1")
-	later := f.create("later", 1)
-	f.create("plain", 1)
+	f.Create("ledger", 1, "flush.messages", "1")
+	later := f.Create("later", 1)
+	f.Create("plain", 1)
 	require.NoError(t, f.AlterTopic(t.Context(), later.ID, func(map[string]string) (map[string]string, error) {
 		return map[string]string{"flush.ms": "100"}, nil
 	}))
-	f.restart()
+	f.Restart()
 	var named []string
-	for _, line := range f.logs.FilterMessageSnippet("flush.messages and flush.ms have no effect").All() {
+	for _, line := range f.Logged.FilterMessageSnippet("flush.messages and flush.ms have no effect").All() {
 		named = append(named, fmt.Sprint(line.ContextMap()["topics"]))
 	}
 	require.Len(t, named, 3)
@@ -37,10 +37,10 @@ func TestRefusedTopic(t *testing.T) {
 	t.Parallel()
 	for _, refused := range []error{ierror.ErrCannotReadFile, ierror.ErrUnauthorized} {
 		f := newFakes(t)
-		f.server.Set(func() { f.server.Errs["CreateTopic"] = refused })
+		f.Server.Set(func() { f.Server.Errs["CreateTopic"] = refused })
 		_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
 		require.ErrorIs(t, err, refused)
-		require.Equal(t, 1, f.logs.FilterField(zap.String("topic", "t")).FilterLevelExact(zapcore.ErrorLevel).Len())
+		require.Equal(t, 1, f.Logged.FilterField(zap.String("topic", "t")).FilterLevelExact(zapcore.ErrorLevel).Len())
 	}
 }
 
@@ -48,23 +48,23 @@ func TestRefusedTopic(t *testing.T) {
 func TestInvalidatedTopicRecoversAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	for name, recovery := range map[string]func(*fakes){
-		"at once on a new connection":    func(f *fakes) { f.server.Restart() },
+		"at once on a new connection":    func(f *fakes) { f.Server.Restart() },
 		"shortly on the same connection": func(*fakes) { time.Sleep(missAge) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFakes(t)
-				p := backend.Partition{Topic: f.create("t", 1).ID}
+				p := backend.Partition{Topic: f.Create("t", 1).ID}
 				time.Sleep(time.Minute)
-				f.server.Set(func() { f.server.Err = backend.ErrUnavailable })
-				before := f.server.Count("Topics")
+				f.Server.Set(func() { f.Server.Err = backend.ErrUnavailable })
+				before := f.Server.Count("Topics")
 				f.Invalidate(p.Topic)
 				for range 100 {
 					require.ErrorIs(t, f.CheckPartition(t.Context(), p), backend.ErrUnavailable)
 				}
-				require.Equal(t, before+1, f.server.Count("Topics"))
+				require.Equal(t, before+1, f.Server.Count("Topics"))
 
-				f.server.Set(func() { f.server.Err = nil })
+				f.Server.Set(func() { f.Server.Err = nil })
 				recovery(f)
 				require.NoError(t, f.CheckPartition(t.Context(), p))
 			})

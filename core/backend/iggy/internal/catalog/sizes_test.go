@@ -31,9 +31,9 @@ func (d *diskServer) Topic(context.Context, client.Topic) (*iggcon.TopicDetails,
 
 func newDisk(t *testing.T, partitions int32) (*fakes, *diskServer, backend.Topic) {
 	f := newFakes(t)
-	topic := f.create("t", partitions)
-	d := &diskServer{Admin: f.wire.Admin}
-	f.wire.Admin = d
+	topic := f.Create("t", partitions)
+	d := &diskServer{Admin: f.Wire.Admin}
+	f.Wire.Admin = d
 	return f, d, topic
 }
 

@@ -8,9 +8,6 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
@@ -18,7 +15,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -42,67 +38,40 @@ func (s *Store) Close() error {
 // fakes is a store over a fake server and a fake journal.
 type fakes struct {
 	testing.TB
-	server  *faketest.Server
-	wire    *faketest.Client
-	journal *faketest.Journal
-	cfg     struct{ TopicMap string }
-	opts    struct{ Log *zap.Logger }
-	batches bool // whether the server can store the batch format
-	logs    *observer.ObservedLogs
+	*faketest.Fixture
+	topicMap string
+	batches  bool // whether the server can store the batch format
 	*Store
 }
 
 // newFakes starts a store after prepare has changed the fakes.
 func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	t.Helper()
-	core, logs := observer.New(zapcore.InfoLevel)
-	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs}
-	f.opts.Log = zap.New(core)
+	f := &fakes{TB: t, Fixture: faketest.NewFixture(t)}
 	for _, p := range prepare {
 		p(f)
 	}
-	f.start()
-	t.Cleanup(func() { require.NoError(t, f.Store.Close()) })
+	f.Run(f.open)
 	return f
 }
 
-// restart closes the store and starts another one.
-func (f *fakes) restart() {
+// open starts a store in place of the last one.
+func (f *fakes) open() faketest.Store {
 	f.Helper()
-	require.NoError(f, f.Store.Close())
-	f.start()
-}
-
-func (f *fakes) create(name string, partitions int32, configs ...string) backend.Topic {
-	f.Helper()
-	overrides := map[string]string{}
-	for i := 0; i+1 < len(configs); i += 2 {
-		overrides[configs[i]] = configs[i+1]
-	}
-	topic, err := f.CreateTopic(context.Background(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
+	server, running := f.Dial(), tasks.New()
+	guard := diskguard.New(f.Logger, running)
+	meta, err := metastore.Open(f.Journal, 2*time.Second)
 	require.NoError(f, err)
-	return topic
-}
-
-// start starts a store in place of the last one.
-func (f *fakes) start() {
-	f.Helper()
-	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
-	server, running := faketest.Driver(f.wire), tasks.New()
-	guard := diskguard.New(f.opts.Log, running)
-	meta, err := metastore.Open(f.journal, 2*time.Second)
+	names, err := ParseNames("kafka", "kafka-gateway", f.topicMap)
 	require.NoError(f, err)
-	configs, err := topicconfig.NewCatalog(nil)
-	require.NoError(f, err)
-	names, err := ParseNames("kafka", "kafka-gateway", f.cfg.TopicMap)
-	require.NoError(f, err)
-	c := New(Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
+	c := New(Deps{Server: server, Meta: meta, Names: names, Configs: f.NewConfigs(), Guard: guard, Tasks: running, Log: f.Logger})
 	if f.batches {
 		c.caps.FailedWrites, c.caps.TornWrites = nil, nil
 	}
 	f.Store = &Store{c, metastore.NewGroups(meta, c, metastore.DefaultMaxBytes)}
 	_, err = c.Load(context.Background(), f.Store)
 	require.NoError(f, err)
+	return f.Store
 }
 
 // find looks for a topic until the catalog is new enough to have seen what was
@@ -123,7 +92,7 @@ func (f *fakes) age() {
 // settings returns the retention of a topic in the server.
 func (f *fakes) settings(name string) driver.Retention {
 	f.Helper()
-	t, err := f.server.Topic(context.Background(), client.Topic{Stream: "kafka", Name: name})
+	t, err := f.Server.Topic(context.Background(), client.Topic{Stream: "kafka", Name: name})
 	require.NoError(f, err, name)
 	return limits(t.MessageExpiry, t.MaxTopicSize)
 }

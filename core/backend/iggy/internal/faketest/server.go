@@ -1,5 +1,8 @@
 // Package faketest has in-memory fakes of an Iggy 0.8 client and of the journal, for tests
-// that need neither sockets nor real time.
+// that need neither sockets nor real time. Fixture runs a store over them.
+//
+// Server has no records. The tests of package partition add them, as the Writer of a Client.
+// Package journal, which this one imports, has a fake of its own, with several clients and logs that its tests cut.
 package faketest
 
 import (

@@ -201,7 +201,7 @@ func TestLogAppendTime(t *testing.T) {
 	t.Parallel()
 	now := time.UnixMilli(1_750_000_000_123)
 	f := newWriterFakes(t, 0+1, func(f *fakes) { f.opts.Now = func() time.Time { return now } })
-	f.topic = f.create("stamped", 1, "message.timestamp.type", "LogAppendTime")
+	f.topic = f.Create("stamped", 1, "message.timestamp.type", "LogAppendTime")
 	got := f.append(0, recordtest.Values("a", "b"))
 	require.Equal(t, backend.Appended{AppendTime: now.UnixMilli()}, got)
 	f.records.mu.Lock()
@@ -219,10 +219,10 @@ func TestLead(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
 	far := recordtest.Values("x").At(time.Now().Add(time.Hour).UnixMilli())
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.ErrorIs(t, f.append(0, far).Err, backend.ErrUnavailable)
 	require.Empty(t, f.values(0))
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	require.NoError(t, f.append(0, far).Err)
 	require.GreaterOrEqual(t, f.part(0).bounds.Skew.Get(), int64(59*60*1000))
 }
@@ -233,10 +233,10 @@ func TestNothingIsSentByAFormerOwner(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
 	require.NoError(t, f.append(0, recordtest.Values("x")).Err)
-	f.journal.Outdate(backend.ErrUnavailable)
+	f.Journal.Outdate(backend.ErrUnavailable)
 	require.ErrorIs(t, f.append(0, recordtest.Values("y")).Err, backend.ErrUnavailable)
 	require.Equal(t, []string{"x"}, f.values(0))
-	f.journal.Outdate(nil)
+	f.Journal.Outdate(nil)
 	require.NoError(t, f.append(0, recordtest.Values("z")).Err)
 	require.Equal(t, []string{"x", "z"}, f.values(0))
 }
@@ -288,7 +288,7 @@ func TestRefusals(t *testing.T) {
 		for range 3 {
 			require.ErrorIs(t, f.append(0, recordtest.Values("x")).Err, c.want, "%v", c.err)
 		}
-		logged := f.logs.FilterMessageSnippet("denies writes").Len()
+		logged := f.Logged.FilterMessageSnippet("denies writes").Len()
 		require.Equal(t, errors.Is(c.err, ierror.ErrUnauthorized), logged == 1, "%v: %d lines", c.err, logged)
 		f.freed(0)
 	}

@@ -177,7 +177,7 @@ func TestSteadyNativeWritesGiveRetriableErrors(t *testing.T) {
 		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 		require.Equal(t, "0=a", f.consumed(0))
 		f.again()
-		require.EqualValues(t, writer.MaxDisplacements+1, metastore.NativeMessages(f.journal, f.topic.ID))
+		require.EqualValues(t, writer.MaxDisplacements+1, metastore.NativeMessages(f.Journal, f.topic.ID))
 		f.requireLog("0=a")
 		require.EqualValues(t, writer.MaxDisplacements+1, slices.Collect(f.Logs.Topics())[0].NativeMessages(), "each counts once")
 	})

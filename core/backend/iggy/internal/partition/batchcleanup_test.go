@@ -18,7 +18,7 @@ import (
 
 // compactHourly runs rounds of one cleaner on partition 0, each after an hour of virtual time.
 func compactHourly(t *testing.T, f *txnFakes, rounds int) {
-	c := cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log})
+	c := cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.Logger})
 	for range rounds {
 		time.Sleep(time.Hour)
 		c.Round(t.Context(), []cleaner.Partition{{

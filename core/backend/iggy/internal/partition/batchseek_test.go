@@ -71,7 +71,7 @@ func TestSeekInTenMillionBatches(t *testing.T) {
 				for range 30 {
 					f := newBatchFakes(t, noCache, soleReader)
 					log, position := &computedLog{t: t, offsetAt: c.offsetAt}, random.Int64N(longLog)
-					f.wire.Writer = log
+					f.Wire.Writer = log
 					offset := c.offsetAt(position+1) - 1
 					got, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: offset, MaxBytes: 1, AtLeastOne: true})
 					require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestSeekInTenMillionBatches(t *testing.T) {
 func TestLookupsAndMemoryInTenMillionBatches(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
 		log := &computedLog{t: t, offsetAt: func(p int64) int64 { return 10 * p }}
-		f.wire.Writer = log
+		f.Wire.Writer = log
 		found, err := f.FindTime(t.Context(), f.id(0), recordtest.Time+7_654_321)
 		require.NoError(t, err)
 		require.Equal(t, backend.Found{Offset: 76_543_210, Timestamp: recordtest.Time + 7_654_321}, found)

@@ -44,7 +44,7 @@ func BenchmarkAppend(b *testing.B) {
 			b.Run(fmt.Sprintf("%d records, idempotent %v", n, idempotent), func(b *testing.B) {
 				f := newWriterFakes(b, 1)
 				require.NoError(b, f.append(0, recordtest.Values("x")).Err)
-				f.wire.Writer = &discards{f.writes, map[uint32]uint64{0: 1}}
+				f.Wire.Writer = &discards{f.writes, map[uint32]uint64{0: 1}}
 				raw := benchValues(n)
 				if idempotent {
 					raw = raw.From(1, 0, 0)

@@ -92,7 +92,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(*readerFakes){
 		"while running":   func(*readerFakes) {},
-		"after a restart": func(f *readerFakes) { f.fakes.restart(); f.wire.Writer = f.records },
+		"after a restart": func(f *readerFakes) { f.Restart(); f.Wire.Writer = f.records },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -116,7 +116,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 				_, err = p.log.PollStartAndEnd(t.Context())
 				require.ErrorIs(t, err, backend.ErrStorage)
 			}
-			require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1, strings.Join(messages(f.logs, zapcore.ErrorLevel), "\n"))
+			require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1, strings.Join(messages(f.Logged, zapcore.ErrorLevel), "\n"))
 			f.records.change(0, func(l *fakeLog) { *l = whole })
 			b, err := p.log.PollStartAndEnd(t.Context())
 			require.NoError(t, err)
@@ -136,12 +136,12 @@ func TestTruncationIsAccepted(t *testing.T) {
 	f.records.change(0, func(l *fakeLog) { l.last = 3 })
 	f.part(0).expire()
 	require.Equal(t, backend.Bounds{End: 4}, f.bounds(0))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 	require.Zero(t, f.part(0).cache.Len(), "nothing of the old log is served")
 	f.records.add(0, 1, natives("new")...)
 	f.part(0).expire()
 	require.Len(t, f.consume(0, 0, manyBytes), 5)
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 }
 
 func TestErrorsOfTheServer(t *testing.T) {

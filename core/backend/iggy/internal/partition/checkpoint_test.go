@@ -21,7 +21,7 @@ import (
 func TestEnds(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withoutFences, func(f *fakes) { f.opts.checkpointInterval = time.Millisecond })
-	topic := f.create("t", 2)
+	topic := f.Create("t", 2)
 	at := func(i int32) *Partition {
 		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: i})
 		require.NoError(t, err)
@@ -34,9 +34,9 @@ func TestEnds(t *testing.T) {
 	at(0).bounds.ObserveDurable(5)
 	at(0).bounds.ObserveDurable(4)
 	require.EqualValues(t, 5, at(0).bounds.HighestEnd())
-	require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return f.Journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
 	at(1).bounds.ObserveDurable(7)
-	f.restart()
+	f.Restart()
 	require.EqualValues(t, 5, at(0).bounds.HighestEnd())
 	require.EqualValues(t, 7, at(1).bounds.HighestEnd(), "the end of the store writes the last ones")
 	require.NoError(t, endsAt(5))
@@ -47,13 +47,13 @@ func TestEnds(t *testing.T) {
 	}
 
 	f.cfg.AcceptTruncation = true
-	f.restart()
+	f.Restart()
 	require.NoError(t, endsAt(3))
 	require.NoError(t, endsAt(3))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1, "said once")
 	require.EqualValues(t, 3, at(0).bounds.HighestEnd())
 	f.cfg.AcceptTruncation = false
-	f.restart()
+	f.Restart()
 	require.NoError(t, endsAt(3), "the lower end has taken its place")
 }
 
@@ -66,13 +66,13 @@ func TestTopicsKeepTheirIDsWhileTheServerRestarts(t *testing.T) {
 			t.Parallel()
 			f := newFakes(t, withoutFences, func(f *fakes) {
 				if !asked {
-					f.server.Errs["Stats"] = errors.New("unauthorized")
+					f.Server.Errs["Stats"] = errors.New("unauthorized")
 				}
 			})
-			topic := f.create("t", 2)
+			topic := f.Create("t", 2)
 			p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
 			require.NoError(t, err)
-			f.server.Restart()
+			f.Server.Restart()
 			got, err := f.find("t")
 			require.NoError(t, err)
 			require.Equal(t, topic, got)
@@ -85,14 +85,14 @@ func TestTopicsKeepTheirIDsWhileTheServerRestarts(t *testing.T) {
 func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withoutFences)
-	first := f.create("t", 1)
+	first := f.Create("t", 1)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: first.ID})
 	require.NoError(t, err)
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.ID, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
 	p.bounds.ObserveDurable(9)
 	f.Checkpoint(t.Context())
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.IggyTopic.Stream, Name: p.IggyTopic.Name}))
-	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	require.NoError(t, f.Server.DeleteTopic(t.Context(), client.Topic{Stream: p.IggyTopic.Stream, Name: p.IggyTopic.Name}))
+	f.Server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	second, err := f.find("t")
 	require.NoError(t, err)
 	require.NotEqual(t, first.ID, second.ID)
@@ -100,6 +100,6 @@ func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	_, err = f.TopicByID(t.Context(), first.ID)
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
 	require.Empty(t, f.OffsetGroups())
-	require.Zero(t, f.journal.Keys(metastore.KeyOffset)+f.journal.Keys(metastore.KeyEnd), "nothing is left of the first one")
-	require.Equal(t, 1, f.journal.Keys(metastore.KeyTopic))
+	require.Zero(t, f.Journal.Keys(metastore.KeyOffset)+f.Journal.Keys(metastore.KeyEnd), "nothing is left of the first one")
+	require.Equal(t, 1, f.Journal.Keys(metastore.KeyTopic))
 }

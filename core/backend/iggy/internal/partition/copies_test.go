@@ -129,7 +129,7 @@ func TestUnreadPartitionEvictsNothing(t *testing.T) {
 func TestLogAppendTimeOfABatchThatIsNotCached(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, soleReader, noCache)
-	f.topic = f.create("stamped", 1, "message.timestamp.type", "LogAppendTime")
+	f.topic = f.Create("stamped", 1, "message.timestamp.type", "LogAppendTime")
 	stored := f.append(0, large("a"))
 	require.NoError(t, stored.Err)
 	require.Positive(t, stored.AppendTime)

@@ -141,7 +141,7 @@ func TestDamagedLastBatchHidesOnlyTheEnd(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, pending)
 		require.Equal(t, want, f.acceptLoss())
-		require.Equal(t, 2, f.logs.FilterField(zap.String("offsets", "from 4 on")).Len())
+		require.Equal(t, 2, f.Logged.FilterField(zap.String("offsets", "from 4 on")).Len())
 		require.Equal(t, storedAt(4+1<<31), f.append(0, recordtest.Values("new")))
 	}, withFences)
 }
@@ -173,10 +173,10 @@ func TestHolesAreReportedWithOffsetsUntilTheyHeal(t *testing.T) {
 			f.checkAllHoles(t.Context())
 			f.again()
 		}
-		require.Equal(t, 1, f.logs.FilterField(zap.String("offsets", "2 to 5")).Len())
+		require.Equal(t, 1, f.Logged.FilterField(zap.String("offsets", "2 to 5")).Len())
 		require.EqualValues(t, 1, f.Damaged())
 		key := metastore.SetHoles(f.id(0), nil).Key
-		value, _ := f.journal.Get(key)
+		value, _ := f.Journal.Get(key)
 		require.Equal(t, storedHoles, string(value))
 		require.Error(t, metastore.CheckFormat(key, []byte("v2:"+storedHoles)))
 		require.Equal(t, storedAt(8), f.append(0, pair(4)))

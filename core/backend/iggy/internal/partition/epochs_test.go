@@ -60,12 +60,12 @@ func TestOnlyGrownPartitionsStoreAHistory(t *testing.T) {
 	for index := range int32(3) {
 		require.Equal(t, backend.EpochEnd{}, f.epochEnd(index, 0))
 	}
-	require.Zero(t, f.journal.Keys(metastore.KeyHistory))
+	require.Zero(t, f.Journal.Keys(metastore.KeyHistory))
 	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
-	require.Equal(t, 1, f.journal.Keys(metastore.KeyHistory), "stored before the write")
+	require.Equal(t, 1, f.Journal.Keys(metastore.KeyHistory), "stored before the write")
 	f.part(1).bounds.ObserveDurable(7) // a native client has written
 	f.Checkpoint(t.Context())
-	require.Equal(t, 2, f.journal.Keys(metastore.KeyHistory))
+	require.Equal(t, 2, f.Journal.Keys(metastore.KeyHistory))
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	require.Zero(t, f.journal.Keys(metastore.KeyHistory))
+	require.Zero(t, f.Journal.Keys(metastore.KeyHistory))
 }

@@ -193,8 +193,8 @@ type readerFakes struct {
 func newReaderFakes(t testing.TB, partitions int32, prepare ...func(*fakes)) *readerFakes {
 	t.Helper()
 	f := &readerFakes{fakes: newFakes(t, prepare...), records: newFakeRecords()}
-	f.wire.Writer = f.records
-	f.topic = f.create("t", partitions, f.configs...)
+	f.Wire.Writer = f.records
+	f.topic = f.Create("t", partitions, f.configs...)
 	return f
 }
 

@@ -200,7 +200,7 @@ func newWriterFakes(t testing.TB, partitions int32, prepare ...func(*fakes)) *wr
 	t.Helper()
 	f := &writerFakes{readerFakes: newReaderFakes(t, partitions, prepare...), created: time.Now()}
 	f.writes = &fakeWrites{fakeRecords: f.records, clock: f.env.Now, connections: 1}
-	f.wire.Writer = f.writes
+	f.Wire.Writer = f.writes
 	return f
 }
 
@@ -210,8 +210,8 @@ func (f *writerFakes) again() {
 	f.Helper()
 	require.NoError(f, f.Store.Close())
 	_ = f.writes.Settle(context.Background(), nil)
-	f.restart()
-	f.wire.Writer = f.writes
+	f.Restart()
+	f.Wire.Writer = f.writes
 	f.writes.writing.Lock()
 	defer f.writes.writing.Unlock()
 	f.writes.connections++
@@ -288,7 +288,7 @@ func (f *writerFakes) values(index int32) (all []string) {
 	f.records.mu.Lock()
 	defer f.records.mu.Unlock()
 	l := f.records.log(uint32(index))
-	kept, _ := f.journal.Get(metastore.PartitionKey(metastore.KeyDiscarded, f.id(index)))
+	kept, _ := f.Journal.Get(metastore.PartitionKey(metastore.KeyDiscarded, f.id(index)))
 	voids, err := gaps.Decode(kept)
 	require.NoError(f, err)
 	last := map[message.ID]int64{}
@@ -312,7 +312,7 @@ func (f *writerFakes) values(index int32) (all []string) {
 // goes has a native client delete the topic, and the store see that.
 func (f *writerFakes) goes() {
 	f.Helper()
-	require.NoError(f, f.server.DeleteTopic(context.Background(), client.Topic{Stream: "kafka", Name: f.topic.Name}))
+	require.NoError(f, f.Server.DeleteTopic(context.Background(), client.Topic{Stream: "kafka", Name: f.topic.Name}))
 	require.NoError(f, f.Refresh(context.Background(), time.Now()))
 }
 

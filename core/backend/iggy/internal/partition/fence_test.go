@@ -151,7 +151,7 @@ func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
 	f := newWriterFakes(t, 1, withFences)
 	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b")))
 	p := f.part(0)
-	f.journal.Before = func(changes []journal.Change) {
+	f.Journal.Before = func(changes []journal.Change) {
 		if changes[0].Key != p.Key(metastore.KeyFences) {
 			return
 		}
@@ -167,15 +167,15 @@ func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
 func TestPartitionIsNotServedWithoutItsFence(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, withFences)
-	f.journal.Fail(backend.ErrOutcomeUnknown)
+	f.Journal.Fail(backend.ErrOutcomeUnknown)
 	_, err := f.Bounds(t.Context(), f.id(0))
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.ErrorIs(t, f.append(0, by(1, 0, "a")).Err, backend.ErrUnavailable)
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	require.Zero(t, f.journal.Keys(metastore.KeyFences))
+	require.Zero(t, f.Journal.Keys(metastore.KeyFences))
 }
 
 func TestNoFencesWithoutTerm(t *testing.T) {
@@ -187,15 +187,15 @@ func TestNoFencesWithoutTerm(t *testing.T) {
 	}
 	f.writes.fails(lostUnwritten)
 	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
-	require.Zero(t, f.journal.Keys(metastore.KeyFences))
+	require.Zero(t, f.Journal.Keys(metastore.KeyFences))
 }
 
 // crash is again without the checkpoint of a graceful shutdown.
 func (f *writerFakes) crash() {
 	f.Helper()
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.NoError(f, f.Store.Close())
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	f.again()
 }
 

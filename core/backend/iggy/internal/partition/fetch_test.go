@@ -56,7 +56,7 @@ func TestUnreadableOffsetsAreSkipped(t *testing.T) {
 					}
 				}
 				require.EqualValues(t, len(torn), f.Logs.Skipped())
-				lines := messages(f.logs, zapcore.ErrorLevel)
+				lines := messages(f.Logged, zapcore.ErrorLevel)
 				require.Len(t, lines, len(torn), strings.Join(lines, "\n"))
 			})
 		})
@@ -114,7 +114,7 @@ func TestConsumersWaitBeforeAnUnreadableTail(t *testing.T) {
 				}
 				require.Zero(t, f.Logs.Skipped())
 				require.Positive(t, f.env.FailedReads.Count())
-				require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+				require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1)
 				require.Eventually(t, func() bool { _, err := f.FindMaxTime(t.Context(), f.id(0)); return err == nil }, soon, time.Second)
 
 				f.records.add(0, 2, natives("d")...)
@@ -205,7 +205,7 @@ func TestMessagesBehindTornOnesAreSalvaged(t *testing.T) {
 		}
 	}
 	require.EqualValues(t, 1, f.Logs.Skipped())
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 3)
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 3)
 	got, err := f.FindTime(t.Context(), f.id(0), 0)
 	require.NoError(t, err)
 	require.Zero(t, got.Offset)

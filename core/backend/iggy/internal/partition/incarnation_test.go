@@ -38,11 +38,11 @@ func TestIncarnationIsStoredBeforeItIsUsed(t *testing.T) {
 		return p.loss.HandleRecreation(t.Context(), p.bounds.BeginPoll(), &driver.Recreated{Incarnation: 8})
 	}
 	require.NoError(t, p.log.PollEnd(t.Context()))
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.ErrorIs(t, handle(), backend.ErrUnavailable)
 	require.EqualValues(t, 7, used.Load())
 
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	require.NoError(t, handle())
 	require.EqualValues(t, 8, used.Load())
 	require.EqualValues(t, 8, p.StoredNumber(metastore.KeyIncarnation, "incarnation"))

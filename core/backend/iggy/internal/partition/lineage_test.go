@@ -89,7 +89,7 @@ func TestLogWithoutAWitnessIsRecognizedByItsAge(t *testing.T) {
 		"retention": func(f *writerFakes) { f.records.change(0, func(l *fakeLog) { l.first = 2 }) },
 		"release 0.4.0": func(f *writerFakes) {
 			require.NoError(f, f.Store.Close())
-			require.NoError(f, f.journal.Commit(f.Context(), []journal.Change{{Key: metastore.LineageKey(f.id(0))}}))
+			require.NoError(f, f.Journal.Commit(f.Context(), []journal.Change{{Key: metastore.LineageKey(f.id(0))}}))
 			f.again()
 		},
 	} {
@@ -137,9 +137,9 @@ func TestLossIsStoredOnceTheJournalIsBack(t *testing.T) {
 	t.Parallel()
 	f := newWrittenLog(t)
 	f.cutTo(2)
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.NotZero(t, f.pendingLoss())
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	f.records.add(0, 1, natives("C", "D")...)
 	f.again()
 	require.Equal(t, backend.Loss{From: 2, To: 4}, f.pendingLoss())
@@ -153,12 +153,12 @@ func TestAnotherStreamIsNoLossToAccept(t *testing.T) {
 	require.NoError(t, err)
 	var whole fakeLog
 	f.records.change(0, func(l *fakeLog) { whole, l.last = *l, -1 })
-	f.server.RenameStream("kafka", "other")
+	f.Server.RenameStream("kafka", "other")
 	_, err = f.part(0).log.PollStartAndEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
 
 	f.records.change(0, func(l *fakeLog) { *l = whole })
-	f.server.RenameStream("other", "kafka")
+	f.Server.RenameStream("other", "kafka")
 	_, err = f.find("t")
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 3, End: 4}, f.bounds(0))
@@ -169,15 +169,15 @@ func TestLogStartOutlastsATopicThatDisappearsDuringDeleteRecords(t *testing.T) {
 	f := newWrittenLog(t)
 	_, err := f.DeleteRecords(t.Context(), f.id(0), 1)
 	require.NoError(t, err)
-	_, stored := f.journal.Get(metastore.LineageKey(f.id(0)))
+	_, stored := f.Journal.Get(metastore.LineageKey(f.id(0)))
 	require.True(t, stored, "or another log could inherit the start")
-	f.journal.Overtaker.Store(new(func() {
-		f.server.RenameStream("kafka", "other")
+	f.Journal.Overtaker.Store(new(func() {
+		f.Server.RenameStream("kafka", "other")
 		_, _ = f.find("t")
 	}))
 	_, err = f.DeleteRecords(t.Context(), f.id(0), 2)
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
-	f.server.RenameStream("other", "kafka")
+	f.Server.RenameStream("other", "kafka")
 	_, err = f.find("t")
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 1, End: 4}, f.bounds(0))

@@ -41,7 +41,7 @@ func TestConsentCoversOneLoss(t *testing.T) {
 			require.Zero(t, f.Logs.Refused())
 			require.Equal(t, []string{"a", "b"}, f.values(0))
 		}
-		require.NotZero(t, f.logs.FilterField(zap.String("principal", "User:admin")).Len())
+		require.NotZero(t, f.Logged.FilterField(zap.String("principal", "User:admin")).Len())
 		f.again()
 		require.Equal(t, storedAt(2), f.append(0, recordtest.Values("e")))
 	}

@@ -152,7 +152,7 @@ func TestTransactionInDoubt(t *testing.T) {
 					require.NoError(t, guard(backend.TransactionalWrite{EpochPerTransaction: true}), "it is the same transaction")
 					f.again()
 				}
-				require.NotZero(t, f.logs.FilterField(zap.String("outcome", "unknown")).FilterField(zap.Int64("producer_id", 7)).
+				require.NotZero(t, f.Logged.FilterField(zap.String("outcome", "unknown")).FilterField(zap.Int64("producer_id", 7)).
 					FilterField(zap.String("producer_id_string", "7")).Len())
 				marker := c.marker // the formats run in parallel
 				marker.Partition, marker.ProducerID = f.id(0), 7
@@ -175,7 +175,7 @@ func TestStoredLostMarkers(t *testing.T) {
 		f.loseLast(1)
 		f.acceptLoss()
 		key := metastore.LostMarkersKey(f.id(0))
-		value, _ := f.journal.Get(key)
+		value, _ := f.Journal.Get(key)
 		require.Equal(t, storedLostMarkers, string(value))
 		require.Error(t, metastore.CheckFormat(key, []byte("v2:"+storedLostMarkers)))
 	})

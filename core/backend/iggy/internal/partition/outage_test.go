@@ -78,11 +78,11 @@ func TestFenceIsStoredAfterAnOutage(t *testing.T) {
 		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b")))
 		f.writes.fails(lostUnwritten)
 		f.storeWithUnknownOutcome(by(1, 2, "c"))
-		f.journal.Fail(backend.ErrUnavailable)
+		f.Journal.Fail(backend.ErrUnavailable)
 		require.ErrorIs(t, f.append(0, by(1, 2, "c")).Err, backend.ErrUnavailable)
 		time.Sleep(part.Backoff.Max)
 
-		f.journal.Fail(nil)
+		f.Journal.Fail(nil)
 		f.writes.write(0, natives("native"))
 		time.Sleep(part.Backoff.Max)
 		synctest.Wait()

@@ -55,7 +55,7 @@ func TestUnknownOutcomeIsReportedWhenTheLeaseIsLost(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Empty(t, sent)
 
-		close(f.journal.LeaseLost)
+		close(f.Journal.LeaseLost)
 		time.Sleep(time.Minute)
 		require.Len(t, sent, 1)
 		require.ErrorIs(t, (<-sent).Err, backend.ErrOutcomeUnknown)

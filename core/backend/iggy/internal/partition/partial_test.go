@@ -22,11 +22,11 @@ func TestPartOfABatchIsDiscarded(t *testing.T) {
 	f.again()
 	require.Error(t, f.append(0, by(1, 1, "x", "y", "z")).Err)
 	require.Equal(t, map[int64]string{0: "a", 1: "c", 2: "d"}, f.consumed(0))
-	require.Empty(t, messages(f.logs, zapcore.WarnLevel))
+	require.Empty(t, messages(f.Logged, zapcore.WarnLevel))
 
 	want := map[int64]string{0: "a", 3: "b", 4: "c", 5: "d"}
 	require.Equal(t, storedAt(3), f.append(0, by(1, 1, "b", "c", "d")))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 	var again []string
 	for _, r := range f.consume(0, 3, manyBytes) {
 		again = append(again, string(r.Value))
@@ -60,5 +60,5 @@ func TestDiscardedRangesStayHiddenBeyondTheLimit(t *testing.T) {
 	require.NoError(t, f.append(0, by(1, 0, "a")).Err)
 	require.Error(t, f.append(0, by(1, 0, "a", "b")).Err)
 	require.Equal(t, ranges, f.part(0).hidden.Gaps.Discarded())
-	require.Equal(t, 1, f.logs.FilterMessageSnippet("too many skipped ranges").Len())
+	require.Equal(t, 1, f.Logged.FilterMessageSnippet("too many skipped ranges").Len())
 }

@@ -117,17 +117,17 @@ type consumer struct {
 // newConsumer creates topics with two messages in every second partition, and watches them all.
 func newConsumer(t *testing.T, topics int, partitions int32, prepare ...func(*fakes)) *consumer {
 	c := &consumer{fakes: newFakes(t, prepare...), woken: map[int]bool{}}
-	c.iggy = &countingServer{Server: c.server, records: map[string]*fakeRecords{}}
+	c.iggy = &countingServer{Server: c.Server, records: map[string]*fakeRecords{}}
 	for i := range topics {
 		name := fmt.Sprint("t", i)
 		c.iggy.records[name] = newFakeRecords()
-		topic := c.create(name, partitions)
+		topic := c.Create(name, partitions)
 		for index := range partitions {
 			c.ids = append(c.ids, backend.Partition{Topic: topic.ID, Index: index})
 		}
 	}
 	synctest.Wait()
-	c.wire.Writer, c.wire.Admin = c.iggy, c.iggy
+	c.Wire.Writer, c.Wire.Admin = c.iggy, c.iggy
 	c.bounds, c.errs = make([]backend.Bounds, len(c.ids)), make([]error, len(c.ids))
 	var stops []func()
 	for i, id := range c.ids {
@@ -297,7 +297,7 @@ func TestLostRecordsAreFound(t *testing.T) {
 		c.produce(2)
 		p, records := c.part(2)
 		records.change(p.Index, func(l *fakeLog) { delete(l.messages, 2); l.last = 1 })
-		c.server.Restart()
+		c.Server.Restart()
 		c.run(pollInterval)
 		require.ErrorIs(t, c.errs[2], backend.ErrStorage)
 	})
@@ -361,7 +361,7 @@ func TestWrongStatisticsAreNotBelieved(t *testing.T) {
 func TestWatchersLearnOfAnOutage(t *testing.T) {
 	eachLayout(t, func(t *testing.T, c *consumer) {
 		fail := func(err error) {
-			c.server.Set(func() { c.server.Err = err })
+			c.Server.Set(func() { c.Server.Err = err })
 			for _, records := range c.iggy.records {
 				records.fail(err)
 			}
@@ -383,7 +383,7 @@ func TestWatchersLearnOfAnOutage(t *testing.T) {
 
 func TestNativeWritesAppearWithoutStatistics(t *testing.T) {
 	eachLayout(t, func(t *testing.T, c *consumer) {
-		c.server.Set(func() { c.server.Errs["Topic"] = ierror.ErrUnauthorized })
+		c.Server.Set(func() { c.Server.Errs["Topic"] = ierror.ErrUnauthorized })
 		c.writeNatively(1, "a")
 		c.run(pollInterval)
 		require.EqualValues(t, 1, c.bounds[1].End)

@@ -84,7 +84,7 @@ func TestSendsEndBeforeTheirTopic(t *testing.T) {
 		f.records.change(0, func(l *fakeLog) {
 			*l = fakeLog{last: -1, messages: map[int64]message.Message{}, torn: map[int64]bool{}}
 		})
-		f.topic = f.create("t", 1)
+		f.topic = f.Create("t", 1)
 		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("n0")))
 		old.wait(t)
 		require.Equal(t, storedAt(1), f.append(0, recordtest.Values("n1")))
@@ -119,7 +119,7 @@ func TestReadOfTopicMadeAgain(t *testing.T) {
 	p.assumeSize(1 << 20) // so that it takes two polls
 	f.records.next(func() {
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-		f.topic = f.create("t", 1)
+		f.topic = f.Create("t", 1)
 		f.records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
 		f.records.add(0, 1, natives("A", "B", "C", "D")...)
 	})
@@ -191,7 +191,7 @@ func TestEndOfTopicIsForAllPartitions(t *testing.T) {
 		all := slices.Clone((*f.topics.Load())[f.topic.ID].Partitions)
 		require.Eventually(t, func() bool { return all[0].queue().rejection != nil }, soon, time.Millisecond)
 		held := 0
-		f.wire.Admin = &deleteHook{f.server, func() {
+		f.Wire.Admin = &deleteHook{f.Server, func() {
 			for _, p := range all {
 				held += len(p.gate.AttemptLock)
 			}
@@ -223,7 +223,7 @@ func TestAnswerOfAfterTheTruncation(t *testing.T) {
 	_, err := p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 3, End: 4}, f.bounds(0))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 }
 
 // Nor does one of before that, when the log is by now as long as it was.
@@ -290,16 +290,16 @@ func TestPollOfTopicMadeAgain(t *testing.T) {
 		f.bounds(0)
 		old := f.id(0)
 		f.part(0).expire()
-		f.wire.Writer = &before{f.writes, sync.OnceFunc(func() {
+		f.Wire.Writer = &before{f.writes, sync.OnceFunc(func() {
 			require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-			f.topic = f.create("t", 1)
+			f.topic = f.Create("t", 1)
 			f.records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })
 			f.records.add(0, 1, natives("A")...)
 		})}
 		_, err := f.Bounds(t.Context(), old)
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
-		require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
-		require.Empty(t, messages(f.logs, zapcore.WarnLevel))
-		require.Zero(t, f.journal.Keys(metastore.KeyEnd))
+		require.Empty(t, messages(f.Logged, zapcore.ErrorLevel))
+		require.Empty(t, messages(f.Logged, zapcore.WarnLevel))
+		require.Zero(t, f.Journal.Keys(metastore.KeyEnd))
 	}
 }

@@ -189,7 +189,7 @@ func TestFirstPollKnowsTheSizes(t *testing.T) {
 		for range 100 {
 			f.records.add(0, 1, natives(strings.Repeat("l", 100_000))...)
 		}
-		f.wire.Admin = &detailed{Server: f.server, records: f.records}
+		f.Wire.Admin = &detailed{Server: f.Server, records: f.records}
 		f.read(0, 0, manyBytes)
 		for _, a := range f.records.polls() {
 			require.LessOrEqual(t, a.count, uint32(11))

@@ -87,7 +87,7 @@ func TestNewProducerIsFoundAfterAReset(t *testing.T) {
 		f := newWriterFakes(t, 1)
 		ids := metastore.NewProducerIDs(f.env.Meta)
 		f.env.ProducerIDs = ids
-		f.topic = f.create("other", 1)
+		f.topic = f.Create("other", 1)
 		w := f.part(0)
 		require.True(t, *field[bool](w.Writer, "state.logPredatesIssuedIDs"))
 		id, err := ids.Next(t.Context())

@@ -14,7 +14,7 @@ import (
 func TestEndOfARemovedPartitionIsStoredDuringShutdown(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withoutFences)
-	topic := f.create("t", 2)
+	topic := f.Create("t", 2)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
 	require.NoError(t, err)
 	p.bounds.ObserveDurable(7)
@@ -33,7 +33,7 @@ func TestEndOfARemovedPartitionIsStoredDuringShutdown(t *testing.T) {
 	f.Logs.Update(catalog.Changes{topic.ID: &shrunk})
 	require.NoError(t, f.Store.Close())
 
-	end, err := metastore.ReadNumber(f.journal, metastore.PartitionKey(metastore.KeyEnd, p.ID))
+	end, err := metastore.ReadNumber(f.Journal, metastore.PartitionKey(metastore.KeyEnd, p.ID))
 	require.NoError(t, err)
 	require.EqualValues(t, 7, end)
 }

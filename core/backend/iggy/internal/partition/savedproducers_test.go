@@ -14,7 +14,7 @@ func checkpointed(f *fakes) { f.opts.checkpointInterval = 5 * time.Second }
 
 func (f *txnFakes) expireAll() { f.records.change(0, func(l *fakeLog) { l.first = l.last + 1 }) }
 
-func (f *txnFakes) savedProducers() int { return f.journal.Keys(metastore.ProducerPrefix(f.id(0))) }
+func (f *txnFakes) savedProducers() int { return f.Journal.Keys(metastore.ProducerPrefix(f.id(0))) }
 
 func (f *txnFakes) requireDuplicate(offset int64, got backend.Appended) {
 	f.Helper()
@@ -85,7 +85,7 @@ func TestLostBatchIsNoDuplicate(t *testing.T) {
 		f.appendPairs(2)
 		f.again()
 		key := metastore.ProducerKey(f.id(0), 1)
-		value, _ := f.journal.Get(key)
+		value, _ := f.Journal.Get(key)
 		require.Equal(t, storedProducer, string(value))
 		require.Error(t, metastore.CheckFormat(key, []byte("v2:"+storedProducer)))
 		f.loseLast(1)

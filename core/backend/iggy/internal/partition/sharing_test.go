@@ -136,7 +136,7 @@ func TestCompressionRunsOnAllCoresDuringTheNextPoll(t *testing.T) {
 		var stopped atomic.Int32
 		resume := make(chan struct{})
 		f := newReaderFakes(t, 1, soleReader, compressing, func(f *fakes) {
-			f.opts.Log = f.opts.Log.WithOptions(zap.Hooks(func(e zapcore.Entry) error {
+			f.Logger = f.Logger.WithOptions(zap.Hooks(func(e zapcore.Entry) error {
 				if strings.Contains(e.Message, "cannot be read") {
 					stopped.Add(1)
 					<-resume

@@ -58,7 +58,7 @@ func TestWideGap(t *testing.T) {
 				use(t, f)
 				require.Less(t, len(f.records.polls()), 45)
 				require.Zero(t, f.Logs.Skipped())
-				require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
+				require.Empty(t, messages(f.Logged, zapcore.ErrorLevel))
 			})
 		})
 	}

@@ -79,8 +79,8 @@ func TestStartOnANodeThatHasDeletedLess(t *testing.T) {
 			f := newAuditedLog(t, c.cluster, c.stats, c.configs...)
 			require.EqualValues(t, 6, f.startAt(6))
 			require.Equal(t, c.want, f.startAt(0))
-			f.restart()
-			f.wire.Writer = f.records
+			f.Restart()
+			f.Wire.Writer = f.records
 			require.Equal(t, c.want, f.startAt(0), "after a restart")
 			require.False(t, f.part(0).Cleanup().Missing.Any())
 		})
@@ -109,9 +109,9 @@ func TestCleanedStartIsStoredAfterAnOutage(t *testing.T) {
 	f.records.change(0, func(l *fakeLog) { l.first = 6 })
 	f.part(0).expire()
 	require.EqualValues(t, 6, f.bounds(0).Start)
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.ErrorIs(t, f.part(0).auditor.check(t.Context()), backend.ErrUnavailable)
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	require.EqualValues(t, 6, f.startAt(6))
 	require.EqualValues(t, 6, f.startAt(0))
 }
@@ -124,8 +124,8 @@ func TestRecordsThatARequestDeletesWhileIggyLacksThemStayDeleted(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 6, start)
 	require.EqualValues(t, 4, f.startAt(0), "only the lost records return")
-	f.restart()
-	f.wire.Writer = f.records
+	f.Restart()
+	f.Wire.Writer = f.records
 	require.EqualValues(t, 4, f.startAt(0))
 }
 
@@ -147,7 +147,7 @@ func TestRetentionHidesOnlyTheExpiredOfTheRecordsThatReturn(t *testing.T) {
 	})
 	f.records.add(0, uint64(time.Now().Add(-2*time.Hour).UnixMicro()), natives(numbers(4)...)...)
 	f.records.add(0, uint64(time.Now().UnixMicro()), natives(numbers(6)...)...)
-	enforcer := retention.New(time.Now, f.opts.Log)
+	enforcer := retention.New(time.Now, f.Logger)
 	retain := func() {
 		enforcer.Round(t.Context(), []retention.Topic{{
 			Limits: retention.Limits{Ms: 3600000, Bytes: -1}, Messages: 10, Partitions: []retention.Log{f.part(0).ForRetention()},

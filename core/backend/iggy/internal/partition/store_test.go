@@ -7,9 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
@@ -24,7 +21,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
-	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -45,7 +41,6 @@ type testConfig struct {
 }
 
 type testOptions struct {
-	Log                *zap.Logger
 	Now                func() time.Time
 	checkpointInterval time.Duration
 }
@@ -61,12 +56,9 @@ type Store struct {
 // fakes is a store over a fake server and a fake journal.
 type fakes struct {
 	testing.TB
-	server  *faketest.Server
-	wire    *faketest.Client
-	journal *faketest.Journal
+	*faketest.Fixture
 	cfg     testConfig
 	opts    testOptions
-	logs    *observer.ObservedLogs
 	fenced  bool                              // each start begins a term
 	terms   uint32                            // so far
 	caps    func(*driver.Capabilities)        // may change those of the server
@@ -90,45 +82,24 @@ func (s withCaps) Capabilities() driver.Capabilities { return s.caps }
 // newFakes starts a store after prepare has changed the fakes.
 func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	t.Helper()
-	core, logs := observer.New(zapcore.InfoLevel)
-	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs, fenced: fencedByDefault}
+	f := &fakes{TB: t, Fixture: faketest.NewFixture(t), fenced: fencedByDefault}
 	f.cfg = testConfig{CacheBytes: 64 << 20, Config: Config{
 		SendBytes: 4 << 20, MaxReplyBytes: 128 << 20, PollInterval: 100 * time.Millisecond, Prefetches: 4,
 		RequestTimeout: 5 * time.Second, ProducerExpiration: 24 * time.Hour,
 		Clock: clock.New(time.Now, func(context.Context) (clock.Write, error) { return clock.Write{}, nil }), // it has no skew
 	}}
-	f.opts = testOptions{Log: zap.New(core), Now: time.Now, checkpointInterval: time.Hour}
+	f.opts = testOptions{Now: time.Now, checkpointInterval: time.Hour}
 	for _, p := range prepare {
 		p(f)
 	}
-	f.start()
-	t.Cleanup(func() { require.NoError(t, f.Store.Close()) })
+	f.Run(f.open)
 	return f
 }
 
-// restart closes the store and starts another one.
-func (f *fakes) restart() {
+// open starts a store in place of the last one.
+func (f *fakes) open() faketest.Store {
 	f.Helper()
-	require.NoError(f, f.Store.Close())
-	f.start()
-}
-
-func (f *fakes) create(name string, partitions int32, configs ...string) backend.Topic {
-	f.Helper()
-	overrides := map[string]string{}
-	for i := 0; i+1 < len(configs); i += 2 {
-		overrides[configs[i]] = configs[i+1]
-	}
-	topic, err := f.CreateTopic(context.Background(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
-	require.NoError(f, err)
-	return topic
-}
-
-// start starts a store in place of the last one.
-func (f *fakes) start() {
-	f.Helper()
-	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
-	server, running := faketest.Driver(f.wire), tasks.New()
+	server, running := f.Dial(), tasks.New()
 	caps := server.Capabilities()
 	if f.caps != nil {
 		f.caps(&caps)
@@ -136,14 +107,12 @@ func (f *fakes) start() {
 	if server = (withCaps{server, caps}); f.wrap != nil {
 		server = f.wrap(server)
 	}
-	guard := diskguard.New(f.opts.Log, running)
-	meta, err := metastore.Open(f.journal, 2*time.Second)
-	require.NoError(f, err)
-	configs, err := topicconfig.NewCatalog(nil)
+	guard := diskguard.New(f.Logger, running)
+	meta, err := metastore.Open(f.Journal, 2*time.Second)
 	require.NoError(f, err)
 	names, err := catalog.ParseNames("kafka", "kafka-gateway", "")
 	require.NoError(f, err)
-	topics := catalog.New(catalog.Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
+	topics := catalog.New(catalog.Deps{Server: server, Meta: meta, Names: names, Configs: f.NewConfigs(), Guard: guard, Tasks: running, Log: f.Logger})
 	term := fence.NoTerm()
 	if f.terms++; f.fenced {
 		term = fence.NewTerm("cluster", f.terms, true)
@@ -151,8 +120,8 @@ func (f *fakes) start() {
 	leaderEpochs := &epochs.Topics{}
 	logs := New(f.cfg.Config, Deps{
 		Server: server, Lease: fence.Unfenced{}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
-		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term, ProducerIDs: writer.SharedProducerIDs{},
-		FailedReads: stored.NewFailedReads(f.opts.Log),
+		Guard: guard, Tasks: running, Log: f.Logger, Now: f.opts.Now, Generation: server.Generation, Term: term, ProducerIDs: writer.SharedProducerIDs{},
+		FailedReads: stored.NewFailedReads(f.Logger),
 	})
 	f.Store = &Store{Logs: logs, Catalog: topics, Groups: metastore.NewGroups(meta, topics, metastore.DefaultMaxBytes)}
 	ids, err := topics.Load(context.Background(), logs)
@@ -160,6 +129,7 @@ func (f *fakes) start() {
 	require.NoError(f, leaderEpochs.Begin(context.Background(), meta, f.opts.Now(), ids))
 	interval := f.opts.checkpointInterval
 	running.Go(func(ctx context.Context) { logs.CheckpointEvery(ctx, interval) })
+	return f.Store
 }
 
 // find looks for a topic until the catalog is new enough to have seen what was

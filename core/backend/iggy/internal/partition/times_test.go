@@ -121,7 +121,7 @@ func TestTimesOutOfReach(t *testing.T) {
 func TestLeads(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, withoutFences)
-	topic := f.create("t", 1)
+	topic := f.Create("t", 1)
 	find := func() *Partition {
 		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID})
 		require.NoError(t, err)
@@ -130,14 +130,14 @@ func TestLeads(t *testing.T) {
 	p := find()
 	require.EqualValues(t, bounds.AssumedSkew, p.bounds.Skew.Get())
 	require.NoError(t, p.bounds.Skew.Raise(t.Context(), bounds.AssumedSkew))
-	require.Zero(t, f.journal.Keys(metastore.KeySkew), "that much is assumed anyway")
+	require.Zero(t, f.Journal.Keys(metastore.KeySkew), "that much is assumed anyway")
 	require.NoError(t, p.bounds.Skew.Raise(t.Context(), bounds.AssumedSkew+1))
 	require.EqualValues(t, 16384, p.bounds.Skew.Get())
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	require.NoError(t, p.bounds.Skew.Raise(t.Context(), 16384))
 	require.ErrorIs(t, p.bounds.Skew.Raise(t.Context(), 16385), backend.ErrUnavailable)
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	require.NoError(t, p.bounds.Skew.Raise(t.Context(), 1<<62+1))
-	f.restart()
+	f.Restart()
 	require.EqualValues(t, 1<<62+1, find().bounds.Skew.Get())
 }

@@ -31,7 +31,7 @@ func newTxnFakes(t testing.TB, prepare ...func(*fakes)) *txnFakes {
 	f := &txnFakes{}
 	f.writerFakes = newWriterFakes(t, 1, append(prepare, func(g *fakes) {
 		g.opts.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
-		g.journal.Before = func([]journal.Change) { f.commits.Add(1) }
+		g.Journal.Before = func([]journal.Change) { f.commits.Add(1) }
 	})...)
 	return f
 }
@@ -101,7 +101,7 @@ func TestTransactionsWriteNothingToTheJournal(t *testing.T) {
 	f := newTxnFakes(t)
 	require.NoError(t, f.append(0, by(1, 0, "plain", "plain")).Err)
 	f.checkpoint()
-	require.Zero(t, f.journal.Keys(metastore.KeyTransactions), "a partition without transactions stores nothing")
+	require.Zero(t, f.Journal.Keys(metastore.KeyTransactions), "a partition without transactions stores nothing")
 	before := f.commits.Load()
 	for i := range int32(20) {
 		f.transact(7, i, "x")
@@ -111,17 +111,17 @@ func TestTransactionsWriteNothingToTheJournal(t *testing.T) {
 	f.checkpoint()
 	f.checkpoint()
 	require.Equal(t, before+2, f.commits.Load(), "an unchanged index is not stored again")
-	require.Equal(t, 10, f.journal.Keys(metastore.KeyAborted))
+	require.Equal(t, 10, f.Journal.Keys(metastore.KeyAborted))
 }
 
 func TestNothingIsSentBeforeTheActivationIsStored(t *testing.T) {
 	t.Parallel()
 	f := newTxnFakes(t)
 	require.NoError(t, f.append(0, by(1, 0, "plain")).Err)
-	f.journal.Fail(backend.ErrOutcomeUnknown)
+	f.Journal.Fail(backend.ErrOutcomeUnknown)
 	require.ErrorIs(t, f.Append(t.Context(), f.guarded(by(7, 0, "open")))[0].Err, backend.ErrUnavailable)
 	require.Equal(t, []string{"plain"}, f.values(0))
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	f.transact(7, 0, "open")
 	f.kill()
 	require.EqualValues(t, 1, f.stable().LastStable)
@@ -211,7 +211,7 @@ func TestAbortIndexIsBoundedAndShrinks(t *testing.T) {
 		f.mark(7, false)
 	}
 	f.checkpoint()
-	require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1)
 	err := f.Append(t.Context(), f.guarded(by(7, 3, "rejected")))[0].Err
 	require.ErrorIs(t, err, backend.ErrStorage)
 	require.ErrorContains(t, err, "maximum of 3 aborted transactions")
@@ -221,7 +221,7 @@ func TestAbortIndexIsBoundedAndShrinks(t *testing.T) {
 	_, err = f.DeleteRecords(t.Context(), f.id(0), 5)
 	require.NoError(t, err)
 	f.checkpoint()
-	require.Equal(t, 1, f.journal.Keys(metastore.KeyAborted))
+	require.Equal(t, 1, f.Journal.Keys(metastore.KeyAborted))
 	f.transact(7, 3, "accepted")
 	f.mark(7, true)
 	require.Equal(t, []string{"continued", "accepted"}, f.committed())
@@ -242,12 +242,12 @@ func TestCorruptCheckpointIsRebuiltFromTheLog(t *testing.T) {
 			f.mark(7, true)
 			f.rest()
 			lost := metastore.ChangeAborted(f.id(0), nil, []int64{0})
-			require.NoError(t, f.journal.Commit(t.Context(), append(lost, journal.Change{Key: key(f.id(0)), Value: []byte{1}})))
+			require.NoError(t, f.Journal.Commit(t.Context(), append(lost, journal.Change{Key: key(f.id(0)), Value: []byte{1}})))
 			for range 2 {
 				f.kill()
 				require.Equal(t, []string{"committed"}, f.committed())
 				f.checkpoint()
-				require.Equal(t, 1, f.journal.Keys(metastore.KeyAborted))
+				require.Equal(t, 1, f.Journal.Keys(metastore.KeyAborted))
 			}
 		})
 	}
@@ -282,7 +282,7 @@ func TestTruncationKeepsOutcomes(t *testing.T) {
 			f.stable()
 			f.checkpoint()
 		}
-		require.Equal(t, 2, f.journal.Keys(metastore.KeyAborted))
+		require.Equal(t, 2, f.Journal.Keys(metastore.KeyAborted))
 	}
 }
 
@@ -327,9 +327,9 @@ func TestTransactionsModel(t *testing.T) {
 			case op < 18:
 				f.rest()
 			case op < 19:
-				f.journal.Fail(backend.ErrUnavailable)
+				f.Journal.Fail(backend.ErrUnavailable)
 				f.rest()
-				f.journal.Fail(nil)
+				f.Journal.Fail(nil)
 			default:
 				f.checkpoint()
 			}

@@ -31,14 +31,14 @@ func TestDeleteRecordsWithoutLedger(t *testing.T) {
 	f := newReaderFakes(t, 1)
 	f.records.add(0, 1, natives(numbers(10)...)...)
 	f.trim(0, 2)
-	f.journal.Fail(backend.ErrUnavailable)
+	f.Journal.Fail(backend.ErrUnavailable)
 	_, err := f.DeleteRecords(t.Context(), f.id(0), 5)
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.Equal(t, backend.Bounds{Start: 2, End: 10}, f.bounds(0))
 	start, err := f.DeleteRecords(t.Context(), f.id(0), 1)
 	require.NoError(t, err, "it changes nothing")
 	require.EqualValues(t, 2, start)
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	f.trim(0, 5)
 	f.records.fail(backend.ErrUnavailable)
 	f.part(0).expire()
@@ -55,7 +55,7 @@ func TestDeleteRecordsGoesOn(t *testing.T) {
 		f.records.add(0, 1, natives(numbers(10)...)...)
 		f.bounds(0)
 		arrived, gate := make(chan struct{}, 1), make(chan struct{})
-		f.journal.Before = func([]journal.Change) {
+		f.Journal.Before = func([]journal.Change) {
 			arrived <- struct{}{}
 			<-gate
 		}
@@ -74,7 +74,7 @@ func TestDeleteRecordsGoesOn(t *testing.T) {
 		close(gate)
 		require.Eventually(t, func() bool { return f.bounds(0).Start == 5 }, time.Minute, time.Millisecond)
 		f.trim(0, 6)
-		f.journal.Before = nil
+		f.Journal.Before = nil
 	})
 }
 
@@ -104,7 +104,7 @@ func TestDeletedRecordsAndRetention(t *testing.T) {
 	start, err := f.DeleteRecords(t.Context(), f.id(0), 6)
 	require.NoError(t, err)
 	require.EqualValues(t, 7, start)
-	require.Equal(t, 1, f.journal.Keys(metastore.KeyStart))
+	require.Equal(t, 1, f.Journal.Keys(metastore.KeyStart))
 }
 
 // Producers are known again from records that were deleted for clients.
@@ -128,13 +128,13 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f := newReaderFakes(t, 1)
 		f.records.add(0, 1, natives(numbers(10)...)...)
 		f.trim(0, 8)
-		f.journal.Mu.Lock()
-		delete(f.journal.Pairs, metastore.PartitionKey(metastore.KeyEnd, f.id(0)))
-		f.journal.Mu.Unlock()
+		f.Journal.Mu.Lock()
+		delete(f.Journal.Pairs, metastore.PartitionKey(metastore.KeyEnd, f.id(0)))
+		f.Journal.Mu.Unlock()
 		f.part(0).bounds.Checkpoint.SetSaved(1 << 40) // so that the end of the store does not note it
 		f.records.change(0, func(l *fakeLog) { l.last = 4 })
-		f.fakes.restart()
-		f.wire.Writer = f.records
+		f.Restart()
+		f.Wire.Writer = f.records
 		_, err := f.Bounds(t.Context(), f.id(0))
 		require.ErrorIs(t, err, backend.ErrStorage)
 		require.Equal(t, 1, int(f.Logs.Refused()))
@@ -142,18 +142,18 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		require.ErrorIs(t, err, backend.ErrStorage)
 
 		f.cfg.AcceptTruncation = true
-		f.fakes.restart()
-		f.wire.Writer = f.records
+		f.Restart()
+		f.Wire.Writer = f.records
 		require.Equal(t, backend.Bounds{Start: 5, End: 5}, f.bounds(0))
 		require.Zero(t, int(f.Logs.Refused()))
-		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+		require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 		f.records.add(0, 1, natives("new")...)
 		f.part(0).expire()
 		require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
-		f.fakes.restart()
-		f.wire.Writer = f.records
+		f.Restart()
+		f.Wire.Writer = f.records
 		require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
-		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+		require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 	})
 }
 
@@ -165,22 +165,22 @@ func TestStartsGoWithTheirTopic(t *testing.T) {
 	f.records.add(1, 1, natives(numbers(10)...)...)
 	f.trim(0, 3)
 	f.trim(1, 4)
-	require.Equal(t, 2, f.journal.Keys(metastore.KeyStart))
+	require.Equal(t, 2, f.Journal.Keys(metastore.KeyStart))
 	p := f.part(1)
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	require.Zero(t, f.journal.Keys(metastore.KeyStart))
+	require.Zero(t, f.Journal.Keys(metastore.KeyStart))
 	p.trimming <- struct{}{}
 	_, err := p.trimAndUnlock(t.Context(), 5, 0)
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
-	require.Zero(t, f.journal.Keys(metastore.KeyStart))
+	require.Zero(t, f.Journal.Keys(metastore.KeyStart))
 
-	f.topic = f.create("t", 2)
+	f.topic = f.Create("t", 2)
 	require.Equal(t, backend.Bounds{End: 10}, f.bounds(0), "of another topic")
 	f.trim(0, 3)
 	// A topic that goes while no gateway runs.
-	f.server.Set(func() { delete(f.server.Streams["kafka"], "t") })
-	f.fakes.restart()
-	require.Zero(t, f.journal.Keys(metastore.KeyStart))
+	f.Server.Set(func() { delete(f.Server.Streams["kafka"], "t") })
+	f.Restart()
+	require.Zero(t, f.Journal.Keys(metastore.KeyStart))
 }
 
 // A log that was truncated while its start was stored does not hide what comes.
@@ -197,7 +197,7 @@ func TestTruncatedWhileTrimming(t *testing.T) {
 	_, err := p.trimAndUnlock(t.Context(), 8, 0)
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 	require.Zero(t, p.hidden.TrimmedStart.Load())
-	require.Zero(t, f.journal.Keys(metastore.KeyStart))
+	require.Zero(t, f.Journal.Keys(metastore.KeyStart))
 }
 
 // After the end of the store nothing moves.
@@ -220,11 +220,11 @@ func TestStartThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	f := newReaderFakes(t, 1)
 	f.records.add(0, 1, natives("a")...)
-	f.journal.Mu.Lock()
-	f.journal.Pairs[metastore.PartitionKey(metastore.KeyStart, f.id(0))] = []byte("?")
-	f.journal.Mu.Unlock()
-	f.fakes.restart()
-	f.wire.Writer = f.records
+	f.Journal.Mu.Lock()
+	f.Journal.Pairs[metastore.PartitionKey(metastore.KeyStart, f.id(0))] = []byte("?")
+	f.Journal.Mu.Unlock()
+	f.Restart()
+	f.Wire.Writer = f.records
 	require.Equal(t, backend.Bounds{End: 1}, f.bounds(0))
-	require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1)
 }

@@ -35,7 +35,7 @@ func TestNothingIsSentAfterTheEnd(t *testing.T) {
 		require.Eventually(t, func() bool { return len(w.gate.AttemptLock) == 1 }, soon, time.Millisecond)
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
 		f.records.change(0, func(l *fakeLog) { l.last = -1; clear(l.messages) })
-		f.topic = f.create("t", 1)
+		f.topic = f.Create("t", 1)
 		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("new")))
 		(*field[*semaphore.Weighted](f.env.writers, "rebuildSlots")).Release(writer.MaxRebuilds)
 		require.ErrorIs(t, old.wait(t).Err, backend.ErrUnknownTopic)
@@ -61,8 +61,8 @@ func TestTruncatedToNothing(t *testing.T) {
 		require.Equal(t, storedAt(2), f.append(0, recordtest.Values("z")))
 		require.Equal(t, []string{"x", "y", "z"}, f.values(0))
 		require.Equal(t, backend.Bounds{End: 3}, f.bounds(0))
-		require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
-		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+		require.Empty(t, messages(f.Logged, zapcore.ErrorLevel))
+		require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestTruncatedToOne(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{End: 1}, f.bounds(0))
 	require.Equal(t, storedAt(1), f.append(0, recordtest.Values("x", "y")))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+	require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 }
 
 // cutTo has a log end earlier, as after a kill.
@@ -112,13 +112,13 @@ func TestDeleteRecordsOfBeforeTheTruncation(t *testing.T) {
 	trimmed, err := f.DeleteRecords(t.Context(), f.id(0), 1)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, trimmed)
-	f.journal.Before = func(changes []journal.Change) {
+	f.Journal.Before = func(changes []journal.Change) {
 		if changes[0].Key != metastore.PartitionKey(metastore.KeyStart, p.ID) || changes[0].Value == nil {
 			return
 		}
-		f.journal.Before = nil
-		f.journal.Turn.Unlock() // others commit, too
-		defer f.journal.Turn.Lock()
+		f.Journal.Before = nil
+		f.Journal.Turn.Unlock() // others commit, too
+		defer f.Journal.Turn.Lock()
 		f.cutTo(2)
 		_, err := p.log.RefreshEnd(context.Background())
 		require.NoError(t, err)
@@ -139,19 +139,19 @@ func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 	f.bounds(0)
 	p := f.part(0)
 	deleted := make(chan struct{})
-	f.journal.Before = func(changes []journal.Change) {
+	f.Journal.Before = func(changes []journal.Change) {
 		if changes[len(changes)-1].Key != metastore.PartitionKey(metastore.KeyEnd, p.ID) {
 			return
 		}
-		f.journal.Before = nil
-		f.journal.Turn.Unlock()
+		f.Journal.Before = nil
+		f.Journal.Turn.Unlock()
 		go func() {
 			defer close(deleted)
 			_, _ = f.DeleteRecords(context.Background(), f.id(0), 3)
 		}()
 		// The deletion has stored its start, and waits for the truncation.
-		require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyStart) == 1 }, soon, time.Millisecond)
-		f.journal.Turn.Lock()
+		require.Eventually(t, func() bool { return f.Journal.Keys(metastore.KeyStart) == 1 }, soon, time.Millisecond)
+		f.Journal.Turn.Lock()
 	}
 	f.cutTo(2)
 	_, err := p.log.RefreshEnd(t.Context())
@@ -169,9 +169,9 @@ func TestEndsOfBeforeTheTruncation(t *testing.T) {
 	f := newLogToCut(t)
 	p := f.part(0)
 	before := p.bounds.BeginPoll()
-	f.journal.Before = func(changes []journal.Change) {
+	f.Journal.Before = func(changes []journal.Change) {
 		if changes[len(changes)-1].Key == metastore.PartitionKey(metastore.KeyEnd, p.ID) {
-			f.journal.Before = nil
+			f.Journal.Before = nil
 			p.bounds.ObserveEnd(before, 6, true)
 		}
 	}
@@ -191,7 +191,7 @@ func TestRestOfJustBeforeTheTruncation(t *testing.T) {
 	var cut func()
 	f = newReaderFakes(t, 1, soleReader, func(f *fakes) {
 		f.cfg.AcceptTruncation = true
-		f.opts.Log = f.opts.Log.WithOptions(zap.Hooks(func(e zapcore.Entry) error {
+		f.Logger = f.Logger.WithOptions(zap.Hooks(func(e zapcore.Entry) error {
 			if strings.Contains(e.Message, "cannot be read") {
 				cut()
 			}
@@ -232,15 +232,15 @@ func TestAnotherTopicInThePlaceOfADeletedOne(t *testing.T) {
 		f.idle(0)
 		f.Checkpoint(t.Context())
 		old := f.topic.ID
-		f.journal.Fail(backend.ErrUnavailable) // the journal waits for the server
+		f.Journal.Fail(backend.ErrUnavailable) // the journal waits for the server
 		require.NoError(t, f.DeleteTopic(t.Context(), old))
-		f.server.Restart()
-		f.journal.Fail(nil)
+		f.Server.Restart()
+		f.Journal.Fail(nil)
 		f.records.change(0, func(l *fakeLog) { l.last = -1; clear(l.messages) })
-		f.topic = f.create(name, 1)
+		f.topic = f.Create(name, 1)
 		require.NotEqual(t, old, f.topic.ID)
 		require.Equal(t, backend.Bounds{}, f.bounds(0))
-		require.Zero(t, f.journal.Keys(metastore.KeyEnd))
+		require.Zero(t, f.Journal.Keys(metastore.KeyEnd))
 		_, err := f.Bounds(t.Context(), backend.Partition{Topic: old})
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
 	}
@@ -256,17 +256,17 @@ func TestTruncationAcceptedAtTheSecondTry(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, p.sender().Discard(t.Context(), gaps.Range{First: 3, Next: 4}))
 	f.cutTo(2)
-	f.journal.Fail(backend.ErrUnavailable) // the journal waits for the server
+	f.Journal.Fail(backend.ErrUnavailable) // the journal waits for the server
 	_, err = p.log.RefreshEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
-	f.journal.Fail(nil)
+	f.Journal.Fail(nil)
 	_, err = p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
 	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
 	f.again()
 	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
-	require.Zero(t, f.journal.Keys(metastore.KeyDiscarded))
+	require.Zero(t, f.Journal.Keys(metastore.KeyDiscarded))
 }
 
 // What is on its way to the journal when a truncation is accepted does not undo that: an old end
@@ -295,11 +295,11 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 					}()
 					synctest.Wait() // until the truncation is accepted, or waits for the commit
 				}
-				f.journal.Overtaker.Store(&cut)
+				f.Journal.Overtaker.Store(&cut)
 				commit(t, f, p)
 				<-accepted
 				require.NoError(t, err)
-				require.Zero(t, f.journal.Keys(metastore.KeyDiscarded))
+				require.Zero(t, f.Journal.Keys(metastore.KeyDiscarded))
 				f.cfg.AcceptTruncation = false
 				f.again()
 				require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))

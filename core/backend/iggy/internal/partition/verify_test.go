@@ -56,7 +56,7 @@ func TestTornBatchIsSentAgain(t *testing.T) {
 				require.Equal(t, want, f.consumed(0))
 				require.EqualValues(t, 1, f.Resent())
 				require.Zero(t, f.Logs.Skipped())
-				require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+				require.Len(t, messages(f.Logged, zapcore.WarnLevel), 1)
 				require.Equal(t, twice(4), f.append(0, by(1, 1, "b", "c", "d")))
 				f.freed(0)
 
@@ -234,7 +234,7 @@ func TestFirstCannotBeReadBack(t *testing.T) {
 			let(1)
 			<-arrived
 			if ledger {
-				f.journal.Fail(backend.ErrUnavailable)
+				f.Journal.Fail(backend.ErrUnavailable)
 			} else {
 				f.records.fail(backend.ErrUnavailable)
 			}
@@ -252,7 +252,7 @@ func TestFirstCannotBeReadBack(t *testing.T) {
 			if ledger {
 				require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))
 			}
-			f.journal.Fail(nil)
+			f.Journal.Fail(nil)
 			let(100)
 			require.NoError(t, a.wait(t).Err)
 			require.Equal(t, readable(f.values(0)), f.consumed(0))
@@ -275,7 +275,7 @@ func TestMisread(t *testing.T) {
 			require.Equal(t, []int{2}, f.writes.sent())
 			require.GreaterOrEqual(t, time.Since(before), recovery.MissDuration)
 		}
-		require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+		require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1)
 		f.freed(0)
 	})
 }
@@ -331,7 +331,7 @@ func TestSlowToShow(t *testing.T) {
 		}, soon, time.Millisecond)
 		require.GreaterOrEqual(t, time.Since(began), recovery.MissDuration)
 		require.Equal(t, []string{"a", "b", "c"}, f.values(0))
-		require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+		require.Len(t, messages(f.Logged, zapcore.ErrorLevel), 1)
 	})
 }
 
@@ -352,7 +352,7 @@ func TestSlowToShowNowAndThen(t *testing.T) {
 		}
 		f.records.change(0, func(l *fakeLog) { l.misread = false })
 		require.Equal(t, storedAt(1), f.append(0, by(1, 1, "b")))
-		require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
+		require.Empty(t, messages(f.Logged, zapcore.ErrorLevel))
 	})
 }
 
