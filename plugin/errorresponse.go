@@ -18,6 +18,10 @@ import (
 // group or other entry of the request, whose name or ID the response echoes. The message is sent if
 // it is not empty and the response has a field for it. A Produce request with acks=0 gets no response,
 // so to fail one visibly, return a handler.Refusal instead.
+//
+// Some requests leave no place for an error, such as Metadata or ShareFetch without a list of topics.
+// ErrorResponse then returns a handler.Refusal, which closes the connection. A Metadata response also
+// has the brokers, as the handler lists them without the changes of later plugins.
 func ErrorResponse[R kmsg.Response](ctx context.Context, call handler.Call, req kmsg.Request, code *kerr.Error, message string) (R, error) {
 	fail := errorresponse.For
 	if call.Served != nil && call.Served.Spec().Fail != nil {

@@ -1,4 +1,4 @@
-// Package errorresponse builds an error response for a request of any API, without calling its handler. It uses
+// Package errorresponse builds an error response for a request of any API, without applying the request. It uses
 // reflection, and relies on kmsg giving matching fields of requests and responses the same names.
 // For example, a request with a list of topics and partitions gets a response with the same list,
 // and with the error code on each partition.
@@ -7,40 +7,55 @@ package errorresponse
 import (
 	"bytes"
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
 )
 
 // identifiers are the fields by which a client matches an entry of a response to its request.
-var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", "TransactionalID", "ResourceType", "ResourceName", "Type", "Name", "Entity"}
+var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", "TransactionalID", "ProducerID", "ResourceType", "ResourceName", "Type", "Name", "Entity"}
 
-// sessionErrors are the only errors that clients expect at the top level of a Fetch response.
-var sessionErrors = []int16{kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code}
+// unknowns are the fields that are -1 next to an error, because kmsg's defaults would look like valid values.
+var unknowns = []string{"Offset", "BaseOffset", "HighWatermark", "LowWatermark", "NodeID", "Port"}
+
+// ErrNoPlace closes the connection of a request whose response cannot show an error.
+var ErrNoPlace error = &handler.Refusal{Err: errors.New("the response to the failed request has no place for an error")}
 
 // For is the default of handler.Spec.Fail: it returns a response that reports f for the whole
-// request. The error goes into the top-level error code if this version has one. Otherwise the
-// response gets one entry with the error for each entry of the request.
+// request, in the place that placement.go selects. It returns [ErrNoPlace] rather than an empty
+// response that is untrue, as for all topics. A request that asks for nothing gets an empty one.
 func For(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
+	builder := responseBuilder{
+		Failure:   f,
+		placement: placementOf(req, f.Code),
+		reserve:   func(bytes int64) error { return call.Reserve(ctx, bytes) },
+	}
 	resp := req.ResponseKind()
-	builder := responseBuilder{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
-	to := reflect.ValueOf(resp).Elem()
-	if fetch, ok := req.(*kmsg.FetchRequest); ok && len(fetch.Topics) > 0 && !slices.Contains(sessionErrors, f.Code) {
-		return resp, builder.appendEntries(reflect.ValueOf(fetch.Topics), to.FieldByName("Topics"))
-	}
-	if builder.setError(to) && encodesCode(req) {
-		// Kafka sends the epoch -1 with an InitProducerId error.
-		copyIfCompatible(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
-		return resp, nil
-	}
-	if err := builder.fillLists(reflect.ValueOf(req).Elem(), to); err != nil {
+	if err := builder.fillResponse(req, reflect.ValueOf(resp).Elem()); err != nil {
 		return nil, err
 	}
+	if metadata, ok := resp.(*kmsg.MetadataResponse); ok && metadata.ErrorCode == 0 && call.Served != nil {
+		return withBrokers(ctx, call, metadata)
+	}
 	return resp, nil
+}
+
+// withBrokers asks the handler for the brokers alone, because clients discard a Metadata response that has none.
+func withBrokers(ctx context.Context, call handler.Call, failed *kmsg.MetadataResponse) (kmsg.Response, error) {
+	resp, err := call.Served.Handle(ctx, call, &kmsg.MetadataRequest{Version: failed.Version, Topics: []kmsg.MetadataRequestTopic{}})
+	if err != nil {
+		return nil, err
+	}
+	if cluster, ok := resp.(*kmsg.MetadataResponse); ok {
+		failed.Brokers = cluster.Brokers
+		failed.ClusterID = cluster.ClusterID
+		failed.ControllerID = cluster.ControllerID
+	}
+	return failed, nil
 }
 
 // encodesCode reports whether the response's top-level ErrorCode is sent in this request's version.
@@ -55,7 +70,68 @@ func encodesCode(req kmsg.Request) bool {
 // responseBuilder copies the structure of a request to its response.
 type responseBuilder struct {
 	handler.Failure
-	reserve func(bytes int64) error
+	placement placement
+	reserve   func(bytes int64) error
+}
+
+// fillResponse puts the error into the response to req.
+func (b responseBuilder) fillResponse(req kmsg.Request, to reflect.Value) error {
+	if moves, ok := req.(*kmsg.AlterReplicaLogDirsRequest); ok { // its response has no level for the directories
+		for _, dir := range moves.Dirs {
+			if err := b.fillLists(reflect.ValueOf(dir), to); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	from := reflect.Indirect(reflect.ValueOf(req))
+	switch b.placement {
+	case nowhere:
+		return ErrNoPlace
+	case innermost, everyLevel:
+		return b.fillInnermost(from, to)
+	}
+	if b.setError(to) && encodesCode(req) {
+		// Kafka sends the epoch -1 with an InitProducerId error.
+		copyIfCompatible(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
+		return nil
+	}
+	return b.fillLists(from, to)
+}
+
+// fillEntry puts the error into one entry of a response, or into its nested lists.
+func (b responseBuilder) fillEntry(from, to reflect.Value) error {
+	switch {
+	case from.Kind() != reflect.Struct:
+		b.setError(to)
+	case b.placement != outermost:
+		return b.fillInnermost(from, to)
+	case !b.setError(to):
+		return b.fillLists(from, to)
+	}
+	return nil
+}
+
+// fillInnermost follows a request's groups, topics and partitions, and sets the error where they end.
+func (b responseBuilder) fillInnermost(from, to reflect.Value) error {
+	if b.placement == everyLevel {
+		b.setError(to)
+	}
+	for _, name := range []string{"Groups", "Topics", "Partitions"} {
+		if entries := from.FieldByName(name); entries.IsValid() && entries.Len() > 0 {
+			return b.appendEntries(entries, to.FieldByName(name))
+		}
+	}
+	b.setError(to)
+	// ShareFetch has a second code, without which the member would take its records for acknowledged.
+	if acks := from.FieldByName("AcknowledgementBatches"); acks.IsValid() && acks.Len() > 0 {
+		copyIfCompatible(reflect.ValueOf(b.Code), to.FieldByName("AcknowledgeErrorCode"))
+		copyIfCompatible(reflect.ValueOf(b.Message), to.FieldByName("AcknowledgeErrorMessage"))
+	}
+	if leader := to.FieldByName("CurrentLeader"); leader.IsValid() { // the share APIs' default would name broker 0
+		setUnknown(leader, "LeaderID", "LeaderEpoch")
+	}
+	return nil
 }
 
 // setError sets the error in a struct, and reports whether the struct has a
@@ -67,14 +143,21 @@ func (b responseBuilder) setError(to reflect.Value) bool {
 	}
 	code.SetInt(int64(b.Code))
 	copyIfCompatible(reflect.ValueOf(b.Message), to.FieldByName("ErrorMessage"))
-	// kmsg's defaults for these fields would look like valid offsets.
-	for _, offset := range []string{"Offset", "BaseOffset", "HighWatermark"} {
-		copyIfCompatible(reflect.ValueOf(int64(-1)), to.FieldByName(offset))
-	}
+	setUnknown(to, unknowns...)
 	// Kafka sends these as empty, and some clients cannot read a null.
 	copyIfCompatible(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
 	copyIfCompatible(reflect.ValueOf([]byte{}), to.FieldByName("RecordBatches"))
+	copyIfCompatible(reflect.ValueOf([]byte{}), to.FieldByName("Records"))
 	return true
+}
+
+// setUnknown sets those of the named numbers to -1 that a struct has.
+func setUnknown(to reflect.Value, names ...string) {
+	for _, name := range names {
+		if field := to.FieldByName(name); field.CanInt() {
+			field.SetInt(-1)
+		}
+	}
 }
 
 // fillLists fills the slice fields of a response struct. Each such field gets one entry for every
@@ -100,8 +183,7 @@ func (b responseBuilder) fillLists(from, to reflect.Value) error {
 }
 
 // appendEntries appends one entry to a response slice (to) for each entry of a request slice
-// (from), after reserving memory for them. If an entry has no error code field, the error goes into
-// its nested lists.
+// (from), after reserving memory for them.
 func (b responseBuilder) appendEntries(from, to reflect.Value) error {
 	// An entry takes memory twice: as a struct, and in the encoded response.
 	size := 2 * int64(to.Type().Elem().Size()) // #nosec G115 -- the size of a struct
@@ -119,10 +201,8 @@ func (b responseBuilder) appendEntries(from, to reflect.Value) error {
 			withDefaults.Default()
 		}
 		copyIdentifiers(from.Index(i), entry)
-		if !b.setError(entry) && from.Index(i).Kind() == reflect.Struct {
-			if err := b.fillLists(from.Index(i), entry); err != nil {
-				return err
-			}
+		if err := b.fillEntry(from.Index(i), entry); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,9 +1,11 @@
 package faults
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/requests"
+	"github.com/iggykafka/gateway/internal/requests/errorresponse"
 	"github.com/iggykafka/gateway/plugin"
 )
 
@@ -56,6 +59,9 @@ func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Reque
 	if fetch, ok := req.(*kmsg.FetchRequest); ok && usesSession(fetch) {
 		x.whole, x.next = in.sessions.follow(fetch, next)
 	}
+	if fetch, ok := req.(*kmsg.ShareFetchRequest); ok {
+		x.whole, x.next = in.sessions.followShare(fetch, next)
+	}
 	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.key == req.Key() }))
 }
 
@@ -64,7 +70,7 @@ type exchange struct {
 	store backend.Topics
 	call  handler.Call
 	// sent is the request that the handler gets, and whole the one that rules select by. They differ
-	// only in a fetch session, where whole lists all partitions of the session.
+	// only in a fetch or share session, where whole lists all partitions of the session.
 	sent, whole kmsg.Request
 	next        plugin.Next[kmsg.Response]
 }
@@ -115,6 +121,8 @@ func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plug
 		return nil, a.disconnect(errors.New("closed before the request was applied"))
 	case a.code == nil:
 		return rest(ctx)
+	case a.key == kmsg.ShareFetch.Int16(), a.key == kmsg.ShareAcknowledge.Int16():
+		return x.failShare(ctx, a)
 	case !failsByTopic(x.sent):
 		return x.errorResponse(ctx, a, x.sent)
 	}
@@ -160,9 +168,23 @@ func (x exchange) delay(ctx context.Context, a *Added) error {
 	return errDelayEnded
 }
 
-// errorResponse fails all of req with the rule's error.
+// errorResponse fails all of req with the rule's error. If the response would not show it, the connection is closed.
 func (x exchange) errorResponse(ctx context.Context, a *Added, req kmsg.Request) (kmsg.Response, error) {
-	return plugin.ErrorResponse[kmsg.Response](ctx, x.call, req, a.code, fmt.Sprintf("Injected by fault rule %d.", a.id))
+	resp, err := plugin.ErrorResponse[kmsg.Response](ctx, x.call, req, a.code, fmt.Sprintf("Injected by fault rule %d.", a.id))
+	if err != nil {
+		return nil, err
+	}
+	resp.SetVersion(req.GetVersion())
+	if bytes.Equal(resp.AppendTo(nil), req.ResponseKind().AppendTo(nil)) {
+		return nil, a.disconnect(errorresponse.ErrNoPlace)
+	}
+	return resp, nil
+}
+
+// failsWhole reports whether a response has an error at its top level, such as that of a session.
+func failsWhole(resp kmsg.Response) bool {
+	code := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode")
+	return code.IsValid() && code.Int() != 0
 }
 
 // disconnect returns an error that closes the connection, and that the server logs only at debug level.

@@ -29,11 +29,14 @@ type partitionKey struct {
 // changed. A rule may be added at any time, so it follows all sessions. It never changes a stored set.
 type sessions struct {
 	byID *lru.Cache[int32, map[partitionKey]bool]
+	// byMember has the share sessions; see shares.go.
+	byMember *lru.Cache[shareMember, []partitionKey]
 }
 
 func newSessions() sessions {
 	byID, _ := lru.New[int32, map[partitionKey]bool](maxSessions) // the size is valid
-	return sessions{byID}
+	byMember, _ := lru.New[shareMember, []partitionKey](maxSessions)
+	return sessions{byID, byMember}
 }
 
 // usesSession reports whether a request opens or continues a session.
