@@ -39,16 +39,22 @@ func faultCommands(o *options) *cobra.Command {
 
 func faultsAdd(o *options, admin *faultClient) *cobra.Command {
 	var rule faults.Rule
-	c := &cobra.Command{Use: "add API", Short: "Add a rule for the requests of an API", Args: requireOneName("Kafka API"),
+	var partition int32
+	c := &cobra.Command{Use: "add API", Short: "Add a rule for the requests of an API, or of all with '*'", Args: requireOneName("Kafka API"),
 		Example: "  kafka-gateway faults add OffsetCommit --group billing --error NOT_COORDINATOR\n" +
 			"  kafka-gateway faults add Produce --close --after --skip 2 --times 1\n" +
-			"  kafka-gateway faults add Fetch --topic orders --delay 2s",
+			"  kafka-gateway faults add Fetch --topic orders --partition 0 --delay 2s\n" +
+			"  kafka-gateway faults add '*' --close",
 		RunE: o.runLocally(func(c *cobra.Command, args []string) (result, error) {
 			rule.API = args[0]
+			if c.Flags().Changed("partition") {
+				rule.Partition = &partition
+			}
 			return askFaults[faultStatus](c.Context(), admin, http.MethodPost, "", &rule)
 		})}
 	flags := c.Flags()
 	flags.StringVar(&rule.Topic, "topic", "", "select only this topic")
+	flags.Int32Var(&partition, "partition", 0, "select only the partition of --topic with this `number` (default: all)")
 	flags.StringVar(&rule.Group, "group", "", "select only the requests for this group")
 	flags.StringVar(&rule.ClientID, "client-id", "", "select only the requests with this client ID")
 	flags.IntVar(&rule.Skip, "skip", 0, "let this many selected requests pass first")
@@ -56,7 +62,7 @@ func faultsAdd(o *options, admin *faultClient) *cobra.Command {
 	flags.StringVar(&rule.Error, "error", "", "return the Kafka error of this `name`, and do not apply the request")
 	flags.DurationVar((*time.Duration)(&rule.Delay), "delay", 0, "hold the request up for this long")
 	flags.BoolVar(&rule.Close, "close", false, "close the connection without a response")
-	flags.BoolVar(&rule.After, "after", false, "apply the request first, so that only its response is delayed or lost")
+	flags.BoolVar(&rule.After, "after", false, "apply the request first, so that only its response is delayed, lost or, for Produce, an error")
 	return c
 }
 
@@ -98,7 +104,11 @@ func (l faultList) table(t *table) {
 		if s.Times > 0 {
 			fired += " of " + strconv.Itoa(s.Times)
 		}
-		t.row(s.ID, s.API, s.Topic, s.Group, s.ClientID, s.action(), s.Skip, fired)
+		topic := s.Topic
+		if s.Partition != nil {
+			topic += fmt.Sprintf("[%d]", *s.Partition)
+		}
+		t.row(s.ID, s.API, topic, s.Group, s.ClientID, s.action(), s.Skip, fired)
 	}
 }
 

@@ -12,11 +12,13 @@ import (
 
 // Fault is a rule that selects requests, and fails, delays or disconnects them.
 type Fault struct {
-	// API is the name of a Kafka API, such as "Produce".
+	// API is the name of a Kafka API, such as "Produce". "*" selects every API, for Close and Delay.
 	API string
 	// Topic, Group and ClientID narrow the selection if they are not empty. A topic needs the API
-	// Produce, Fetch, ListOffsets or OffsetCommit, and the request's other topics get no error.
+	// Produce, Fetch, ListOffsets, OffsetCommit or Metadata, and the request's other topics get no error.
 	Topic, Group, ClientID string
+	// Partition narrows a Topic to one partition, such as new(int32(0)), except for Metadata.
+	Partition *int32
 
 	// Skip is the number of selected requests that pass before the rule fires.
 	Skip int
@@ -29,7 +31,8 @@ type Fault struct {
 	Delay time.Duration
 	// Close closes the connection without a response.
 	Close bool
-	// After applies the request first, so that Delay and Close affect only its response.
+	// After applies the request first, so that Delay and Close affect only its response. For Produce,
+	// it also works with Error, which then replaces only a success.
 	After bool
 }
 
@@ -56,7 +59,7 @@ func (f *Faults) Add(t testing.TB, fault Fault) *FaultRule {
 		t.Fatalf("gatewaytest: no gateway was started with InjectFaults for these Faults")
 	}
 	added, err := rules.Add(faults.Rule{
-		API: fault.API, Topic: fault.Topic, Group: fault.Group, ClientID: fault.ClientID,
+		API: fault.API, Topic: fault.Topic, Partition: fault.Partition, Group: fault.Group, ClientID: fault.ClientID,
 		Skip: fault.Skip, Times: fault.Times,
 		Error: fault.Error, Delay: faults.Duration(fault.Delay), Close: fault.Close, After: fault.After,
 	})

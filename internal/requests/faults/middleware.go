@@ -19,7 +19,7 @@ import (
 )
 
 // Rules nest as middleware does, with the oldest outermost. A rule therefore does not see a request
-// that an older one has failed, nor the topics that an older one has failed.
+// that an older one has failed, nor the topics or partitions that an older one has failed.
 //
 // An idempotent producer may have four more Produce requests in flight behind the one that a rule
 // acts on, and a new partition would accept any of them as the producer's first. None overtakes:
@@ -29,6 +29,7 @@ import (
 //   - An error from middleware closes the connection, and the requests that have not begun never do.
 //   - handlers/produce/order.go runs outside all middleware. It finds the batches that a rule has failed
 //     by the names or IDs in the response, and refuses their successors until they have been retried.
+//     If the failed batch was stored, the partition knows its producer, and recognizes the retry.
 
 const (
 	// consoleListener is the listener name of the console's requests.
@@ -62,7 +63,7 @@ func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Reque
 	if fetch, ok := req.(*kmsg.ShareFetchRequest); ok {
 		x.whole, x.next = in.sessions.followShare(fetch, next)
 	}
-	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.key == req.Key() }))
+	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.rule.API == everyAPI || a.key == req.Key() }))
 }
 
 // exchange is one request on its way through the rules.
@@ -100,17 +101,21 @@ func (x exchange) selectedBy(ctx context.Context, r Rule) (topics []string, sele
 		return nil, false, nil
 	case r.Group != "" && !slices.Contains(groupsOf(x.whole), r.Group):
 		return nil, false, nil
-	case r.Topic == "":
+	case r.Topic == "", asksForAllTopics(x.whole):
 		return nil, true, nil
 	}
 	topics, err = plugin.TopicNames(ctx, x.store, x.whole)
-	return topics, slices.Contains(topics, r.Topic), err
+	if err != nil {
+		return nil, false, err
+	}
+	taken, _ := r.split(x.whole, topics)
+	return topics, topicsOf(taken).Len() > 0, nil
 }
 
 // fire does what a rule says. rest applies the remaining rules and the handler.
 func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 	if a.rule.After {
-		return x.fireAfter(ctx, a, rest)
+		return x.fireAfter(ctx, a, topics, rest)
 	}
 	// A producer with acks=0 may disconnect right after its last request, and never sends it again.
 	if err := x.delay(ctx, a); err != nil && awaitsResponse(x.sent) {
@@ -125,22 +130,28 @@ func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plug
 		return x.failShare(ctx, a)
 	case !failsByTopic(x.sent):
 		return x.errorResponse(ctx, a, x.sent)
+	case a.rule.Topic != "" && asksForAllTopics(x.sent):
+		return omitTopic(ctx, a.rule.Topic, rest)
 	}
-	resp, err := x.failTopics(ctx, a, func(i int) bool { return a.rule.Topic == "" || topics[i] == a.rule.Topic }, rest)
+	resp, err := x.failTopics(ctx, a, topics, rest)
 	if err == nil && !awaitsResponse(x.sent) { // as in Kafka, the only way to report the error
 		return nil, a.disconnect(a.code)
 	}
 	return resp, err
 }
 
-// fireAfter lets the request be applied, and then delays or loses its response.
-func (x exchange) fireAfter(ctx context.Context, a *Added, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
-	resp, err := rest(ctx)
+// fireAfter lets the request be applied, and then delays, fails or loses its response.
+func (x exchange) fireAfter(ctx context.Context, a *Added, topics []string, rest plugin.Next[kmsg.Response]) (resp kmsg.Response, err error) {
+	if a.code != nil {
+		resp, err = x.failStored(ctx, a, topics, rest)
+	} else {
+		resp, err = rest(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
 	_ = x.delay(ctx, a) // during a shutdown, the client still gets the response
-	if a.rule.Close {
+	if a.rule.Close || a.code != nil && !awaitsResponse(x.sent) {
 		return nil, a.disconnect(errors.New("closed after the request was applied"))
 	}
 	return resp, nil

@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/topicname"
@@ -15,12 +17,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// everyAPI is the API of a rule that selects the requests of all APIs.
+const everyAPI = "*"
+
 // Rule selects requests, and says what happens to them. gatewaytest.Fault documents the fields.
 type Rule struct {
-	API      string `json:"api"`
-	Topic    string `json:"topic,omitempty"`
-	Group    string `json:"group,omitempty"`
-	ClientID string `json:"client_id,omitempty"`
+	API       string `json:"api"`
+	Topic     string `json:"topic,omitempty"`
+	Partition *int32 `json:"partition,omitempty"`
+	Group     string `json:"group,omitempty"`
+	ClientID  string `json:"client_id,omitempty"`
 
 	Skip  int `json:"skip,omitempty"`
 	Times int `json:"times,omitempty"`
@@ -48,32 +54,60 @@ func (d *Duration) UnmarshalText(text []byte) error {
 
 // compile checks a rule against the APIs that a gateway serves, and looks up the names in it.
 func (r Rule) compile(served *dispatch.Table) (*Added, error) {
+	if r.Partition != nil {
+		r.Partition = new(*r.Partition) // the caller may reuse its variable
+	}
+	if r.API == everyAPI {
+		if r.Topic != "" || r.Group != "" || r.Error != "" {
+			return nil, errors.New("api: a rule for every API can only close or delay; name one API to use topic, group or error")
+		}
+		return &Added{rule: r, cleared: make(chan struct{})}, r.checkFields()
+	}
 	key, err := findAPI(served, r.API)
 	if err != nil {
 		return nil, err
 	}
 	r.API = protocol.APIName(key)
-	switch req := served.Handler(key).NewRequest(); {
-	case r.Topic != "" && !failsByTopic(req):
-		return nil, fmt.Errorf("topic: a rule for %s cannot select a topic; one for Produce, Fetch, ListOffsets or OffsetCommit can", r.API)
-	case r.Topic != "" && topicname.Check(r.Topic) != nil:
-		return nil, fmt.Errorf("topic: no topic can have the name %q", r.Topic)
-	case r.Group != "" && !hasGroups(req):
-		return nil, fmt.Errorf("group: a %s request names no group; select the client by its client ID", r.API)
-	case r.Skip < 0 || r.Times < 0 || r.Delay < 0:
-		return nil, errors.New("skip, times and delay must not be negative")
-	case r.Error == "" && r.Delay == 0 && !r.Close:
-		return nil, errors.New("the rule does nothing: set error, delay or close")
-	case r.Error != "" && r.Close:
-		return nil, errors.New("a closed connection carries no error: set either error or close")
-	case r.Error != "" && r.After:
-		return nil, errors.New("after: a request that gets an error is not applied; use it with delay or close")
+	if err := cmp.Or(r.checkAPI(served.Handler(key).NewRequest()), r.checkFields()); err != nil {
+		return nil, err
 	}
 	added := &Added{rule: r, key: key, cleared: make(chan struct{})}
 	if r.Error != "" {
 		added.code, err = findError(r.Error)
 	}
 	return added, err
+}
+
+// checkAPI refuses the fields that do not apply to the API of req.
+func (r Rule) checkAPI(req kmsg.Request) error {
+	switch {
+	case r.Topic != "" && !failsByTopic(req):
+		return fmt.Errorf("topic: a rule for %s cannot select a topic; one for Produce, Fetch, ListOffsets, OffsetCommit or Metadata can", r.API)
+	case r.Partition != nil && req.Key() == kmsg.Metadata.Int16():
+		return errors.New("partition: a Metadata request names no partition")
+	case r.Group != "" && !hasGroups(req):
+		return fmt.Errorf("group: a %s request names no group; select the client by its client ID", r.API)
+	case r.Error != "" && r.After && req.Key() != kmsg.Produce.Int16():
+		return errors.New("after: except for Produce, a request that gets an error is not applied; use it with delay or close")
+	}
+	return nil
+}
+
+// checkFields refuses what is wrong for any API.
+func (r Rule) checkFields() error {
+	switch {
+	case r.Topic != "" && topicname.Check(r.Topic) != nil:
+		return fmt.Errorf("topic: no topic can have the name %q", r.Topic)
+	case r.Partition != nil && r.Topic == "":
+		return errors.New("partition: the rule needs a topic too")
+	case r.Skip < 0 || r.Times < 0 || r.Delay < 0 || r.Partition != nil && *r.Partition < 0:
+		return errors.New("partition, skip, times and delay must not be negative")
+	case r.Error == "" && r.Delay == 0 && !r.Close:
+		return errors.New("the rule does nothing: set error, delay or close")
+	case r.Error != "" && r.Close:
+		return errors.New("a closed connection carries no error: set either error or close")
+	}
+	return nil
 }
 
 // findAPI ignores case, because Kafka writes InitProducerId where kmsg writes InitProducerID.

@@ -15,7 +15,7 @@ import (
 type Added struct {
 	id   int
 	rule Rule
-	key  int16
+	key  int16       // unused in a rule for every API
 	code *kerr.Error // nil unless the rule has an error
 
 	selected atomic.Int64 // the number of requests that the rule has selected
