@@ -1,7 +1,8 @@
 package gatewaytest
 
 import (
-	"errors"
+	"runtime"
+	"sync"
 
 	"go.uber.org/fx"
 
@@ -15,20 +16,39 @@ import (
 // fixedCoordinator is the coordinator that a test has passed to Coordinator.
 type fixedCoordinator struct{ inner coordinator.Coordinator }
 
-// in returns a list of modules with f in the place of its coordinator. A nil list is the standard one.
-func (f *fixedCoordinator) in(list fx.Option) fx.Option {
+// in returns the options of a gateway with f in the place of its list's coordinator. A nil list is the standard one.
+func (f *fixedCoordinator) in(g graph) graph {
 	// Plugins provide their decorators through package chain. chain.Applies declares that this
 	// module is the one that wraps the coordinator in them.
 	applies := chain.Applies[coordinator.Coordinator]()
 	module := fx.Module("gatewaytest", applies, fx.Provide(f.decorated))
+	// The function does not ask for the list's coordinator, so fx never creates that.
+	replace := fx.Options(applies, fx.Decorate(f.decorated))
 	switch {
-	case list == nil:
-		return fx.Options(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), gateway.Registry(), jsonschema.Module, schemaregistry.Module)
-	case hasCoordinator(list):
-		// The function does not ask for the list's coordinator, so fx never creates that.
-		return fx.Options(list, applies, fx.Decorate(f.decorated))
+	case g.list == nil:
+		g.list = fx.Options(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), gateway.Registry(), jsonschema.Module, schemaregistry.Module)
+	case accepts(g.list, module): // the list has no coordinator
+		g.list = fx.Options(g.list, module)
+	case accepts(g.list, replace, fx.Options(g.added...)):
+		g.list = fx.Options(g.list, replace)
+	default: // the test decorates the coordinator too, and fx allows one decorator in each module
+		return g.below(replace)
 	}
-	return fx.Options(list, module)
+	return g
+}
+
+// below moves a gateway into a module, so that its decorators get the results of those in top.
+func (g graph) below(top fx.Option) graph {
+	inside := []fx.Option{g.base, g.list}
+	var outside []fx.Option
+	for _, opt := range g.added {
+		if accepts(fx.Module("gateway", opt)) {
+			inside = append(inside, opt)
+		} else { // such as fx.StartTimeout
+			outside = append(outside, opt)
+		}
+	}
+	return graph{base: top, list: fx.Module("gateway", inside...), added: outside}
 }
 
 // decorated returns the coordinator inside the decorators of plugins.
@@ -36,13 +56,16 @@ func (f *fixedCoordinator) decorated(decorators chain.In[coordinator.Coordinator
 	return chain.Decorate(f.inner, decorators.Links)
 }
 
-// hasCoordinator reports whether a list provides a coordinator, which fx reveals by refusing a second
-// one. None of the list's functions run. The result is also true for a list that fx refuses for
-// another reason, which the gateway's start then reports.
-func hasCoordinator(list fx.Option) bool {
-	accepted := errors.New("accepted")
-	abort := fx.Module("abort", fx.Invoke(func() error { return accepted })) // fx invokes this before the later modules
-	second := fx.Provide(func() coordinator.Coordinator { return nil })
-	err := fx.New(fx.NopLogger, abort, list, second).Err()
-	return !errors.Is(err, accepted)
+// accepts reports whether fx allows the options together, which it does not if two of them provide or
+// decorate the same type. It invokes none of their functions. If fx refuses them for another reason,
+// the gateway's start reports that.
+func accepts(opts ...fx.Option) (accepted bool) {
+	abort := fx.Module("abort", fx.Invoke(func() { // fx invokes this before the later modules
+		accepted = true
+		runtime.Goexit() // an error would reach the test's fx.ErrorHook
+	}))
+	var probe sync.WaitGroup
+	probe.Go(func() { fx.New(abort, fx.Options(opts...), fx.NopLogger) })
+	probe.Wait()
+	return accepted
 }

@@ -86,12 +86,8 @@ func (g *Gateway) start() {
 	t, s := g.t, &g.setup
 	t.Helper()
 	var bound listeners
-	built, err := wiring.New(fxevent.NopLogger,
-		app.Options(s.config, zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))),
-		s.list(),
-		fx.Options(s.modules...),
-		fx.Populate(&bound),
-	)
+	parts := s.graph(zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)))
+	built, err := wiring.New(fxevent.NopLogger, parts.base, parts.list, fx.Options(parts.added...), fx.Populate(&bound))
 	if err != nil {
 		t.Fatalf("gatewaytest: the gateway does not fit together: %v", err)
 	}

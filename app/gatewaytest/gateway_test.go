@@ -94,6 +94,16 @@ func TestCoordinatorReplacesOnlyThatOfTheList(t *testing.T) {
 			_, served := versions.Sorted()[0].KeyMaxVersion(kmsg.DeleteTopics.Int16())
 			require.False(t, served)
 		})
+		t.Run(name+", with fx.Decorate", func(t *testing.T) {
+			t.Parallel()
+			again := fx.Decorate(func(c coordinator.Coordinator) coordinator.Coordinator { return renaming{c} })
+			client := admin(t, gatewaytest.Start(t, append(options, decorator, again, fx.RecoverFromPanics())...))
+			groups, err := client.ListGroups(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, []string{"orders (decorated) (decorated)"}, groups.Groups())
+			_, err = client.DeleteTopics(t.Context(), "orders")
+			require.Error(t, err, "the list has no such API")
+		})
 	}
 }
 

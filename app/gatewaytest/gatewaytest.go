@@ -81,7 +81,7 @@ func Plugins(modules ...fx.Option) fx.Option {
 }
 
 // Coordinator replaces the gateway's group coordinator with c, also in a list that [Plugins] gives.
-// Plugins can still wrap c with their decorators.
+// Plugins can still wrap c with their decorators, and an fx.Decorate gets the result.
 func Coordinator(c coordinator.Coordinator) fx.Option {
 	return newOption(func(s *setup) { s.coordinator = &fixedCoordinator{c} })
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
@@ -78,15 +79,23 @@ func (s *setup) chooseDevStore() {
 	}
 }
 
-// list returns the gateway's list of modules, without those that are added to it.
-func (s *setup) list() fx.Option {
-	switch {
-	case s.coordinator != nil:
-		return s.coordinator.in(s.plugins)
-	case s.plugins != nil:
-		return s.plugins
+// graph holds the fx options of a gateway.
+type graph struct {
+	base  fx.Option // the configuration and the logger
+	list  fx.Option
+	added []fx.Option
+}
+
+// graph returns the options of a gateway that writes to log.
+func (s *setup) graph(log *zap.Logger) graph {
+	g := graph{base: app.Options(s.config, log), list: s.plugins, added: s.modules}
+	if s.coordinator != nil {
+		return s.coordinator.in(g)
 	}
-	return gateway.Plugins()
+	if g.list == nil {
+		g.list = gateway.Plugins()
+	}
+	return g
 }
 
 // option implements fx.Option only so that it can be passed to Start, which applies it itself and
