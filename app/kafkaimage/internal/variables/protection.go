@@ -12,7 +12,7 @@ import (
 // because some are passwords.
 const (
 	asksForSASL = "asks for SASL, which this image does not set up from Kafka's settings; " +
-		"remove it, and set the keys protocol, sasl.mechanisms and sasl.users_file, as in KAFKA_GATEWAY_SASL__MECHANISMS"
+		"remove it, and set the keys protocol, sasl.mechanisms and sasl.users_file, as in KAFKA_GATEWAY_PROTOCOL; docs/tasks/secure.md#sasl-for-tests has an example"
 	asksForTLS = "asks for TLS, which this image does not set up from Kafka's settings; " +
 		"remove it, and set the keys protocol, tls.certificate and tls.key, as in KAFKA_GATEWAY_TLS__CERTIFICATE"
 	severalBrokers = "asks for several nodes, but this image is a single broker; " +
