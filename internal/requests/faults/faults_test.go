@@ -43,7 +43,7 @@ func TestAnErrorHasItsCurrentAndItsFormerName(t *testing.T) {
 }
 
 func FuzzReadRule(f *testing.F) {
-	f.Add([]byte(`{"api": "Produce", "topic": "a", "skip": 1, "times": 2, "delay": "1h30m", "close": true, "after": true}`))
+	f.Add([]byte(`{"api": "Produce", "topic": "a", "partition": 0, "skip": 1, "times": 2, "delay": "1h30m", "close": true, "after": true}`))
 	f.Add([]byte(`{"api": "Heartbeat", "group": "g", "client_id": "c", "error": "NOT_COORDINATOR", "delay": "1500ns"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		rule, err := readRule(bytes.NewReader(body))

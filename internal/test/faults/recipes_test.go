@@ -40,11 +40,13 @@ func produce(t *testing.T, client *kgo.Client) int64 {
 	return record.Offset
 }
 
-// consume produces a record, and reads it.
+// consume produces a record, and reads up to it.
 func consume(t *testing.T, client *kgo.Client) {
-	produce(t, client)
+	offset := produce(t, client)
 	client.AddConsumeTopics("orders")
-	require.Equal(t, 1, client.PollFetches(t.Context()).NumRecords())
+	for last := int64(-1); last < offset; {
+		client.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { last = r.Offset })
+	}
 }
 
 func TestRetriedSend(t *testing.T) {
@@ -74,8 +76,9 @@ func TestSlowFetch(t *testing.T) {
 func TestFailedCommit(t *testing.T) {
 	faults, client := withFaults(t, kgo.ConsumerGroup("billing"), kgo.DisableAutoCommit())
 	consume(t, client)
-	faults.Add(t, gatewaytest.Fault{API: "OffsetCommit", Group: "billing", Error: "UNKNOWN_MEMBER_ID", Times: 1})
-	require.ErrorIs(t, client.CommitUncommittedOffsets(t.Context()), kerr.UnknownMemberID)
+	faults.Add(t, gatewaytest.Fault{API: "OffsetCommit", Group: "billing", Error: "ILLEGAL_GENERATION", Times: 1})
+	require.ErrorIs(t, client.CommitUncommittedOffsets(t.Context()), kerr.IllegalGeneration)
+	consume(t, client)
 }
 
 func TestForcedRebalance(t *testing.T) {
@@ -87,14 +90,19 @@ func TestForcedRebalance(t *testing.T) {
 		_, generation := client.GroupMetadata()
 		return generation > before
 	}, time.Minute, 10*time.Millisecond)
+	consume(t, client)
 }
 
 func TestFencedProducer(t *testing.T) {
 	faults, client := withFaults(t, kgo.TransactionalID("payments"))
-	faults.Add(t, gatewaytest.Fault{API: "EndTxn", Error: "PRODUCER_FENCED"})
+	faults.Add(t, gatewaytest.Fault{API: "EndTxn", Error: "PRODUCER_FENCED", Times: 1})
 	require.NoError(t, client.BeginTransaction())
 	produce(t, client)
 	require.ErrorIs(t, client.EndTransaction(t.Context(), kgo.TryCommit), kerr.ProducerFenced)
+	successor := newClient(t, client.OptValue(kgo.SeedBrokers).([]string)[0], kgo.TransactionalID("payments"))
+	require.NoError(t, successor.BeginTransaction())
+	produce(t, successor)
+	require.NoError(t, successor.EndTransaction(t.Context(), kgo.TryCommit))
 }
 
 func TestRestart(t *testing.T) {
@@ -111,12 +119,14 @@ func TestExpiredSession(t *testing.T) {
 	config.InitialRebalanceDelay = 0
 	addr := gatewaytest.Start(t, gatewaytest.Coordinator(memory.New(config, memory.WithClock(clock))))
 	var lost atomic.Bool
-	consume(t, newClient(t, addr, kgo.ConsumerGroup("billing"),
-		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { lost.Store(true) })))
+	client := newClient(t, addr, kgo.ConsumerGroup("billing"),
+		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { lost.Store(true) }))
+	consume(t, client)
 	require.Eventually(t, func() bool {
 		clock.Advance(time.Minute) // longer than the session timeout
 		return lost.Load()
 	}, time.Minute, 10*time.Millisecond)
+	consume(t, client)
 }
 
 func TestRequestsThatWereSent(t *testing.T) {

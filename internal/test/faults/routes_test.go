@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/test/repository"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
@@ -116,6 +118,13 @@ func TestARuleThatCannotFireIsRefused(t *testing.T) {
 		`{"api": "Fetch", "error": 6}`:                               "error must not be a JSON number",
 		`[]`:                                                         "it must not be a JSON array",
 		`{"api": "Fetch", "close": true, "topics": ["a"]}`:           `unknown field "topics"`,
+		`{"api": "*"}`:                                               "the rule does nothing",
+		`{"api": "*", "error": "INVALID_RECORD"}`:                    "can only close or delay",
+		`{"api": "*", "topic": "a", "close": true}`:                  "can only close or delay",
+		`{"api": "*", "group": "g", "close": true}`:                  "can only close or delay",
+		`{"api": "Fetch", "partition": 0, "close": true}`:            "needs a topic too",
+		`{"api": "Fetch", "topic": "a", "partition": -1}`:            "must not be negative",
+		`{"api": "Metadata", "topic": "a", "partition": 0}`:          "names no partition",
 		closeHeartbeats + closeHeartbeats:                            "more than one rule",
 		``:                                                           "the body is not a rule",
 	} {
@@ -204,6 +213,7 @@ func TestTheCommand(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, `[{"id": 1, "api": "Heartbeat", "group": "billing", "client_id": "app", "error": "NOT_COORDINATOR", "times": 2, "fired": 1}]`, out)
 	expect("", "list")
+	expect("3 Fetch orders[0] - - close 0 0", "add Fetch --topic orders --partition 0 --close")
 
 	for line, reason := range map[string]string{
 		"add Heartbeat --topic a --close": "cannot select a topic",
@@ -215,5 +225,17 @@ func TestTheCommand(t *testing.T) {
 	} {
 		_, err := runCommand(t, url, strings.Fields(line)...)
 		require.ErrorContains(t, err, reason)
+	}
+}
+
+func TestThePagesCommandsAreAccepted(t *testing.T) {
+	t.Parallel()
+	var url string
+	start(t, gatewaytest.Admin(&url))
+	commands := regexp.MustCompile("kafka-gateway faults (add [^`\n]+)").FindAllStringSubmatch(repository.Read(t, "docs/tasks/failures.md"), -1)
+	require.NotEmpty(t, commands)
+	for _, command := range commands {
+		_, err := runCommand(t, url, strings.Fields(strings.ReplaceAll(command[1], "'", ""))...)
+		require.NoError(t, err, command[0])
 	}
 }

@@ -174,6 +174,7 @@ func TestAConnectionClosesBeforeOrAfterTheRequest(t *testing.T) {
 		"before":          {fault{Close: true}, -1, nil},
 		"after":           {fault{Close: true, After: true}, -1, []string{"a"}},
 		"error-no-acks":   {fault{Error: injected}, 0, nil},
+		"stored-no-acks":  {fault{Error: injected, After: true}, 0, []string{"a"}},
 		"delay-and-close": {fault{Delay: time.Millisecond, Close: true}, -1, nil},
 	} {
 		p := g.create(t, name)
@@ -185,6 +186,21 @@ func TestAConnectionClosesBeforeOrAfterTheRequest(t *testing.T) {
 		require.ErrorIs(t, err, io.EOF, name)
 		require.Equal(t, c.stored, g.stored(t, p), name)
 	}
+}
+
+func TestARuleForEveryAPI(t *testing.T) {
+	t.Parallel()
+	g := start(t)
+	rule := g.Add(t, fault{API: "*", ClientID: "app", Delay: time.Millisecond, Close: true})
+	all := []kmsg.Request{new(kmsg.ApiVersionsRequest), new(kmsg.MetadataRequest), produceRequest(13, oneRecord), fetchRequest(13)}
+	for _, req := range all {
+		_, err := g.dial(t, "app").Call(req)
+		require.ErrorIs(t, err, io.EOF)
+		call[kmsg.Response](t, g.dial(t, "other"), req)
+	}
+	require.Len(t, all, rule.Fired())
+	rule.Clear()
+	call[kmsg.Response](t, g.dial(t, "app"), all[0])
 }
 
 func TestARequestWithoutAcksStoresItsOtherTopics(t *testing.T) {
