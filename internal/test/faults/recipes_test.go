@@ -44,8 +44,11 @@ func produce(t *testing.T, client *kgo.Client) int64 {
 func consume(t *testing.T, client *kgo.Client) {
 	offset := produce(t, client)
 	client.AddConsumeTopics("orders")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
 	for last := int64(-1); last < offset; {
-		client.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { last = r.Offset })
+		require.NoError(t, ctx.Err())
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { last = r.Offset })
 	}
 }
 
