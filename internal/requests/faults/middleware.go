@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -29,7 +30,6 @@ import (
 //   - An error from middleware closes the connection, and the requests that have not begun never do.
 //   - handlers/produce/order.go runs outside all middleware. It finds the batches that a rule has failed
 //     by the names or IDs in the response, and refuses their successors until they have been retried.
-//     If the failed batch was stored, the partition knows its producer, and recognizes the retry.
 
 const (
 	// consoleListener is the listener name of the console's requests.
@@ -46,30 +46,36 @@ type injector struct {
 	list     *list
 	store    backend.Topics
 	sessions sessions
+	withheld *withheld
 }
 
 func newMiddleware(l *list, store backend.Backend) plugin.Middleware {
-	return plugin.AroundAll(injector{list: l, store: store, sessions: newSessions()}.handle)
+	successes, _ := lru.New[batchKey, kmsg.ProduceResponseTopicPartition](maxWithheld) // the size is valid
+	return plugin.AroundAll(injector{list: l, store: store, sessions: newSessions(), withheld: successes}.handle)
 }
 
 func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 	if call.Listener.Internal || call.Listener.Name == consoleListener { // the gateway's own request
 		return next(ctx)
 	}
-	x := exchange{store: in.store, call: call, sent: req, whole: req, next: next}
+	x := exchange{store: in.store, withheld: in.withheld, call: call, sent: req, whole: req, next: next}
 	if fetch, ok := req.(*kmsg.FetchRequest); ok && usesSession(fetch) {
 		x.whole, x.next = in.sessions.follow(fetch, next)
 	}
 	if fetch, ok := req.(*kmsg.ShareFetchRequest); ok {
 		x.whole, x.next = in.sessions.followShare(fetch, next)
 	}
+	if produce, ok := req.(*kmsg.ProduceRequest); ok && in.withheld.Len() > 0 {
+		x.next = restoreWithheld(in.withheld, produce, next)
+	}
 	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.rule.API == everyAPI || a.key == req.Key() }))
 }
 
 // exchange is one request on its way through the rules.
 type exchange struct {
-	store backend.Topics
-	call  handler.Call
+	store    backend.Topics
+	withheld *withheld
+	call     handler.Call
 	// sent is the request that the handler gets, and whole the one that rules select by. They differ
 	// only in a fetch or share session, where whole lists all partitions of the session.
 	sent, whole kmsg.Request

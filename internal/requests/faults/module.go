@@ -6,7 +6,8 @@
 //   - module.go puts the parts together.
 //   - rule.go defines and checks a rule, and rules.go keeps those that have been added.
 //   - middleware.go applies them. It uses groups.go and sessions.go to select requests, and
-//     topics.go to fail a part of one. shares.go keeps a share session going through an error.
+//     topics.go to fail a part of one. shares.go keeps a share session going through an error, and
+//     stored.go fails a write after it has been stored.
 //   - routes.go serves the rules on the admin listener.
 package faults
 

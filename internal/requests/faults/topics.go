@@ -51,33 +51,6 @@ func (x exchange) failTopics(ctx context.Context, a *Added, names []string, rest
 	return served, nil
 }
 
-// failStored lets a Produce request be applied, and replaces each success that the rule selects with its error.
-func (x exchange) failStored(ctx context.Context, a *Added, names []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
-	taken, _ := a.rule.split(x.sent, names)
-	failed, err := x.errorResponse(ctx, a, taken)
-	if err != nil {
-		return nil, err
-	}
-	served, err := rest(ctx)
-	if err != nil || served == nil {
-		return nil, err
-	}
-	failures := map[partitionKey]kmsg.ProduceResponseTopicPartition{}
-	for _, t := range failed.(*kmsg.ProduceResponse).Topics {
-		for _, p := range t.Partitions {
-			failures[partitionKey{topicKey{t.Topic, t.TopicID}, p.Partition}] = p
-		}
-	}
-	for _, t := range served.(*kmsg.ProduceResponse).Topics {
-		for i, p := range t.Partitions {
-			if failure, ok := failures[partitionKey{topicKey{t.Topic, t.TopicID}, p.Partition}]; ok && p.ErrorCode == 0 {
-				t.Partitions[i] = failure
-			}
-		}
-	}
-	return served, nil
-}
-
 func asksForAllTopics(req kmsg.Request) bool {
 	metadata, ok := req.(*kmsg.MetadataRequest)
 	return ok && (metadata.Topics == nil || metadata.Version == 0 && len(metadata.Topics) == 0)

@@ -75,6 +75,27 @@ func TestNoRequestOvertakesOneThatARuleActsOn(t *testing.T) {
 	}
 }
 
+func TestAStoredBatchIsAcknowledgedHoweverLateItsRetry(t *testing.T) {
+	t.Parallel()
+	g := start(t)
+	p, conn := g.create(t, "orders"), g.dial(t, "producer")
+	producer := call[*kmsg.InitProducerIDResponse](t, conn, kmsg.NewPtrInitProducerIDRequest())
+	write := func(sequence int32) kmsg.ProduceResponseTopicPartition {
+		batch := oneRecord.From(producer.ProducerID, producer.ProducerEpoch, sequence)
+		return call[*kmsg.ProduceResponse](t, conn, produceRequest(13, batch, p)).Topics[0].Partitions[0]
+	}
+	g.Add(t, fault{API: "Produce", Error: "REQUEST_TIMED_OUT", After: true, Skip: 1, Times: 1})
+	for sequence := range int32(9) {
+		require.Equal(t, sequence == 1, write(sequence).ErrorCode != 0)
+	}
+	retry := write(1)
+	require.Zero(t, retry.ErrorCode)
+	require.EqualValues(t, 1, retry.BaseOffset)
+	require.Zero(t, write(9).ErrorCode)
+	require.Equal(t, kerr.OutOfOrderSequenceNumber.Code, write(0).ErrorCode, "no rule has failed this batch")
+	require.Len(t, g.stored(t, p), 10)
+}
+
 // produceFive sends five batches to each topic as an idempotent producer, and retries until all are acknowledged.
 func (g *gateway) produceFive(t *testing.T, version int16, topics []topic) {
 	producer := call[*kmsg.InitProducerIDResponse](t, g.dial(t, "producer"), kmsg.NewPtrInitProducerIDRequest())
