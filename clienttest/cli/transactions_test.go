@@ -31,6 +31,7 @@ func TestJavaTransactions(t *testing.T) {
 			}
 			clienttest.RunTransactions(t, open)
 			t.Run("limits", func(t *testing.T) { clienttest.RunTransactionLimits(t, open) })
+			t.Run("retries", func(t *testing.T) { clienttest.RunTransactionRetries(t, open) })
 		})
 	}
 }

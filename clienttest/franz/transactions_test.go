@@ -25,6 +25,7 @@ func TestTransactions(t *testing.T) {
 			}
 			clienttest.RunTransactions(t, open)
 			t.Run("limits", func(t *testing.T) { clienttest.RunTransactionLimits(t, open) })
+			t.Run("retries", func(t *testing.T) { clienttest.RunTransactionRetries(t, open) })
 		})
 	}
 }

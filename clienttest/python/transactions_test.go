@@ -26,3 +26,17 @@ func TestTransactionLimits(t *testing.T) {
 		return clienttest.TransactionScript(t, addr, python, "-B", "-X", "faulthandler", "confluent_transactions.py")
 	})
 }
+
+func TestTransactionRetries(t *testing.T) {
+	python := install(t)
+	clienttest.RunTransactionRetries(t, func(t *testing.T, addr string) clienttest.Transactor {
+		return clienttest.TransactionScript(t, addr, python, "-B", "-X", "faulthandler", "confluent_transactions.py")
+	})
+}
+
+func TestAbortWhileDisconnected(t *testing.T) {
+	python := install(t)
+	clienttest.RunAbortWhileDisconnected(t, func(t *testing.T, addr string) clienttest.Transactor {
+		return clienttest.TransactionScript(t, addr, python, "-B", "-X", "faulthandler", "confluent_abort.py")
+	})
+}

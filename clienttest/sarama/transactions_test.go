@@ -24,6 +24,16 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
+func TestTransactionRetries(t *testing.T) {
+	clienttest.RunTransactionRetries(t, func(_ *testing.T, addr string) clienttest.Transactor {
+		config := settings(sarama.MaxVersion)
+		config.Producer.Partitioner = sarama.NewManualPartitioner
+		const attempts = 600 // the default of 3 does not outlast a restart
+		config.Producer.Retry.Max, config.Metadata.Retry.Max = attempts, attempts
+		return &transactor{addr: addr, config: config}
+	})
+}
+
 type transactor struct {
 	addr     string
 	config   *sarama.Config

@@ -221,6 +221,9 @@ func (s server) append(ctx context.Context, version int16, entries []entry) {
 			if errors.Is(e.appended.Err, backend.ErrMirror) {
 				e.message = "The topic is a mirror, and is read-only until it is promoted."
 			}
+			if e.code == 0 && e.appended.Duplicate && e.batch.Transactional() {
+				s.txns.confirmRetry(ctx, e)
+			}
 		}
 	}
 }

@@ -136,3 +136,30 @@ func (e *entry) setTxnResult(version int16, code transaction.Code) {
 		e.message = "The transaction exceeds a limit of the gateway, such as transactions.max_partitions."
 	}
 }
+
+// confirmRetry fails a transactional batch that the store has called a duplicate, unless the original
+// is in its producer's open transaction.
+//
+// The store compares only sequence numbers. Say that a response is lost, and that an application on
+// librdkafka aborts while it is disconnected. The client then gives the same numbers to the records
+// of its next transaction. If they were acknowledged, it would commit without them. After
+// UNKNOWN_PRODUCER_ID, it aborts instead, and continues with a new epoch.
+//
+// A real retry passes, because a producer waits for its batches before it ends their transaction.
+// e.guard.Open cannot decide this: the original may have been stored since the guard was taken, or a
+// later batch may have opened the next transaction.
+func (t transactions) confirmRetry(ctx context.Context, e *entry) {
+	producers, err := t.logs.TransactionalProducers(ctx, e.partition())
+	if err != nil {
+		// Other retriable errors would tell the producer that the batch is not stored.
+		e.fail(kerr.RequestTimedOut, "Cannot verify that the batch is a retry within the open transaction.")
+		return
+	}
+	hasOriginal := func(p backend.TransactionalProducer) bool {
+		isOpen := p.FirstOffset >= 0
+		return p.ProducerID == e.batch.ProducerID && isOpen && p.FirstOffset <= e.appended.BaseOffset
+	}
+	if !slices.ContainsFunc(producers, hasOriginal) {
+		e.fail(kerr.UnknownProducerID, "The batch reuses the sequence numbers of a transaction that has ended. Abort the transaction.")
+	}
+}

@@ -136,3 +136,61 @@ func (g guardsOf) GuardAppend(ctx context.Context, w backend.TransactionalWrite)
 	w.Partition = g.partition
 	return g.Transactions.GuardAppend(ctx, w)
 }
+
+func TestDuplicateMustBelongToTheOpenTransaction(t *testing.T) {
+	for _, commit := range []bool{false, true} {
+		s := embeddedtest.Open(t)
+		created, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+		require.NoError(t, err)
+		h := produce.NewHandler(produce.Params{Store: s, Transactions: scripted{decide: func() transaction.Code { return transaction.None }}})
+		send := func(producerID int64, epoch int16, sequence int32) error {
+			batch := recordtest.Values("v").From(producerID, epoch, sequence).Transactional()
+			return produceIn(t, h, request(9, -1, topic("t", part(0, batch.Bytes()))))[0]
+		}
+		end := func() {
+			marker := backend.Marker{Partition: backend.Partition{Topic: created.ID}, ProducerID: 1, Commit: commit}
+			require.NoError(t, s.WriteMarkers(t.Context(), []backend.Marker{marker})[0])
+		}
+
+		require.NoError(t, send(2, 0, 0), "another producer's transaction, which stays open")
+		for range 2 { // the originals, and then their retries
+			require.NoError(t, send(1, 0, 0))
+			require.NoError(t, send(1, 0, 1))
+		}
+		end()
+		require.Equal(t, kerr.UnknownProducerID, send(1, 0, 1), "without an open transaction")
+		require.NoError(t, send(1, 0, 2), "a late copy does not disturb the next transaction")
+		require.Equal(t, kerr.UnknownProducerID, send(1, 0, 1), "in a later transaction")
+		require.NoError(t, send(1, 0, 2), "a retry in that transaction")
+		end()
+		require.NoError(t, send(1, 1, 0), "the next epoch")
+	}
+}
+
+// failingOnce fails the first call of TransactionalProducers.
+type failingOnce struct {
+	backend.Backend
+	backend.Transactions
+	failed bool
+}
+
+func (f *failingOnce) TransactionalProducers(ctx context.Context, p backend.Partition) ([]backend.TransactionalProducer, error) {
+	if !f.failed {
+		f.failed = true
+		return nil, backend.ErrUnavailable
+	}
+	return f.Transactions.TransactionalProducers(ctx, p)
+}
+
+func TestUnverifiedDuplicateIsRetriable(t *testing.T) {
+	s := embeddedtest.Open(t)
+	_, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+	require.NoError(t, err)
+	h := produce.NewHandler(produce.Params{
+		Store: &failingOnce{Backend: s, Transactions: s}, Transactions: scripted{decide: func() transaction.Code { return transaction.None }},
+	})
+	for _, want := range []error{nil, kerr.RequestTimedOut, nil} {
+		got := produceIn(t, h, request(12, -1, topic("t", part(0, transactionalBatch(transaction.Producer{ID: 1})))))
+		require.Equal(t, []error{want}, got)
+	}
+}
