@@ -81,13 +81,8 @@ func (t *Topic) limitsSize() bool {
 // records. Iggy counts a record's age from when it was copied, and not from its timestamp.
 func mayHaveExpired(snapshot *Snapshot, partition *Partition) bool {
 	limitMs := partition.Topic.SourceConfigs.Value.Effective.Retention("retention.ms")
-	return snapshot.SameOffsets && limitMs >= 0 && snapshot.BeganAt.UnixMilli()-partition.copyBeganAtMs() > limitMs
+	return snapshot.SameOffsets && limitMs >= 0 && snapshot.BeganAt.UnixMilli()-partition.Stored().BeganAtMs > limitMs
 }
-
-// copyBeganAtMs returns when the partition's copy began, which is the first value of KeysKnownAtMs. For a compacted
-// partition, the result can be wrong. A run sets that field to 0 when it may have missed a tombstone, so the copy seems
-// older than it is. Once it has found the same keys on both sides, it stores the current time, so the copy seems younger.
-func (p *Partition) copyBeganAtMs() int64 { return p.Stored().KeysKnownAtMs }
 
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
 func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
@@ -147,7 +142,7 @@ func (o *Observer) measurePartition(
 	firstUnread := cluster.Read{Ref: partition.TargetRef(), Offset: max(commit, firstShared)}
 	return o.target.ScanFew(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
 		// The record was not copied before it was produced, nor before the copy began.
-		earliestCopiedAt := time.UnixMilli(max(r.Timestamp, partition.copyBeganAtMs()))
+		earliestCopiedAt := time.UnixMilli(max(r.Timestamp, partition.Stored().BeganAtMs))
 		usage.UnreadAge = max(usage.UnreadAge, snapshot.BeganAt.Sub(earliestCopiedAt))
 		return false // one record is enough
 	})

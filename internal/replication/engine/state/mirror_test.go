@@ -65,6 +65,22 @@ func TestSnapshotHasTheWholeState(t *testing.T) {
 	require.Equal(t, "b", whole.Claim.Host, "the snapshot of an earlier run is void")
 }
 
+func TestKeyComparisonsKeepTheTimeAtWhichACopyBegan(t *testing.T) {
+	var whole State
+	for i, value := range fixture(t, "v3")[:2] {
+		require.NoError(t, whole.fold(int64(i), value, false))
+	}
+	for _, entry := range []Entry{&KeyStatus{orders, 0}, &KeyStatus{orders, 5000}, &Stale{orders}} {
+		require.NoError(t, whole.apply(whole.claimed, []Entry{entry}))
+		require.EqualValues(t, 1000, whole.Partition(orders).BeganAtMs)
+
+		var restored State
+		value, _ := encode(1, whole.entries(), math.MaxInt)
+		require.NoError(t, restored.fold(9, value, true))
+		require.Equal(t, whole.Partition(orders), restored.Partition(orders))
+	}
+}
+
 func TestEntriesAboutGroups(t *testing.T) {
 	var whole, restored State
 	for i, value := range fixture(t, "v3")[:4] {

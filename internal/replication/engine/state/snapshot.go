@@ -52,7 +52,10 @@ func (s *State) entries() []Entry {
 }
 
 func (p *Partition) entries(name cluster.Partition) []Entry {
-	all := []Entry{&Begin{Partition: name, UnixMs: p.KeysKnownAtMs}, &Trimmed{name, p.SkippedBelow, p.DeletedBeforeCopy}, &ConfirmedEnd{name, p.ConfirmedEnd}, &Stop{name, p.StopReason}}
+	all := []Entry{&Begin{Partition: name, UnixMs: p.BeganAtMs}, &Trimmed{name, p.SkippedBelow, p.DeletedBeforeCopy}, &ConfirmedEnd{name, p.ConfirmedEnd}, &Stop{name, p.StopReason}}
+	if p.KeysKnownAtMs != p.BeganAtMs {
+		all = append(all, &KeyStatus{name, p.KeysKnownAtMs}) // before Stale, which it would replace
+	}
 	if p.HasStaleKeys {
 		all = append(all, &Stale{name})
 	}

@@ -105,6 +105,8 @@ type Partition struct {
 	LastRecordHash   Hash
 	// StopReason is the reason of a Stop, or empty.
 	StopReason string
+	// BeganAtMs is the time of Begin. A snapshot of release 1.0.0-rc.3 or earlier has KeysKnownAtMs in its place.
+	BeganAtMs int64
 	// KeysKnownAtMs is the time of the last KeyStatus, or else of Begin.
 	KeysKnownAtMs int64
 	// HasStaleKeys says that the target may have keys that the source has deleted.
@@ -262,7 +264,10 @@ func (e *Adopt) apply(s *State, _ position) error {
 
 func (e *Begin) apply(s *State, _ position) error {
 	return s.updateTopic(e.Partition.Topic, func(t *Topic) {
-		t.Partitions[e.Partition.Index] = &Partition{SourcePosition: e.SourcePosition, TargetEnd: e.TargetEnd, ProducerID: e.ProducerID, KeysKnownAtMs: e.UnixMs, EverFinished: t.Finished}
+		t.Partitions[e.Partition.Index] = &Partition{
+			SourcePosition: e.SourcePosition, TargetEnd: e.TargetEnd, ProducerID: e.ProducerID,
+			BeganAtMs: e.UnixMs, KeysKnownAtMs: e.UnixMs, EverFinished: t.Finished,
+		}
 	})
 }
 
