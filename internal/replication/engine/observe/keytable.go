@@ -135,7 +135,9 @@ func (t keyTable) dropRewritten(ctx context.Context, side LogReader, from cluste
 			return logStart, err
 		}
 		err = side.Scan(ctx, from, log.LastStable, cluster.Committed, func(r *cluster.Record) bool {
-			delete(t.keys, xxh3.Hash(r.Key))
+			if r.Key != nil { // a null key has the hash of the empty one, but does not replace it
+				delete(t.keys, xxh3.Hash(r.Key))
+			}
 			return len(t.keys) > 0
 		})
 		if err != nil {

@@ -51,6 +51,8 @@ func TestPass(t *testing.T) {
 		"key deleted at the start":        {"# _ c=1", "a=1 b=1 c=1", allCompacted, "of 2 keys"},
 		"rewritten later on the source":   {"_ _ c=1 a=2 b=2", "a=1 b=1 c=1", allCompacted, ""},
 		"rewritten later on the target":   {"a=1 b=1 c=1", "_ b=1 c=1 a=2", allCompacted, ""},
+		"empty key rewritten later":       {"_ b=1 c=1 ''=2", "''=1 b=1 c=1", allCompacted, ""},
+		"a null key is not the empty key": {"_ b=1 c=1 =2", "''=1 b=1 c=1", allCompacted, "of 1 keys"},
 		"another key was rewritten later": {"_ b=1 c=1 b=2", "a=1 b=1 c=1", allCompacted, "of 1 keys"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -17,7 +17,7 @@ var errRead = errors.New("the read has failed")
 type fakeSide struct {
 	LogReader
 	// log has a word for each offset: "k=v", the tombstone "k", the keyless "=v", the aborted "~k=v",
-	// "_" for a gap, "#" below the log start offset, and "!" for a damaged batch.
+	// "_" for a gap, "#" below the log start offset, and "!" for a damaged batch. "''=v" has the empty key.
 	log      []string
 	policy   string
 	epochEnd int64
@@ -87,7 +87,7 @@ func recordOf(offset int64, word string) *cluster.Record {
 	r := &cluster.Record{Offset: offset}
 	key, value, hasValue := strings.Cut(word, "=")
 	if key != "" {
-		r.Key = []byte(key)
+		r.Key = []byte(strings.Trim(key, "'"))
 	}
 	if hasValue {
 		r.Value = []byte(value)
