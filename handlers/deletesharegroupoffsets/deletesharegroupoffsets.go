@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
+	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // topicMemory is the memory that a topic takes in the response, in bytes.
@@ -43,9 +44,15 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		result := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
 		topic, err := d.Topic(ctx, call, t.Topic) // looks the topic up, and checks READ permission
 		if err == nil {
-			// DeleteTopic deletes only the group's state for the topic.
+			// Fenced normally just calls the function. But a replica's request names its source in a
+			// tagged field, and takes effect only while the topic is a mirror of that source.
 			var existed bool
-			if existed, err = d.Service.DeleteTopic(ctx, req.GroupID, topic.ID); existed {
+			err = mirror.Fenced(ctx, d.Topics, topic, &t.UnknownTags, func() (err error) {
+				// DeleteTopic deletes only the group's state for the topic.
+				existed, err = d.Service.DeleteTopic(ctx, req.GroupID, topic.ID)
+				return err
+			})
+			if existed {
 				result.TopicID = topic.ID
 			} else if err == nil {
 				err = errNoOffsets

@@ -42,8 +42,8 @@
 // OFFSET_OUT_OF_RANGE if the offset is beyond the log end offset. As always, a group with members
 // refuses the commit.
 //
-// CreatePartitions, from version 2, and AlterShareGroupOffsets take the same mark, and respond with
-// INVALID_TOPIC_EXCEPTION too.
+// CreatePartitions, from version 2, AlterShareGroupOffsets and DeleteShareGroupOffsets take the same
+// mark, and respond with INVALID_TOPIC_EXCEPTION too.
 //
 // # Configs
 //

@@ -57,8 +57,8 @@ func AppendGap(dst []byte, from, to int64) []byte {
 const sourceTag = 20000
 
 // Mark makes the change of a topic conditional on the topic being a mirror of source. The tags are
-// those of the topic in OffsetCommit, CreatePartitions or AlterShareGroupOffsets. An empty source
-// sets no condition.
+// those of the topic in OffsetCommit, CreatePartitions, AlterShareGroupOffsets or
+// DeleteShareGroupOffsets. An empty source sets no condition.
 func Mark(tags *kmsg.Tags, source string) {
 	if source != "" {
 		tags.Set(sourceTag, []byte(source))

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -72,22 +74,16 @@ func TestPromotionFencesShareGroups(t *testing.T) {
 	d := newDelay()
 	target := startTarget(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse](d))))
 	p := ordersBetween(t, start(t), target).same()
-	moveTo := func(side *migratetest.Side, offset int64) {
-		altered, err := side.Admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.Offsets{"orders": {0: {Topic: "orders", At: offset}}})
-		require.NoError(t, errors.Join(err, altered.Error()))
-	}
-	moveTo(p.source, 3)
+	moveShareGroup(t, p.source, 3)
 	p.run()
-	moveTo(p.source, 6)
+	moveShareGroup(t, p.source, 6)
 	p.promoteDuring(d)
-	described, err := target.Admin.DescribeShareGroupOffsets(t.Context(), "workers")
-	require.NoError(t, err)
-	require.EqualValues(t, 3, described["workers"].Offsets["orders"][0].StartOffset)
+	require.EqualValues(t, 3, shareGroupStart(t, target))
 	setting := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}}
-	_, err = setting.RequestWith(t.Context(), p.source.Client)
+	_, err := setting.RequestWith(t.Context(), p.source.Client)
 	require.NoError(t, err)
 	_, _ = p.try() // it fails, because the source has a late commit
 	describe := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
@@ -96,7 +92,48 @@ func TestPromotionFencesShareGroups(t *testing.T) {
 	configs, err := describe.RequestWith(t.Context(), target.Client)
 	require.NoError(t, err)
 	require.Equal(t, "latest", *configs.Resources[0].Configs[0].Value)
-	moveTo(target, 7)
+	moveShareGroup(t, target, 7)
+}
+
+func TestPromotionFencesTheDeletionOfAShareGroupsOffsets(t *testing.T) {
+	t.Parallel()
+	deletions := make(chan kmsg.DeleteShareGroupOffsetsRequest, 1)
+	target := startTarget(t, editing("tap", func(req *kmsg.DeleteShareGroupOffsetsRequest, _ *kmsg.DeleteShareGroupOffsetsResponse) {
+		var copied kmsg.DeleteShareGroupOffsetsRequest
+		assert.NoError(t, copied.ReadFrom(req.AppendTo(nil)))
+		select {
+		case deletions <- copied:
+		default:
+		}
+	}))
+	p := ordersBetween(t, start(t), target).same().inside()
+	moveShareGroup(t, p.source, 3)
+	stop := p.following()
+	migratetest.Await(t, "the copy", func() bool { return shareGroupStart(t, target) == 3 })
+	deletion := kmsg.DeleteShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "orders"}}}
+	_, err := deletion.RequestWith(t.Context(), p.source.Client)
+	require.NoError(t, err)
+	migratetest.Await(t, "the deletion", func() bool { return shareGroupStart(t, target) != 3 })
+	stop()
+
+	p.mustPromote()
+	moveShareGroup(t, target, 7)
+	late := <-deletions
+	resp, err := late.RequestWith(t.Context(), target.Client)
+	require.NoError(t, err)
+	require.Equal(t, kerr.InvalidTopicException.Code, resp.Topics[0].ErrorCode)
+	require.EqualValues(t, 7, shareGroupStart(t, target))
+}
+
+func moveShareGroup(t *testing.T, side *migratetest.Side, offset int64) {
+	altered, err := side.Admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.Offsets{"orders": {0: {Topic: "orders", At: offset}}})
+	require.NoError(t, errors.Join(err, altered.Error()))
+}
+
+func shareGroupStart(t *testing.T, side *migratetest.Side) int64 {
+	described, err := side.Admin.DescribeShareGroupOffsets(t.Context(), "workers")
+	require.NoError(t, err)
+	return described["workers"].Offsets["orders"][0].StartOffset
 }
 
 // raisingEpochs makes a gateway's metadata show later leader epochs, as after a restart.

@@ -134,17 +134,3 @@ func (c *Cluster) StartOffsets(ctx context.Context, name string) (kadm.OffsetRes
 	}
 	return offsets, cmp.Or(err, described[name].Err)
 }
-
-// DeleteStartOffsets deletes all of a share group's start offsets in a topic.
-func (c *Cluster) DeleteStartOffsets(ctx context.Context, group, topic string) error {
-	req := kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
-		return err
-	}
-	err = kerr.ErrorForCode(resp.ErrorCode)
-	for _, t := range resp.Topics {
-		err = cmp.Or(err, kerr.ErrorForCode(t.ErrorCode))
-	}
-	return err
-}

@@ -167,3 +167,18 @@ func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets kad
 	}
 	return err
 }
+
+// DeleteStartOffsets deletes all of a share group's start offsets in a mirror, unless that was promoted.
+func (c *Cluster) DeleteStartOffsets(ctx context.Context, group, topic, mirrorSource string) error {
+	req := kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}
+	mirror.Mark(&req.Topics[0].UnknownTags, mirrorSource)
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return err
+	}
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		err = cmp.Or(err, kerr.ErrorForCode(t.ErrorCode))
+	}
+	return err
+}

@@ -111,10 +111,11 @@ func copyShareGroup(
 // OffsetDelete would be unsafe: if it arrived late, it could delete an offset that the group has committed after
 // switching. A late commit cannot, because the gateway refuses it once the topic is no longer a mirror.
 //
-// A share group has no commits, so its start offsets are deleted with Kafka's ordinary request, without that protection.
+// A share group has no commits, so its start offsets are deleted with their own request, which has the same protection.
 func sendDeletion(ctx context.Context, target *cluster.Cluster, snapshot *observe.Snapshot, commit *observe.Commit) error {
 	if commit.OfShareGroup {
-		return target.DeleteStartOffsets(ctx, commit.Group, commit.Partition.Topic)
+		topic := snapshot.Topic(commit.Partition.Topic)
+		return target.DeleteStartOffsets(ctx, commit.Group, topic.Name, topic.MirrorSource)
 	}
 	deletion := observe.Offset{Partition: commit.Partition, Translated: -1}
 	return sendCommits(ctx, target, snapshot, &observe.Group{Name: commit.Group}, []observe.Offset{deletion})
