@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
@@ -150,6 +151,44 @@ func TestTombstoneIsGoneBeforeItIsCopied(t *testing.T) {
 	verified, err := p.verify()
 	require.ErrorIs(t, err, migrate.ErrDifferent)
 	require.Contains(t, verified.Topics[0].Examples[0], "keeps 1 keys that the source has deleted")
+}
+
+// compactingAfterFirstFetch returns one batch of "orders" to each fetch, and has "key 0" only in the first response.
+func compactingAfterFirstFetch() []gatewaytest.Option {
+	var served atomic.Bool
+	oneBatch := func(ctx context.Context, _ handler.Call, req *kmsg.FetchRequest, next plugin.Next[*kmsg.FetchResponse]) (*kmsg.FetchResponse, error) {
+		req.MaxBytes = 1
+		return next(ctx)
+	}
+	compact := func(_ context.Context, _ handler.Call, r *plugin.Record) error {
+		if string(r.Key) == "key 0" && served.Swap(true) {
+			return hide(r)
+		}
+		return nil
+	}
+	return []gatewaytest.Option{
+		plugin.New("slow", plugin.Around(oneBatch)),
+		plugin.New("compact", plugin.Filter{Topics: []string{"orders"}, Fetch: compact}),
+	}
+}
+
+func TestFirstCopyComparesKeysOnlyBeforeKafka31(t *testing.T) {
+	t.Parallel()
+	for _, offsets := range []migrate.Offsets{migrate.Translated, migrate.Same} {
+		from := func(versions *kversion.Versions) *pair {
+			p := newPair(t, start(t, compactingAfterFirstFetch()...), startTarget(t))
+			p.options.Offsets = offsets
+			p.source.Create(t, "orders", 1, "cleanup.policy=compact")
+			p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
+			p.source.Produce(t, &kgo.Record{Topic: "orders", Key: []byte("key 0")}, migratetest.Numbered("orders", 0, 3, 1)[0])
+			p.source.Client = p.source.NewClient(t, kgo.MaxVersions(versions))
+			return p
+		}
+		old := from(kversion.V3_0_0())
+		require.Contains(t, old.fail(), "may keep keys")
+		require.Equal(t, "stale", old.status().Topics[0].State)
+		require.Empty(t, from(kversion.V3_1_0()).run().Findings, "a comparison would have found the key")
+	}
 }
 
 func TestTargetLosesRecordsBeforeFinish(t *testing.T) {

@@ -38,6 +38,9 @@ type Chunk struct {
 	// PassedGap says that Next has passed an offset whose record was removed. Markers and aborted
 	// records do not count.
 	PassedGap bool
+	// DropsOldTombstones says that the broker may count delete.retention.ms from when a tombstone was
+	// written, and not from the compaction that removed its key's values (KIP-534).
+	DropsOldTombstones bool
 
 	fetch    func(context.Context, int64) Fetched // the partition from another offset
 	hide     func(record.Batch) bool

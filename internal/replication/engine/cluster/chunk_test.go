@@ -69,3 +69,9 @@ func FuzzChunk(f *testing.F) {
 		})
 	})
 }
+
+func TestCurrentBrokerDropsOldTombstonesOnlyInOldFormats(t *testing.T) {
+	require.True(t, dropsOldTombstones(13, mixedLog()))
+	require.False(t, dropsOldTombstones(13, record.AppendEmpty(nil, record.Batch{})))
+	require.False(t, dropsOldTombstones(13, nil))
+}

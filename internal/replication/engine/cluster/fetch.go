@@ -89,6 +89,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 			for _, p := range t.Partitions {
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
 					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
+					results[i].Chunk.DropsOldTombstones = dropsOldTombstones(resp.Version, p.RecordBatches)
 					results[i].Chunk.hide = reads[i].Hide
 					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
 						return c.fetchWithinQuota(ctx, Read{refs[i], offset, reads[i].Epoch, reads[i].Hide}, isolation)
@@ -106,6 +107,14 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 		}
 	}
 	return results
+}
+
+// dropsOldTombstones reports whether fetched records lack the protection of KIP-534. It came with Kafka
+// 3.1, as did version 13 of Fetch, and does not cover the message formats from before Kafka 0.11.
+func dropsOldTombstones(fetchVersion int16, batches []byte) bool {
+	oldBroker := fetchVersion < 13
+	oldFormat := len(batches) > atMagic && batches[atMagic] < 2
+	return oldBroker || oldFormat
 }
 
 // pace returns the error of a whole response, and adapts the size of fetches. A broker withholds a

@@ -73,7 +73,7 @@ func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task) ([]backlog, er
 // checkpoint must not reach the target before the data that it refers to, so the chunk is cut off before those that must
 // wait. To learn whether its partition holds checkpoints, a job looks at one record as a sample.
 func receiveChunk(ctx context.Context, t *task, chunk *cluster.Chunk, sentAt time.Time) {
-	t.job.Handle(partition.Fetched{SentAt: sentAt, LastStable: chunk.End})
+	t.job.Handle(partition.Fetched{SentAt: sentAt, LastStable: chunk.End, DropsOldTombstones: chunk.DropsOldTombstones})
 	if t.job.NeedsSample() {
 		sampleAndStop := func(first *cluster.Record) bool {
 			t.job.Handle(partition.Sampled{IsCheckpoint: observe.IsConnectCheckpoint(first)})

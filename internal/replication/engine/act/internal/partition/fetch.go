@@ -18,6 +18,8 @@ import (
 type Fetched struct {
 	SentAt     time.Time
 	LastStable int64
+	// DropsOldTombstones is true if the source can remove an old tombstone right after the value that it deletes.
+	DropsOldTombstones bool
 }
 
 func (e Fetched) apply(m *Machine, now time.Time) Actions {

@@ -160,7 +160,7 @@ func (s *story) event(name string, a arguments) Event {
 	for _, e := range []Event{
 		Observed{s.now, s.source, s.cleanup}, Aimed{s.source.End}, Resumed{}, Released{a["below"]}, CompactionNoted{a["below"]},
 		Polled{}, Checked{s.source, observe.TailCheck{StopCause: a.err(), Inconclusive: a.has("unsure")}}, SourceFailed{a.err()},
-		Fetched{s.now, s.source.LastStable}, Sampled{a.has("position")}, FoundNothing{s.source.LastStable, a.has("crowded")},
+		Fetched{s.now, s.source.LastStable, a.has("old-broker")}, Sampled{a.has("position")}, FoundNothing{s.source.LastStable, a.has("crowded")},
 		FetchFailed{cluster.Failure{Side: "source", Err: a.err(), Served: s.now}}, OutOfRange{s.source},
 		Packed{a.has("gap")}, TooLarge{200, 100}, Imported{a.err()}, SkipsJudged{},
 		TargetListed{cluster.Bounds{Start: a["from"], End: a["to"]}}, TailRead{tail, a["to"]}, TailUnreadable{a.err()},

@@ -82,10 +82,10 @@ func (b *backlogAge) updateAge(stored *state.Partition, fetch Fetched) {
 		b.milestone = fetch
 	}
 	backlogIsEmpty := stored.SourcePosition >= fetch.LastStable
-	// An empty target gets only values that the source still has, so even an old backlog counts as new. This assumes that a
-	// tombstone outlives the value that it deletes by delete.retention.ms, which Kafka guarantees only since KIP-534.
-	targetIsEmpty := stored.RecordCount == 0
-	if backlogIsEmpty || targetIsEmpty {
+	// An empty target gets only values that the source still has, so even an old backlog counts as new. That holds only if
+	// a tombstone outlives the value that it deletes by delete.retention.ms.
+	backlogCountsAsNew := stored.RecordCount == 0 && !fetch.DropsOldTombstones
+	if backlogIsEmpty || backlogCountsAsNew {
 		b.readableAfter = fetch.SentAt
 	}
 }
