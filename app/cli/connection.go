@@ -259,7 +259,7 @@ func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	if keystore.Is(certificate) {
 		return tls.Certificate{}, fmt.Errorf("%s %w", certificateFile, errKeystore)
 	}
-	return tls.X509KeyPair(smallfile.PEM(certificate), smallfile.PEM(key))
+	return smallfile.KeyPair(certificate, key)
 }
 
 // certPool returns the CA certificates in content, which is PEM or a Java truststore that needs no

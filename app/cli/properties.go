@@ -171,7 +171,7 @@ func (p clientProperties) keystore() ([]tls.Certificate, error) {
 	case p["ssl.key.password"] != "":
 		return nil, errors.New("ssl.key.password: encrypted keys are not supported in PEM; use a PKCS12 keystore, or decrypt the key")
 	}
-	pair, err := tls.X509KeyPair(smallfile.PEM(content), smallfile.PEM(content))
+	pair, err := smallfile.KeyPair(content, content)
 	if err != nil {
 		return nil, fmt.Errorf("ssl.keystore: %w", err)
 	}

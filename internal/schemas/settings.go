@@ -109,7 +109,7 @@ func (s Settings) tls() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.X509KeyPair(smallfile.PEM(certificate), smallfile.PEM(key))
+	pair, err := smallfile.KeyPair(certificate, key)
 	if err != nil {
 		return nil, &SettingError{"certificate", err}
 	}

@@ -54,7 +54,7 @@ func TestFaultsAtTheStart(t *testing.T) {
 		{func(c *Config) {
 			c.Key = file("broken", "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n")
 		},
-			"tls.key: " + folder + "/broken contains an unusable private key: failed to parse private key"},
+			"tls.key: " + folder + "/broken contains a private key that is corrupt or of an unsupported type; set tls.key to a PEM file with an RSA, ECDSA or Ed25519 key"},
 		{func(c *Config) { c.Key = cert }, "tls.key: " + cert + " contains a certificate instead of a private key; set tls.key to the PEM file with the private key"},
 		{func(c *Config) {
 			c.Key = file("locked", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n")

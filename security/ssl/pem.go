@@ -5,9 +5,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"iter"
 	"regexp"
 	"strings"
+
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // This file parses the PEM files of a listener. Most of it recognizes common mistakes, such as
@@ -86,9 +89,12 @@ func keyPair(f files, r rawFiles, chain []*x509.Certificate) (tls.Certificate, e
 	if err := f.checkKey(r.key); err != nil {
 		return tls.Certificate{}, err
 	}
-	pair, err := tls.X509KeyPair(r.certificate, r.key)
+	pair, err := smallfile.KeyPair(r.certificate, r.key)
 	if err == nil {
 		return pair, nil
+	}
+	if errors.Is(err, smallfile.ErrPrivateKey) {
+		return pair, f.keyFile().errorf("contains a private key that is corrupt or of an unsupported type; set %s to a PEM file with an RSA, ECDSA or Ed25519 key", f.key.key)
 	}
 	reason := strings.TrimPrefix(err.Error(), "tls: ")
 	if !strings.Contains(reason, "does not match") {

@@ -194,7 +194,7 @@ func TestMinVersion(t *testing.T) {
 	old := s.client(t)
 	old.MaxVersion = tls.VersionTLS12
 	_, _, err := meet(t, on, old)
-	require.ErrorContains(t, err, "the TLS handshake failed: tls: client offered only unsupported versions")
+	require.Regexp(t, "the TLS handshake failed: .*version", err) // crypto/tls words the reason
 	_, state, err := meet(t, on, s.client(t))
 	require.NoError(t, err)
 	require.Equal(t, uint16(tls.VersionTLS13), state.Version)
