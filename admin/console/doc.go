@@ -92,6 +92,7 @@
 //
 // The message browser lists 25 records, each with 256 bytes of its key, 2 KiB of its value, and 8 headers with
 // 128 bytes of each name and value. A record's own page has 16 KiB, 128 KiB, and 100 headers with 1 KiB.
+// There, longer header values, such as a dead letter's stack trace, share another 128 KiB.
 //
 //   - JSON is coloured and foldable for 24 levels, and for 200 lines plus one for every 16 bytes. The rest is
 //     plain text.

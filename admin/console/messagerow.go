@@ -131,6 +131,10 @@ func offsetRange(first, last int64) string {
 // KeyBytes returns the size of the key before decoding.
 func (r messageRow) KeyBytes() int { return r.Entry.Key.Size }
 
+// IntegerKey reports whether the key may be a big-endian integer, such as Java's Long. Such keys
+// differ in their last bytes, so a narrow column hides their first ones.
+func (r messageRow) IntegerKey() bool { return r.Key.Preview.Format == payload.Hex && r.Key.Size <= 8 }
+
 // ValueBytes returns the size of the value before decoding.
 func (r messageRow) ValueBytes() int { return r.Entry.Value.Size }
 

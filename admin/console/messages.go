@@ -24,7 +24,7 @@ const (
 // How much of a record is shown in the list, and on the record's own page.
 var (
 	listLimits   = browse.Limits{Key: 256, Value: 2 << 10, Headers: 8, Header: 128}
-	recordLimits = browse.Limits{Key: 16 << 10, Value: 128 << 10, Headers: 100, Header: 1 << 10}
+	recordLimits = browse.Limits{Key: 16 << 10, Value: 128 << 10, Headers: 100, Header: 1 << 10, LongHeaders: 128 << 10}
 )
 
 // messagePages builds the message browser, a record's page and its downloads.

@@ -173,6 +173,7 @@ type topicPage struct {
 	Partitions            int32
 	Bytes                 int64
 	Records               int64 // offsets between start and end, of the partitions shown
+	Compacted             bool
 	Rows                  []partitionRow
 	Sort                  sorting
 	Pager                 pager
@@ -216,6 +217,7 @@ func (tp topicPages) topic(ctx context.Context, r *http.Request) (any, error) {
 	}
 	if viewer.May(ctx, describeConfigs, viewer.Topic(t.Name)) {
 		p.Configs = configsOf(tp.catalog, t)
+		p.Compacted = t.Config.Compact
 		if iggy, ok := backend.As[interface {
 			IggyTopic(string) (stream, name string)
 		}](tp.store); ok {

@@ -66,6 +66,8 @@ type Limits struct {
 	Key, Value int
 	// Headers is the number of headers, and Header applies to each name and each value.
 	Headers, Header int
+	// LongHeaders is how much a record's header values may exceed Header in total. Earlier headers take it first.
+	LongHeaders int
 }
 
 // Page is the result of a Query.

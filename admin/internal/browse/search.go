@@ -74,8 +74,11 @@ func (c *contents) copy(e *Entry, r *record.Record) bool {
 	}
 	limits := c.query.Limits
 	e.Key, e.Value, e.HeaderCount = c.shorten(&key, r, limits.Key), c.shorten(&value, r, limits.Value), r.Headers.Len()
+	spare := limits.LongHeaders
 	for h := r.Headers; len(e.Headers) < limits.Headers && h.Next(); {
-		e.Headers = append(e.Headers, Header{newField(h.Name, limits.Header), newField(h.Value, limits.Header)})
+		header := Header{newField(h.Name, limits.Header), newField(h.Value, limits.Header+spare)}
+		spare -= max(len(header.Value.Data)-limits.Header, 0)
+		e.Headers = append(e.Headers, header)
 	}
 	return true
 }

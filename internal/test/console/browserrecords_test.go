@@ -11,6 +11,7 @@ import (
 	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 )
@@ -21,6 +22,20 @@ func (b *browser) await(t *testing.T, condition string) {
 		holds, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](condition))
 		return holds
 	}, time.Minute, 50*time.Millisecond, condition)
+}
+
+func TestLongKeyShowsItsLastByteInABrowser(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	g.create(t, "counts", 1, &kgo.Record{Key: []byte{0, 0, 0, 0, 0, 0, 0, 42}})
+	b := openBrowser(t)
+	const overflow = `document.querySelector(".key .preview").getBoundingClientRect().right -
+		document.querySelector(".record .key").getBoundingClientRect().right`
+	for _, width := range []int64{400, 800, 1280} {
+		b.open(t, g.url+"/console/messages?name=counts", width)
+		require.Equal(t, "00 00 00 00 00 00 00 2a", b.text(t, ".key .preview"))
+		require.Less(t, eval[float64](t, b, overflow), 1.0, "at %d pixels", width)
+	}
 }
 
 func TestSearchingAndDownloadingInABrowser(t *testing.T) {

@@ -205,6 +205,32 @@ func (g running) testContents(t *testing.T) {
 	require.Contains(t, words(g.page(t, "message?name=contents&partition=0&offset=3")), "first 131,072 of 204,800 bytes")
 }
 
+func TestRecordPageShowsLongHeaders(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	trace := strings.Repeat("\tat org.example.Listener.run(Listener.java:1)\n", 500) + "Caused by: no such customer"
+	huge := []byte(strings.Repeat("x", 200<<10))
+	g.create(t, "letters", 1,
+		&kgo.Record{Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte(trace)}}},
+		&kgo.Record{Headers: []kgo.RecordHeader{{Key: "a", Value: huge}, {Key: "b", Value: huge}, {Key: "c", Value: []byte("whole")}}})
+
+	require.Contains(t, g.page(t, "message?name=letters&partition=0&offset=0"), "Caused by: no such customer")
+	require.NotContains(t, g.page(t, "messages?name=letters"), "Caused by")
+
+	bounded := words(g.page(t, "message?name=letters&partition=0&offset=1"))
+	require.Equal(t, []string{"132,096", "1,024"}, matches(`first (\S+) of 204,800 bytes`, bounded))
+	require.Contains(t, bounded, "c whole")
+}
+
+func TestCountOfACompactedTopicIsQualified(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	_, err := g.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "table")
+	require.NoError(t, err)
+	require.NoError(t, g.client.ProduceSync(t.Context(), &kgo.Record{Topic: "table", Key: []byte("k")}).FirstErr())
+	require.Contains(t, words(g.page(t, "topic?name=table")), "1 record before compaction")
+}
+
 func (g running) testTransactions(t *testing.T) {
 	g.create(t, "transactions", 1)
 	producer := g.connect(t, kgo.TransactionalID("console"), kgo.DefaultProduceTopic("transactions"))
