@@ -45,6 +45,8 @@ type inputRecord struct {
 	location
 	// warning is set if the input is valid but may not be what the user meant.
 	warning string
+	// blank is set if the record was read from a line that has only white space, or nothing.
+	blank bool
 	// keyDecodeInfo and valueDecodeInfo are set if the input was written by "consume --json" with a
 	// schema registry, and tell how that command decoded the key and the value.
 	keyDecodeInfo, valueDecodeInfo decodeInfo
@@ -163,6 +165,7 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 		lines := scanner()
 		for line++; lines.Scan(); line++ {
 			r.line = line
+			r.blank = len(bytes.TrimSpace(lines.Bytes())) == 0
 			if bytes.ContainsRune(lines.Bytes(), '\r') {
 				r.warning = "has a CR, which does not end a line and is kept in the record"
 			}
@@ -174,6 +177,18 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 			return errInputTooLong
 		}
 		return cmp.Or(lines.Err(), io.EOF)
+	}
+}
+
+// withoutBlankLines returns a readRecord that leaves out the records of blank lines.
+func withoutBlankLines(read readRecord) readRecord {
+	return func(r *inputRecord) error {
+		for {
+			if err := read(r); err != nil || !r.blank {
+				return err
+			}
+			*r = *newInputRecord(r.number)
+		}
 	}
 }
 

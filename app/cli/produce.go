@@ -77,6 +77,9 @@ func (p *producer) run(c *cobra.Command) error {
 	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.options); err != nil {
 		return err
 	}
+	if p.linesNeedJSON() {
+		read = withoutBlankLines(read)
+	}
 	// franz-go drops the broker's error messages, so d.rejections reads them from the connections.
 	d := &delivery{rejections: &rejections{}, timeout: p.timeout, maxBytes: p.maxBytes}
 	p.wrapConn = d.rejections.watch
@@ -148,6 +151,14 @@ func (p *producer) checkFlags(flags *pflag.FlagSet) error {
 	}
 	p.overridePartition = p.byKey || flags.Changed("partition")
 	return nil
+}
+
+// linesNeedJSON reports whether each line must have JSON for a schema, so that a blank line cannot be
+// a record. With --tombstone, an empty value is a null, which needs no JSON.
+func (p *producer) linesNeedJSON() bool {
+	forValue := p.schemas.value.encoder != nil && !p.tombstone
+	forKey := p.schemas.key.encoder != nil && strings.Contains(p.format, "%k")
+	return forValue || forKey
 }
 
 // applyFlags sets a record's topic, and applies the flags for headers, partition, key and

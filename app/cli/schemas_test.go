@@ -88,6 +88,23 @@ func TestRecordsWithSchemas(t *testing.T) {
 	}
 	require.Empty(t, must("", "consume json -o :end"))
 
+	// A blank line is skipped only where a schema needs JSON.
+	for _, test := range []struct {
+		input, flags string
+		records      int
+	}{
+		{"\n\"a\"\r\n \t\r\n\"b\"\n\n", "REGISTRY --value-subject avro-string-value", 2},
+		{"\"a\"\n\n", `REGISTRY --value-subject avro-string-value -f %v\n`, 1},
+		{"\"a\"\n\n", `REGISTRY --key-subject avro-string-value -Z -f %k\n`, 1},
+		{"\n", `REGISTRY --key-subject avro-string-value -Z -k "a"`, 1},
+		{"a\n\n", "REGISTRY --value-subject=", 2},
+		{"a\n\n", "", 2},
+	} {
+		require.Equal(t, test.records, strings.Count(must(test.input, "produce json "+test.flags), "Produced"), test.flags)
+	}
+	_, _, err = run("\n\n{}\n", "produce json REGISTRY")
+	require.ErrorContains(t, err, "record 1 (line 3)")
+
 	// Without a working registry, every record is still printed.
 	fake.Intercept(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) })
 	out, notes, err = run("", "consume mixed -o :end REGISTRY")
