@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
@@ -183,6 +184,9 @@ func splitAddress(s string, min int) (host string, port int, err error) {
 
 // parseAdvertise parses host or host:port; the port is 0 when there is none.
 func parseAdvertise(s string) (host string, port int, err error) {
+	if err := parse.CheckAddressCharacters(s); err != nil {
+		return "", 0, err
+	}
 	host = s
 	if _, _, err := net.SplitHostPort(s); err == nil {
 		if host, port, err = splitAddress(s, 1); err != nil {
@@ -195,7 +199,7 @@ func parseAdvertise(s string) (host string, port int, err error) {
 		return "", 0, fmt.Errorf("%q is not an address that clients can connect to", s)
 	}
 	address, _, _ := strings.Cut(host, "%") // without the zone of an IPv6 address
-	if strings.ContainsAny(host, "/ []") || len(host) > maxHostName || strings.Contains(host, ":") && net.ParseIP(address) == nil {
+	if strings.ContainsAny(host, "/[]") || len(host) > maxHostName || strings.Contains(host, ":") && net.ParseIP(address) == nil {
 		return "", 0, fmt.Errorf("%q is not a host or host:port", s)
 	}
 	return host, port, nil

@@ -43,6 +43,8 @@ func TestValidateOne(t *testing.T) {
 		{func(c *Config) { c.Listen = "[::1]:9092" }, ""},
 		{func(c *Config) { c.Listen = "localhost:65536" }, `listen: "localhost:65536": the port is not a number from 0 to 65535`},
 		{func(c *Config) { c.Listen = "localhost:kafka" }, `listen: "localhost:kafka": the port is not a number from 0 to 65535`},
+		{func(c *Config) { c.Advertise = "“kafka”" }, `advertise: "“kafka”" is not an address, because it contains a quotation mark (U+201C '“'); remove it`},
+		{func(c *Config) { c.Advertise = "kafka:9092\r" }, `advertise: "kafka:9092\r" is not an address, because it contains a control character (U+000D); remove it`},
 		{func(c *Config) { c.Advertise = "kafka:0" }, `advertise: "kafka:0": the port is not a number from 1 to 65535`},
 		{func(c *Config) { c.Advertise = ":9092" }, `advertise: ":9092" is not an address that clients can connect to`},
 		{func(c *Config) { c.Advertise = "[::]" }, `advertise: "[::]" is not an address that clients can connect to`},

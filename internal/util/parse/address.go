@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 var withScheme = regexp.MustCompile(`^([A-Za-z][\w+-]*)://(.*?)/?$`)
@@ -20,12 +21,15 @@ func Address(text string) (scheme, address string, err error) {
 	if m := withScheme.FindStringSubmatch(text); m != nil {
 		scheme, address = m[1], m[2]
 	}
+	stray := CheckAddressCharacters(text)
 	switch {
 	case strings.Contains(address, "@"): // do not show the password
 		return "", "", fmt.Errorf("an address must not contain a user name or password")
 	case strings.Contains(address, ","):
 		return "", "", fmt.Errorf("%s is a list; write one address", quote(text))
-	case strings.ContainsAny(address, "/ \t\r\n"), scheme != "" && address == "":
+	case stray != nil:
+		return "", "", stray
+	case strings.Contains(address, "/"), scheme != "" && address == "":
 		return "", "", fmt.Errorf("%s is not an address; write host:port", quote(text))
 	}
 	if _, port, err := net.SplitHostPort(address); err == nil {
@@ -36,6 +40,26 @@ func Address(text string) (scheme, address string, err error) {
 		return "", "", fmt.Errorf("%s is not an address; write host:port, with an IPv6 address in brackets", quote(text))
 	}
 	return scheme, address, nil
+}
+
+// CheckAddressCharacters rejects the quotes, spaces and invisible characters that an address picks up
+// when it is copied from a document. Neither a shell nor YAML removes typographic quotes.
+func CheckAddressCharacters(address string) error {
+	for _, r := range address {
+		var kind string
+		switch {
+		case unicode.Is(unicode.Quotation_Mark, r), r == '`':
+			kind = "a quotation mark"
+		case unicode.Is(unicode.Zs, r):
+			kind = "a space"
+		case !unicode.IsPrint(r):
+			kind = "a control character"
+		default:
+			continue
+		}
+		return fmt.Errorf("%s is not an address, because it contains %s (%#U); remove it", quote(address), kind, r)
+	}
+	return nil
 }
 
 var variable = regexp.MustCompile(`^~(/|$)|^\$\w+|\$\{[^}]*\}`)

@@ -96,6 +96,22 @@ func TestAddress(t *testing.T) {
 		map[string]string{"h:x|h:65536|h:": "invalid port", "a:1,b:2": "is a list", "x://u:p@h:1": "must not contain a user name", "x://h/p|x://|a:b:c": "not an address"})
 }
 
+func TestAddressWithStrayCharacters(t *testing.T) {
+	for want, addresses := range map[string][]string{
+		"a quotation mark":    {"“kafka”", "„kafka:9092“", "‘SSL://kafka:9092’", "«kafka»", `"kafka"`, "'kafka'", "`kafka`"},
+		"a space":             {"kafka :9092", "kafka\u00a0:9092"},
+		"a control character": {"kafka\r:9092", "kafka\x00", "kafka\u200b", "\ufeffkafka"},
+	} {
+		for _, address := range addresses {
+			_, _, err := parse.Address(address)
+			require.ErrorContains(t, err, want, address)
+		}
+	}
+	for _, address := range []string{"kafka_1.example.com.:9092", "bücher.example", "[fe80::1%eth0]:9092"} {
+		require.NoError(t, parse.CheckAddressCharacters(address))
+	}
+}
+
 func TestPath(t *testing.T) {
 	env := map[string]string{"HOME": "/home/u", "DIR": "/d"}
 	check(t, func(text string) (string, error) {
