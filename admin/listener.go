@@ -191,8 +191,8 @@ func explain(addr string, err error) error {
 	switch {
 	case oserr.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("admin.listen: %s is in use, maybe by another gateway: set admin.listen to another port%s: %w", addr, none, err)
-	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("admin.listen: no permission to listen on %s: set admin.listen to a port above 1023%s: %w", addr, none, err)
+	case oserr.Is(err, syscall.EACCES):
+		return fmt.Errorf("admin.listen: no permission to listen on %s: set admin.listen to %s%s: %w", addr, oserr.PermittedPort(runtime.GOOS), none, err)
 	}
 	return fmt.Errorf("admin.listen: %w; set it to an address of this machine%s", err, none)
 }

@@ -2,10 +2,10 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -29,8 +29,8 @@ func listen(ctx context.Context, on network.Network, key, addr string) (net.List
 	case oserr.Is(err, syscall.EADDRINUSE):
 		return nil, fmt.Errorf("%s: %s is in use, maybe by another gateway or by a Kafka broker: "+
 			"stop that, or set %[1]s to another port (0 picks a free one): %[3]w", key, addr, err)
-	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("%s: no permission to listen on %s: set %[1]s to a port above 1023: %[3]w", key, addr, err)
+	case oserr.Is(err, syscall.EACCES):
+		return nil, fmt.Errorf("%s: no permission to listen on %s: set %[1]s to %[3]s: %[4]w", key, addr, oserr.PermittedPort(runtime.GOOS), err)
 	case oserr.Is(err, syscall.EADDRNOTAVAIL):
 		return nil, fmt.Errorf("%s: this machine does not have the address of %s: "+
 			"set %[1]s to a local address, or to 0.0.0.0 for all interfaces (then also set advertise): %[3]w", key, addr, err)

@@ -56,7 +56,7 @@ func (l *Listener) URL() string {
 func (l *Listener) bind(ctx context.Context) (*net.TCPAddr, error) {
 	addr, err := l.endpoint.own().Bind(ctx, l.network, l.hosts.Listen)
 	if err != nil {
-		return nil, fmt.Errorf(`registry.listen: %w; set another address, or "" for no schema registry`, err)
+		return nil, fmt.Errorf(`registry.listen: %w; set another port or address, or "" for no schema registry`, err)
 	}
 	return addr, nil
 }

@@ -7,6 +7,7 @@ import (
 )
 
 var equivalents = map[syscall.Errno][]syscall.Errno{
+	syscall.EACCES:        {windows.WSAEACCES},
 	syscall.EADDRINUSE:    {windows.WSAEADDRINUSE},
 	syscall.EADDRNOTAVAIL: {windows.WSAEADDRNOTAVAIL},
 	syscall.EAGAIN:        {windows.ERROR_SHARING_VIOLATION}, // a file is locked by opening it exclusively

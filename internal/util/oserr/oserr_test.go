@@ -31,3 +31,8 @@ func TestClosedPipe(t *testing.T) {
 	_, err = writer.WriteString("record")
 	require.True(t, oserr.Is(err, syscall.EPIPE), err)
 }
+
+func TestPermittedPort(t *testing.T) {
+	require.Contains(t, oserr.PermittedPort("linux"), "above 1023")
+	require.Regexp(t, "^another port.*Hyper-V", oserr.PermittedPort("windows"))
+}
