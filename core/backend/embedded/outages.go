@@ -27,7 +27,7 @@ var (
 )
 
 const (
-	freeSpace   = "free space or enlarge the volume, or delete records by lowering retention.ms or retention.bytes"
+	freeSpace   = "free space or enlarge the volume, or delete records by lowering retention.ms or retention.bytes; " + volume.CheckInodes
 	freeMemory  = "delete topics or records, set storage.size_limit or storage.dir, or give the gateway more memory"
 	checkVolume = "check the device and the kernel's log; the store recovers when the volume works"
 	findStore   = "check that storage.dir has the right store, and restart the gateway"

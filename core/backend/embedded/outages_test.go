@@ -26,6 +26,10 @@ func TestOutageOfTheStoreNamesItsCauseAndRemedy(t *testing.T) {
 			func(v *volumeBox, _ backend.Partition) { v.store.MarkFull() },
 			problem.DiskFull, "the disk is full", "lowering retention.ms",
 		},
+		"no inodes": {
+			func(v *volumeBox, _ backend.Partition) { v.store.MarkFull() },
+			problem.DiskFull, "the disk is full", "free inodes",
+		},
 		"no space for metadata": {
 			func(v *volumeBox, p backend.Partition) {
 				v.fail(always, errorfs.OpFileWrite, "meta", syscall.ENOSPC)

@@ -35,8 +35,11 @@ func (e unmarked) Is(target error) bool { return target != ErrFsync && errors.Is
 // IsNoSpace reports whether an error says that the disk is full.
 func IsNoSpace(err error) bool { return vfs.IsNoSpaceError(err) }
 
+// CheckInodes ends the advice for a full disk, because a volume without free inodes returns the same error.
+const CheckInodes = "if df shows free space, check the free inodes with df -i"
+
 // MakeRoom is the remedy for a store that has failed on a full disk, and so cannot even delete records.
-const MakeRoom = "enlarge the volume, or delete quarantine/ or the files of other programs, but never topics/wal; the store then recovers by itself"
+const MakeRoom = "enlarge the volume, or delete quarantine/ or the files of other programs, but never topics/wal; the store then recovers by itself; " + CheckInodes
 
 // ErrNoStore is wrapped in a sentence that begins with the directory's name.
 var ErrNoStore = errors.New("contains no store")

@@ -122,7 +122,7 @@ func (s *Space) SetFull(full bool) {
 	case full && s.InMemory():
 		s.log.Error("the store has filled its half of the memory: records and new topics are rejected until some are deleted")
 	case full:
-		s.log.Error("disk is full: records and new topics are rejected until space is freed", zap.String("dir", s.dir))
+		s.log.Error("disk is full: records and new topics are rejected until space is freed; "+CheckInodes, zap.String("dir", s.dir))
 	default:
 		s.log.Info("disk space is available again: writes are accepted", zap.String("dir", s.dir))
 	}
