@@ -1,5 +1,6 @@
 // Command newkey is a gateway that serves one more API: DescribeDelegationToken
 // (41). The handler is defined here, outside the gateway's module, and main adds it.
+// It reports that delegation tokens are disabled, as Kafka does without a secret key.
 package main
 
 import (
@@ -17,18 +18,11 @@ import (
 
 func main() { app.Main(gateway.Plugins(), tokens) }
 
-// schema describes the request at every version.
-var schema = guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
-
-var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeDelegationTokenResponse, code int16) { r.ErrorCode = code })
-
 var tokens = fx.Module("describedelegationtoken", fx.Provide(func() handler.Out {
-	return handler.Out{Handler: handler.New(1, 3, schema, badRequest, describe)}
+	schema := guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
+	return handler.Out{Handler: handler.New(1, 3, schema, handler.CloseConnection, describe)}
 }))
 
-// describe reports that delegation tokens are disabled, as Kafka does without a secret key.
 func describe(context.Context, handler.Call, *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {
-	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
-	resp.ErrorCode = kerr.DelegationTokenAuthDisabled.Code
-	return resp, nil
+	return &kmsg.DescribeDelegationTokenResponse{ErrorCode: kerr.DelegationTokenAuthDisabled.Code}, nil
 }

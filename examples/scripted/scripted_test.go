@@ -6,12 +6,33 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/coordinatortest"
 )
+
+func TestRebalance(t *testing.T) {
+	fake := &coordinatortest.Fake{HeartbeatFunc: func(context.Context, coordinator.HeartbeatRequest) coordinator.Code {
+		return coordinator.RebalanceInProgress
+	}}
+	addr := gatewaytest.Start(t, gatewaytest.Coordinator(fake))
+	require.ErrorIs(t, sendHeartbeat(t, addr), kerr.RebalanceInProgress)
+}
+
+// sendHeartbeat returns the Kafka error with which a gateway responds to a heartbeat.
+func sendHeartbeat(t *testing.T, addr string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	require.NoError(t, err)
+	defer client.Close()
+	heartbeat := kmsg.HeartbeatRequest{Group: "orders", MemberID: "me"}
+	resp, err := heartbeat.RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
 
 // A consumer rejoins its group when a heartbeat reports a rebalance.
 func TestConsumerJoinsAgain(t *testing.T) {
