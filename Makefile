@@ -12,6 +12,22 @@ FIND_GO     := find . -name '*.go' -not -path './.*' -not -path '*/node_modules/
 # The commit of the latest release or prerelease.
 RELEASE     := $(firstword $(shell sed -n 's/^Commit \([0-9a-f]*\)\.$$/\1/p' CHANGELOG.md internal/test/compat/prereleases.md))
 
+# The gateway compiles with Go 1.26 and 1.27. Pebble's dependency swiss reads the runtime's internals, and so refuses a later Go.
+# Its tag untested_go_version would only hide that risk. A later Go therefore runs FALLBACK_GO, unless make's command line sets GOTOOLCHAIN.
+FALLBACK_GO := go1.27.5
+# Before version 4.4, make does not export its variables to $(shell).
+SHELL_GO = $(if $(GOTOOLCHAIN),GOTOOLCHAIN='$(GOTOOLCHAIN)') $(GO)
+ifneq ($(origin GOTOOLCHAIN),command line)
+  TOO_NEW_GO := $(shell $(GO) env GOVERSION | awk -F . 'int($$2) > 27')
+  ifneq ($(TOO_NEW_GO),)
+    export GOTOOLCHAIN := $(FALLBACK_GO)
+    $(info The gateway does not compile with $(TOO_NEW_GO), so make sets GOTOOLCHAIN=$(GOTOOLCHAIN).)
+    ifeq ($(shell $(SHELL_GO) env GOVERSION),)
+      $(error cannot download $(GOTOOLCHAIN); install Go 1.26 or 1.27, which are the supported versions)
+    endif
+  endif
+endif
+
 # Go's test cache knows neither which programs are installed nor which files they read, so it would repeat a pass
 # after a change to the chart or a client's script. It does notice that a test has searched PATH. A directory that
 # is new in each run therefore repeats exactly the tests that look for a program.
@@ -32,7 +48,7 @@ titled-test = $(if $(PROGRESS),$(NEW_PATH) $(AFFECTED) $(PROGRESS) '$(1)' $(GO_T
 # With -trimpath, all checkouts share one build cache. Only a debugger needs DWARF, which takes a tenth of the compiler's time.
 # pebblegozstd spares compiling zstd's C code. grpcnotrace drops gRPC's debug page, whose templates slow linking.
 BUILD_TAGS := pebblegozstd,grpcnotrace
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$(BUILD_TAGS)
+export GOFLAGS := $(shell $(SHELL_GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$(BUILD_TAGS)
 
 # Only the race detector and confluent-kafka-go need cgo, which recompiles every package above net and slows linking.
 export CGO_ENABLED := 0
@@ -45,7 +61,7 @@ test test-system test-race test-race-short test-clients test-clients-short test-
 	test-replaced test-compat simulate mutants mutate mutate-store generate test-upgrade test-iggy-commands lint-%: GOFLAGS += -tags=$(TAGS)
 
 # select names the tests that a target adds to `make test`, or the packages of a tier.
-select = $(or $(shell GOGC=400 CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
+select = $(or $(shell GOGC=400 CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(SHELL_GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
 
 # Property tests draw the same cases in every run. RAPID_SEED=0 picks a random seed.
 export RAPID_SEED ?= 1

@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   run:
-    name: ${{ matrix.steps }}
+    name: ${{ matrix.steps }} (Go ${{ matrix.go }})
     strategy:
       fail-fast: false
       matrix:
@@ -28,6 +28,10 @@ jobs:
           - install-clients test-clients-short
           - test-race-short
           - install-clients test-system
+        go: [1.26.x]
+        include:
+          - steps: test
+            go: 1.27.x
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -37,7 +41,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: ${{ matrix.go }}
       - run: .ci/run ${{ matrix.steps }}
 
   # A release does not wait for these two, because it promises no more than a build for their systems.
