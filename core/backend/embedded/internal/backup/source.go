@@ -92,7 +92,7 @@ func (s *Source) cut(abort context.CancelCauseFunc) (at instant, _ error) {
 		at.manifest.Size += f.Size + archive.MemberOverhead
 	}
 	// The oldest files come first, because they are the next to be deleted.
-	slices.SortFunc(files, func(a, b *volume.KeptFile) int { return cmp.Compare(a.Written, b.Written) })
+	slices.SortStableFunc(files, func(a, b *volume.KeptFile) int { return cmp.Compare(a.Written, b.Written) })
 	s.Dir.Keeper.Begin(volume.Backup{MaxHeld: s.MaxHeld, HeldMetadata: at.keys.HeldBytes, Abort: abort}, files)
 	return at, nil
 }

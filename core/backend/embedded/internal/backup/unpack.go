@@ -64,16 +64,23 @@ func (u *unpacker) AddSegment(s archive.Segment, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.CopyBuffer(file, content, u.buffer); err != nil {
+	_, err = io.CopyBuffer(file, content, u.buffer)
+	if err == nil {
+		err = files.SetModTime(path, s.Written) // the size limit takes the age of records from it
+	}
+	// Small files are much faster to sync all together, in finish.
+	if err != nil || s.Size < writeSize && u.dir.CanSyncFiles() {
 		return errors.Join(err, file.Close())
 	}
-	// The size limit takes the age of records from their file's time.
-	u.syncs.Go(func() error { return errors.Join(files.SetModTime(path, s.Written), file.Sync(), file.Close()) })
+	u.syncs.Go(func() error { return errors.Join(file.Sync(), file.Close()) })
 	return nil
 }
 
-// finish starts the syncs of the directories, and makes the keys durable.
+// finish makes the small segments and the keys durable, and starts the syncs of the directories.
 func (u *unpacker) finish() error {
+	if err := u.dir.SyncFiles(); err != nil {
+		return err
+	}
 	for topic := range u.topicDirs {
 		u.syncs.Go(func() error { return u.dir.FS.SyncTopicDir(topic) })
 	}

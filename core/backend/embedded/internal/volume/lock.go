@@ -38,13 +38,16 @@ func (d *Dir) acquire() error {
 	if !d.Restoring && d.FS.Exists(d.Join(RestoreDir)) && !d.FS.Exists(d.Join(MetaDir)) {
 		return fmt.Errorf("storage.dir %s contains an unfinished restore: run kafka-gateway storage restore again", d.Name)
 	}
-	return d.syncFiles()
+	return d.SyncFiles()
 }
 
-// syncFiles makes the store's files durable. A checkpoint that says "synced" is true of the original, but
+// CanSyncFiles reports whether SyncFiles has an effect, which it has on the file systems of Linux and macOS.
+func (d *Dir) CanSyncFiles() bool { return d.held != nil }
+
+// SyncFiles makes the store's files durable. A checkpoint that says "synced" is true of the original, but
 // not of a copy that is a moment old.
-func (d *Dir) syncFiles() error {
-	if d.held == nil {
+func (d *Dir) SyncFiles() error {
+	if !d.CanSyncFiles() {
 		return nil
 	}
 	if err := d.held.SyncTrees(d.Join(MetaDir), d.Join(TopicsDir)); err != nil {

@@ -26,7 +26,7 @@ func TestFilesThatCannotBeSyncedAreNotTrusted(t *testing.T) {
 	require.NoError(t, d.Acquire())
 	defer d.Release()
 	d.held = failingSyncs{d.held}
-	require.ErrorIs(t, d.syncFiles(), ErrFsync)
+	require.ErrorIs(t, d.SyncFiles(), ErrFsync)
 	require.FileExists(t, d.Join(failedSyncFile))
 }
 
