@@ -223,7 +223,7 @@ partitions() {
 }
 
 backup() {
-	local run=("$bench" backup -gateway "$gateway" -rounds 3) mounted=$work/backup-volume
+	local run=("$bench" backup -gateway "$gateway" -rounds 3 -duration 3s) mounted=$work/backup-volume
 	"${run[@]}" -partitions 1000 -bytes 1000000000
 	"${run[@]}" -partitions 10000 -segments 10 -bytes 100000000 -rounds 1
 	"${run[@]}" -partitions 100 -bytes 10000000000 -rounds 1
