@@ -19,12 +19,14 @@ import (
 
 const maxWithheld = 10_000
 
-// batchKey identifies the batch of an idempotent producer.
+// batchKey identifies the batch of an idempotent producer as a partition does. It needs both sequences,
+// because a producer that has given up on a batch may reuse the first one for other records.
 type batchKey struct {
 	partitionKey
-	producerID int64
-	epoch      int16
-	sequence   int32
+	producerID    int64
+	epoch         int16
+	firstSequence int32
+	lastSequence  int32
 }
 
 type withheld = lru.Cache[batchKey, kmsg.ProduceResponseTopicPartition]
@@ -68,7 +70,7 @@ func batchesOf(req *kmsg.ProduceRequest) map[partitionKey]batchKey {
 		for _, p := range t.Partitions {
 			b, _, _ := record.Parse(p.Records) // an invalid batch is neither stored nor out of order
 			key := partitionKey{topicKey{t.Topic, t.TopicID}, p.Partition}
-			batches[key] = batchKey{key, b.ProducerID, b.ProducerEpoch, b.BaseSequence}
+			batches[key] = batchKey{key, b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.LastSequence()}
 		}
 	}
 	return batches
