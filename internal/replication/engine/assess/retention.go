@@ -50,18 +50,23 @@ func (a *assessor) checkSizeLimit(topic *observe.Topic, verdict *Topic) {
 	}
 }
 
-// checkTimeLimit checks retention.ms. It adds a problem only if that would delete records that a group has yet to read.
+// checkTimeLimit checks retention.ms. It adds a problem only if that could delete records that a group has yet to read.
 func checkTimeLimit(topic *observe.Topic, verdict *Topic) {
 	configs := topic.SourceConfigs.Value.Effective
 	limit := configs.Retention("retention.ms")
-	// UnreadAge is how long the target has held the oldest unread record. It is measured only on Iggy, which counts a
-	// record's age from when it was copied, and is 0 on any other target.
+	// UnreadAge is how long the target has held the oldest unread record. It matters only on Iggy, which counts a
+	// record's age from when it was copied, and is 0 on any other target. If measuring has failed, it is an upper bound.
 	unreadAge := topic.Usage.Value.UnreadAge.Milliseconds()
 	if limit < 0 || unreadAge <= limit {
 		return
 	}
 	segmentMillis := max(0, configs.Int("segment.ms"))
 	verdict.raiseLimit("retention.ms", unreadAge+segmentMillis)
+	if !topic.Usage.Known() {
+		verdict.add(RetentionTooLow, Warning,
+			"retention.ms=%d may delete records that a group has yet to read: %v"+retentionRemedy, limit, topic.Usage.Err)
+		return
+	}
 	verdict.add(RetentionTooLow, Warning, "retention.ms=%d would delete records that the source still has, "+
 		"and that a group has yet to read"+retentionRemedy, limit)
 }

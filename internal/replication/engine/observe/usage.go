@@ -21,7 +21,8 @@ type Usage struct {
 	// single records, not whole segments.
 	OnIggy bool
 	// UnreadAge is the age of the oldest record that a group has yet to read, counted from the earliest time at which
-	// it can have been copied. It is measured only on Iggy, and shows whether retention.ms would delete that record.
+	// it can have been copied. It shows whether retention.ms would delete that record, and is 0 if the target is known
+	// not to be Iggy. If the usage is unknown, it is the highest age that such a record can have.
 	UnreadAge time.Duration
 }
 
@@ -48,6 +49,7 @@ func (o *Observer) AddUsage(ctx context.Context, snapshot *Snapshot) error {
 			}
 			if err != nil { // one failure makes the whole topic's usage unknown
 				topic.Usage = Fact[Usage]{Certainty: Certainty{Since: snapshot.BeganAt, Err: err}}
+				topic.Usage.Value.UnreadAge = highestUnreadAge(snapshot, topic, storage, commits)
 			}
 		}
 	}
@@ -82,6 +84,30 @@ func (t *Topic) limitsSize() bool {
 func mayHaveExpired(snapshot *Snapshot, partition *Partition) bool {
 	limitMs := partition.Topic.SourceConfigs.Value.Effective.Retention("retention.ms")
 	return snapshot.SameOffsets && limitMs >= 0 && snapshot.BeganAt.UnixMilli()-partition.Stored().BeganAtMs > limitMs
+}
+
+// unreadMayExpire reports whether retention.ms could delete records of a partition that a group reads. A target that has
+// not reported how it stores the partition may be on Iggy.
+func unreadMayExpire(
+	snapshot *Snapshot, partition *Partition, storage map[cluster.Partition]cluster.Stored, lowestCommits map[cluster.Partition]int64,
+) bool {
+	_, hasReaders := lowestCommits[partition.Name]
+	stored, reported := storage[partition.Name]
+	mayBeOnIggy := stored.OnIggy || !reported
+	return hasReaders && mayBeOnIggy && mayHaveExpired(snapshot, partition)
+}
+
+// highestUnreadAge returns the UnreadAge to assume for a topic that cannot be measured. No record is older than its copy.
+func highestUnreadAge(
+	snapshot *Snapshot, topic *Topic, storage map[cluster.Partition]cluster.Stored, lowestCommits map[cluster.Partition]int64,
+) (age time.Duration) {
+	for _, partition := range topic.Partitions {
+		if partition.Stored() != nil && unreadMayExpire(snapshot, partition, storage, lowestCommits) {
+			copyBeganAt := time.UnixMilli(partition.Stored().BeganAtMs)
+			age = max(age, snapshot.BeganAt.Sub(copyBeganAt))
+		}
+	}
+	return age
 }
 
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
@@ -135,11 +161,10 @@ func (o *Observer) measurePartition(
 	usage.Bytes = max(usage.Bytes, int64(sharedBytes))
 	usage.OnIggy = size.OnIggy
 
-	commit, hasReaders := lowestCommits[partition.Name]
-	if !hasReaders || !size.OnIggy || !mayHaveExpired(snapshot, partition) {
+	if !unreadMayExpire(snapshot, partition, storage, lowestCommits) {
 		return nil
 	}
-	firstUnread := cluster.Read{Ref: partition.TargetRef(), Offset: max(commit, firstShared)}
+	firstUnread := cluster.Read{Ref: partition.TargetRef(), Offset: max(lowestCommits[partition.Name], firstShared)}
 	return o.target.ScanFew(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
 		// The record was not copied before it was produced, nor before the copy began.
 		earliestCopiedAt := time.UnixMilli(max(r.Timestamp, partition.Stored().BeganAtMs))
