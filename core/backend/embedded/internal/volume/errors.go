@@ -65,7 +65,7 @@ func (d *Dir) Unusable(err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		advice = "give the gateway's user read and write permission on the directory, or choose another directory"
 	case vfs.IsNoSpaceError(err):
-		advice = "free some space on the disk"
+		advice = "free some space on the disk; " + CheckInodes
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
 		advice = "the path is not a directory; choose another"
 	}

@@ -17,7 +17,7 @@ func TestAdviceForUnreadableMetadataDependsOnTheCause(t *testing.T) {
 	for cause, want := range map[error]string{
 		ErrNoStore:      "^" + ErrNoStore.Error() + "$",
 		syscall.EROFS:   "cannot be used: .*: mount the file system for writing",
-		syscall.ENOSPC:  "cannot be used: .*: free some space on the disk$",
+		syscall.ENOSPC:  "cannot be used: .*: free some space on the disk; .*inodes with df -i$",
 		format.ErrNewer: "^storage.dir /data: written by a newer version; nothing has been changed$",
 		syscall.EIO:     "cannot be read: .* run kafka-gateway storage repair",
 	} {
