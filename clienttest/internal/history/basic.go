@@ -12,6 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// basicPause follows each round of Basic's producers. There are only two, so with the usual pause
+// a kill would seldom come between a write and its acknowledgement.
+const basicPause = 2 * time.Millisecond
+
 // Basic is a workload without transactions: an idempotent producer, one without idempotence,
 // and a cooperative group. Its clients wait out a fault, so a request without a response, or
 // a rebalance, is the broker's doing.
@@ -43,6 +47,7 @@ func StartBasic(t testing.TB, brokers []string, topic string, options ...kgo.Opt
 	plain.newClient = b.clientsWith(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
 	b.plainProducer = plain.id
 	for _, p := range []*producer{plain, b.newProducer("idempotent")} {
+		p.pause = basicPause
 		p.flushTimeout = recoveryTimeout
 		b.run(p.name, p.run)
 	}

@@ -42,6 +42,7 @@ type producer struct {
 
 	varied, uncompressed bool
 	padding              int
+	pause                time.Duration // between two rounds of run
 	flushTimeout         time.Duration // for the last records of run
 }
 
@@ -84,7 +85,7 @@ func (p *producer) run(ctx context.Context) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	defer p.recorder.addProgress(p.name, forever)
-	for p.recorder.rest(running, pause) {
+	for p.recorder.rest(running, p.pause) {
 		if client.BufferedProduceRecords() >= maxInFlight {
 			continue
 		}

@@ -268,7 +268,7 @@ func (w *Workload) newProducer(kind string) *producer {
 	w.producers++
 	return &producer{
 		id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient,
-		varied: w.config.Varied, padding: w.config.Padding, flushTimeout: 5 * time.Second,
+		varied: w.config.Varied, padding: w.config.Padding, pause: pause, flushTimeout: 5 * time.Second,
 	}
 }
 
