@@ -81,14 +81,15 @@ func (a access) write(ctx context.Context, t *testing.T, admin *kadm.Client) {
 	altered, err := admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: a.password()}})
 	require.NoError(t, err)
 	require.NoError(t, altered.Error())
+	created, err := admin.CreateACLs(ctx, a.acl())
+	require.NoError(t, err)
+	require.NoError(t, created[0].Err)
+	// The deletion comes last, so that no later change can store it.
 	if a > 0 {
 		deleted, err := admin.DeleteACLs(ctx, a.other().acl())
 		require.NoError(t, err)
 		require.Len(t, deleted[0].Deleted, 1)
 	}
-	created, err := admin.CreateACLs(ctx, a.acl())
-	require.NoError(t, err)
-	require.NoError(t, created[0].Err)
 }
 
 // check requires this version, both in what alice can do on a SASL listener and in what the gateway describes.
