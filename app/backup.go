@@ -73,6 +73,7 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 	if file == "-" && terminal.Is(p.out) {
 		return errors.New("standard output is a terminal: name a FILE, or redirect the output; with docker exec and kubectl exec, leave out -t")
 	}
+	p.onHangup(func() {}) // a terminal that closes then interrupts the backup, which removes its file
 	progress := terminal.StartProgress(p.err, "backing up")
 	var size int64
 	request := backup.Request{Dir: l.Storage.Dir, Progress: func(written, total int64) {
@@ -99,6 +100,9 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 func (p program) restore(ctx context.Context, l loaded, file string, dryRun bool) error {
 	from := p.in
 	if file != "-" {
+		if info, err := os.Stat(file); err == nil && info.IsDir() {
+			return fmt.Errorf("%s is a directory, and not an archive: to restore a copy of a store, copy it back with cp -a", file)
+		}
 		opened, err := os.Open(file)
 		if err != nil {
 			return err

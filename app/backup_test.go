@@ -17,6 +17,7 @@ func TestBackupAndRestoreSayWhatToDoInstead(t *testing.T) {
 		"while the gateway is stopped":     {"backup", "-", "--storage.dir", s.dir},
 		"name the archive's FILE":          {"backup"},
 		"only on the embedded store":       {"restore", "-", "--storage.backend=iggy"},
+		"copy it back":                     {"restore", s.dir},
 		"this is not an archive":           {"restore", "-", "--dry-run"},
 	} {
 		got := s.run("a text", append([]string{"storage"}, args...)...)

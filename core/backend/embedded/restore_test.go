@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/archive"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/test/simdisk"
+	"github.com/iggykafka/gateway/internal/util/memdisk"
 )
 
 func configAt(dir string) embedded.Config {
@@ -120,6 +121,13 @@ func TestBadArchiveLeavesNothing(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, left, want)
 	}
+}
+
+func TestRestoreRefusesAnArchiveThatCannotFit(t *testing.T) {
+	t.Parallel()
+	disk := memdisk.New(1000)
+	require.ErrorContains(t, restoreInto(disk, "/data", smallArchive(t, time.Now())), "only 1000 B is free")
+	require.Empty(t, contents(t, disk, "/data"))
 }
 
 // A restore is killed at each of its writes, with and without a power failure, and at last after its end.

@@ -18,7 +18,7 @@ import (
 
 // These errors say what is wrong with an archive.
 var (
-	ErrForeign   = errors.New("this is not an archive of kafka-gateway storage backup; if it is compressed, decompress it first")
+	ErrForeign   = errors.New("this is not an archive of kafka-gateway storage backup: decompress it first, or if tar has made it, unpack it with tar")
 	ErrTruncated = errors.New("the archive is incomplete: its backup has failed, or its transfer was cut off")
 	ErrCorrupt   = errors.New("the archive is corrupt")
 )

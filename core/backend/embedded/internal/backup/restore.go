@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/internal/storage/archive"
@@ -59,6 +61,9 @@ func fill(opener kv.Opener, from *archive.Reader) error {
 	if err := removeUnfinished(dir); err != nil {
 		return err
 	}
+	if err := checkSpace(dir, from.Manifest.Size); err != nil {
+		return err
+	}
 	if err := dir.FS.MkdirAll(meta, volume.DirMode); err != nil {
 		return err
 	}
@@ -72,6 +77,16 @@ func fill(opener kv.Opener, from *archive.Reader) error {
 		return fmt.Errorf("the archive's metadata cannot be used: %w", err)
 	}
 	return dir.FS.Rename(meta, dir.Join(volume.MetaDir))
+}
+
+// checkSpace refuses an archive that would only fill the volume, which a running gateway may share. If the
+// free space is unknown, the writes find out.
+func checkSpace(dir *volume.Dir, size int64) error {
+	usage, err := dir.FS.GetDiskUsage(dir.Join(volume.TopicsDir))
+	if err != nil || usage.TotalBytes == 0 || usage.AvailBytes >= uint64(size) {
+		return nil
+	}
+	return fmt.Errorf("the archive has %s, but only %s is free in %s", humanize.IBytes(uint64(size)), humanize.IBytes(usage.AvailBytes), dir.Name)
 }
 
 // removeUnfinished removes what a restore has written, unless that has become a store.

@@ -186,7 +186,7 @@ func (k *Keeper) hold(f *KeptFile) {
 	}
 	if len(k.held) == k.backup.MaxHeld {
 		k.abort(fmt.Errorf("more than %d segments were deleted before the backup could copy them: "+
-			"repeat it, or raise the gateway's limit on open files (ulimit -n, LimitNOFILE=)", k.backup.MaxHeld))
+			"repeat it, or raise the gateway's limit on open files (ulimit -n, LimitNOFILE=) well above max_connections plus storage.open_files", k.backup.MaxHeld))
 		return
 	}
 	info, err := k.fs.Stat(f.Path)
