@@ -64,9 +64,11 @@ func checkBackups(t *testing.T, binary string) {
 		section := backupSection(t, "back-up", "Back up every night")
 		section.Save(t, s.dir, "nightly-backup")
 		check := section.Blocks()[1]
-		s.run("sh -e nightly-backup\n" + check + "touch -t 202001010000 succeeded")
+		const job = "mountpoint() { :; }; . ./nightly-backup\n"
+		require.Error(t, s.shell("sh -e nightly-backup").Run(), "nothing is mounted")
+		s.run(job + check + "touch -t 202001010000 succeeded")
 		gateway.Kill()
-		require.Error(t, s.shell("sh -e nightly-backup").Run())
+		require.Error(t, s.shell(job).Run())
 		require.Error(t, s.shell(check).Run())
 		s.run("kafka-gateway storage restore kafka-*.tar --dry-run")
 	})
