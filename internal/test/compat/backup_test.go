@@ -12,9 +12,21 @@ import (
 // backupFile is the archive in a fixture's dataFile.
 const backupFile = "backup.tar"
 
+func hasBackups(t *testing.T, p program) bool {
+	return strings.Contains(p.run(t, "storage", "--help"), "backup")
+}
+
+// shortTempDir is t.TempDir, whose path can be too long for a socket.
+func shortTempDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return dir
+}
+
 // recordBackup records an archive, and what clients see in the store of which it was taken.
 func recordBackup(t *testing.T, p program, fixture string) {
-	if !strings.Contains(p.run(t, "storage", "--help"), "backup") {
+	if !hasBackups(t, p) {
 		t.Skip("this release has no backups")
 	}
 	recordExpected(t, p, fixture, embeddedFlags(backUpFeatures(t, p, fixture)))
@@ -22,10 +34,7 @@ func recordBackup(t *testing.T, p program, fixture string) {
 
 // backUpFeatures fills a store, backs it up into a fixture, kills its gateway, and returns its directory.
 func backUpFeatures(t *testing.T, p program, fixture string) string {
-	dir, err := os.MkdirTemp("", "") // the path of t.TempDir can be too long for a socket
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
-	saved := t.TempDir()
+	dir, saved := shortTempDir(t), t.TempDir()
 	populateFeatures(t, p, fixture, embeddedFlags(dir), func(*server) {
 		p.run(t, "storage", "backup", filepath.Join(saved, backupFile), "--storage.dir="+dir)
 	})

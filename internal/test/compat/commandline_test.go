@@ -109,7 +109,7 @@ var (
 // sampleValues are valid values of flags, by their name or by the type that help shows. Other
 // flags take any text.
 var sampleValues = map[string]string{
-	"int": "1", "int16": "1", "int32": "1", "int32Slice": "1", "N": "4096", "duration": "1s", "time": "1700000000000",
+	"int": "1", "number": "1", "int16": "1", "int32": "1", "int32Slice": "1", "N": "4096", "duration": "1s", "time": "1700000000000",
 	"size": "1MiB", "position": "1:end", "TYPE": "ip", "TYPE=NAME": "user=x", "QUOTA": "producer_byte_rate", "QUOTA=VALUE": "producer_byte_rate=1",
 	"--format": "json", "--compression": "zstd", "--resource-pattern-type": "prefixed", "--scram": "SCRAM-SHA-256",
 	"--ready-for": "finish", "--offsets": "same",

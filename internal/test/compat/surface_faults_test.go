@@ -2,7 +2,7 @@ package compat_test
 
 import "strings"
 
-// faultCommands adds, lists and clears two rules that together have every field. No prerelease can.
+// faultCommands adds, lists and clears rules that together have every field. Releases up to 1.0.0-rc.2 cannot.
 func (o *tour) faultCommands() {
 	if !strings.Contains(o.run(o.program, "help"), "faults") {
 		return
@@ -14,6 +14,9 @@ func (o *tour) faultCommands() {
 	}
 	note("faults add", "OffsetCommit", "--topic=orders", "--group=billing", "--client-id=shop", "--skip=1", "--times=1", "--error=NOT_COORDINATOR")
 	note("faults add", "Produce", "--delay=1s", "--close", "--after")
+	if strings.Contains(o.program.run(o.t, "faults", "add", "--help"), "--partition") {
+		note("faults add", "Fetch", "--topic=orders", "--partition=0", "--close")
+	}
 	note("faults list")
 	note("faults clear")
 }
