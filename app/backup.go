@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -93,7 +92,7 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(messages, "Saved %s: %s.\n", humanize.IBytes(uint64(size)), describeBackup(saved.Topics, saved.Segments, saved.Moment))
+	fmt.Fprintf(messages, "Saved %s: %s.\n", humanize.IBytes(uint64(size)), describeBackup(saved))
 	return nil
 }
 
@@ -126,7 +125,7 @@ func (p program) restore(ctx context.Context, l loaded, file string, dryRun bool
 	if err != nil {
 		return fmt.Errorf("the restore has failed: %w", err)
 	}
-	fmt.Fprintf(progress.Above(p.out), "Restored into %s: %s.\n", l.Storage.Dir, describeBackup(restored.Topics, restored.Segments, restored.Moment))
+	fmt.Fprintf(progress.Above(p.out), "Restored into %s: %s.\n", l.Storage.Dir, describeBackup(restored))
 	return nil
 }
 
@@ -138,11 +137,11 @@ func checkArchive(from io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("the check has failed: %w", err)
 	}
-	fmt.Fprintf(out, "The archive is complete: %s.\n", describeBackup(r.Manifest.Topics, r.Manifest.Segments, r.Manifest.Moment))
+	fmt.Fprintf(out, "The archive is complete: %s.\n", describeBackup(r.Manifest))
 	return nil
 }
 
-func describeBackup(topics, segments int, moment time.Time) string {
+func describeBackup(m archive.Manifest) string {
 	return fmt.Sprintf("%s, %s and all metadata, as of %s",
-		english.Plural(topics, "topic", ""), english.Plural(segments, "segment", ""), moment.Format("2006-01-02T15:04:05.000Z07:00"))
+		english.Plural(m.Topics, "topic", ""), english.Plural(m.Segments, "segment", ""), m.Moment.Format("2006-01-02T15:04:05.000Z07:00"))
 }
