@@ -60,6 +60,28 @@ func TestCredentialsPassStrictClientsAndCanBeRenewed(t *testing.T) {
 	}
 }
 
+func TestCredentialsNeverRestoreOldSecrets(t *testing.T) {
+	t.Parallel()
+	const addGateway = "sh credentials.sh kafka.test iggy.test two.test one.test\n"
+	for _, file := range []string{"users", "gateways.secret"} {
+		run := shell(t)
+		changed := "one.test/" + file
+		output, err := run(createCredentials + "echo changed >" + changed + "; rm admin.password ca.crt one.test/tls.crt;" +
+			createCredentials + "grep -x changed " + changed + "; test ! -e admin.password")
+		require.NoError(t, err, output)
+		require.Contains(t, output, "keeping "+changed)
+
+		output, err = run(addGateway)
+		require.Error(t, err)
+		require.Contains(t, output, "two.test could get outdated credentials")
+		output, err = run("sh credentials.sh one.test iggy.test two.test")
+		require.Error(t, err, output)
+		output, err = run("cp " + changed + " .;" + addGateway + "grep -x changed two.test/" + file)
+		require.NoError(t, err, output)
+		require.NotContains(t, output, "keeping")
+	}
+}
+
 // The page's certificates pass strict clients, and so do the renewed ones.
 func TestCertificatesPagePassesStrictClients(t *testing.T) {
 	t.Parallel()

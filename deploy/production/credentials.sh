@@ -75,18 +75,41 @@ if [ ! -s ca.crt ]; then
 	done
 	sign ca.key "Kafka gateway CA" "basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign,cRLSign" -signkey ca.key -days 3650 >ca.crt
 fi
-for secret in admin.password replicator.password gateways.secret; do
-	[ -s $secret ] || openssl rand -base64 32 >$secret
-done
+[ -s gateways.secret ] || openssl rand -base64 32 >gateways.secret
 if [ ! -s users ]; then
+	for password in admin.password replicator.password; do
+		[ -s $password ] || openssl rand -base64 32 >$password
+	done
 	kafka-gateway scram admin <admin.password >users.new
 	kafka-gateway scram replicator <replicator.password >>users.new
 	mv users.new users
 fi
 
+# A host's copy differs once a password or the secret has been changed. Either file may be the outdated
+# one, so neither replaces the other, and a new host gets none until they agree.
+for file in users gateways.secret; do
+	changed=
+	for host in "$shared" "$@"; do # the shared name has a directory if it was once a single gateway's
+		if [ -e "$host/$file" ] && [ "$(cat "$host/$file")" != "$(cat $file)" ]; then
+			changed=$host/$file
+		fi
+	done
+	[ -n "$changed" ] || continue
+	echo "$0: keeping $changed and every other host's copy, although ./$file differs" >&2
+	for host; do
+		if [ ! -e "$host/$file" ]; then
+			echo "$0: $host could get outdated credentials; copy the file that your gateways use to ./$file and each HOST/$file, and run this again" >&2
+			exit 1
+		fi
+	done
+done
+
 server=extendedKeyUsage=serverAuth
 [ -z "$iggy" ] || certificate "$iggy" "$server subjectAltName=DNS:$iggy"
 for host; do
 	certificate "$host" "$server subjectAltName=DNS:$host,DNS:$shared$more"
-	cp ca.crt users gateways.secret "$host"
+	cp ca.crt "$host"
+	for file in users gateways.secret; do
+		[ -e "$host/$file" ] || cp $file "$host"
+	done
 done
