@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/pbkdf2"
 	"crypto/subtle"
+	"slices"
 
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/security/internal/passwordcache"
@@ -43,6 +44,18 @@ func NewPasswords(users security.ScramCredentials, slots *security.CPULimiter) *
 		p.mechanisms = append(p.mechanisms, New(number, users))
 	}
 	return p
+}
+
+// Only returns a checker that ignores the credentials of all but the named SASL mechanisms.
+func (p *Passwords) Only(mechanisms []string) *Passwords {
+	// The cache is not shared, because it has passwords that matched the other credentials.
+	only := &Passwords{slots: p.slots, cache: passwordcache.New[verified](maxCached)}
+	for _, m := range p.mechanisms {
+		if slices.Contains(mechanisms, m.Name()) {
+			only.mechanisms = append(only.mechanisms, m)
+		}
+	}
+	return only
 }
 
 // Check reports whether a password matches the user's credential for either

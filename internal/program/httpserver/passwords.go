@@ -38,7 +38,8 @@ func (p Passwords) Authenticate(r *http.Request, s *sasl.Sasl, listener string) 
 type Passwords []sasl.Mechanism
 
 // OfferedPasswords returns the sources of passwords that Kafka clients can use, and no others: an
-// Iggy user must not gain access here if the listeners offer only SCRAM.
+// Iggy user must not gain access here if the listeners offer only SCRAM. Nor must an old password that
+// is left in the credential of a SCRAM mechanism that they do not offer.
 func OfferedPasswords(s *sasl.Sasl, listeners []server.NamedListener, all []sasl.Mechanism, users *scram.Passwords) (p Passwords) {
 	listeners = slices.DeleteFunc(listeners, func(l server.NamedListener) bool { return !strings.HasPrefix(l.Protocol, "SASL") })
 	if len(listeners) == 0 {
@@ -49,7 +50,7 @@ func OfferedPasswords(s *sasl.Sasl, listeners []server.NamedListener, all []sasl
 		offered = append(offered, s.Offered(l.Mechanisms)...)
 	}
 	if users != nil && slices.ContainsFunc(offered, func(name string) bool { return strings.HasPrefix(name, "SCRAM-") }) {
-		p = append(p, plain.New(plain.Checked(users)))
+		p = append(p, plain.New(plain.Checked(users.Only(offered))))
 	}
 	for _, m := range all {
 		if m.Name() == plain.Name && slices.Contains(offered, plain.Name) {
