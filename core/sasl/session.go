@@ -97,7 +97,7 @@ type session struct {
 	account        account       // the client's address and the user name in its first token
 	tokens         int           // number of tokens received
 	elapsed        time.Duration // time spent on them, for the metrics
-	pendingFailure *Refused      // a failure to report after the client replies to an error challenge
+	pendingFailure *Refused      // a recorded failure, which the client gets after it replies to the error challenge
 
 	// failedWithinLimit is set if authentication failed while the client's address had few other
 	// attempts in progress or recently failed. That suggests a misconfigured client, not an attack,
@@ -138,10 +138,13 @@ func (s *session) Admit(spec handler.Spec, _ int16, clientID string) error {
 	case beforeHandshake:
 		return s.auditRejection(s.admitBeforeHandshake(spec))
 	case beforeToken:
-		if spec.Key != keyHandshake && spec.Key != keyAuthenticate {
-			return s.auditRejection(errDuringAuth)
+		if spec.Key == keyHandshake || spec.Key == keyAuthenticate {
+			return nil
 		}
-		return nil
+		if s.pendingFailure != nil { // the client took the error challenge for a success
+			return errAuthFailed
+		}
+		return s.auditRejection(errDuringAuth)
 	case wrongMechanism:
 		s.recordFailure(s.mechanism.Name(), "", errOtherMechanism, refused) // "": no user name is known
 		return errOtherMechanism
@@ -334,6 +337,8 @@ func (s *session) handleError(ctx context.Context, err error) handler.Authentica
 		why = &Refused{Cause: err}
 	}
 	if why.Answer != nil { // Answer is an error challenge, to which the client must reply first
+		// Some clients never reply, so the audit log and the metrics cannot wait for that.
+		s.auditFailure(s.mechanism.Name(), why.User, why, refused)
 		s.pendingFailure = why
 		return handler.Authenticated{Token: why.Answer}
 	}
@@ -370,10 +375,17 @@ func closeConnection(why error) handler.Authenticated {
 	return handler.Authenticated{Err: fmt.Errorf("%w: %w", dispatch.ErrLogin, why)}
 }
 
-// recordFailure records a failed authentication in the metrics and the audit log. The
-// connection closes next.
+// recordFailure ends a failed authentication, and audits it unless that was done for its error
+// challenge. The connection closes next.
 func (s *session) recordFailure(mechanism, user string, why error, how result) {
+	if s.pendingFailure == nil {
+		s.auditFailure(mechanism, user, why, how)
+	}
 	s.stage, s.exchange, s.pendingFailure = authFailed, nil, nil
+}
+
+// auditFailure adds a failed authentication to the metrics and the audit log.
+func (s *session) auditFailure(mechanism, user string, why error, how result) {
 	clientLeft := errors.Is(why, context.Canceled)
 	if clientLeft {
 		how = disconnected

@@ -471,3 +471,23 @@ func TestRequestsBeforeLoginAreTold(t *testing.T) {
 		"10.0.0.7 : only SaslAuthenticate is allowed during authentication",
 	}, audit.told)
 }
+
+func TestErrorChallengeIsAuditedOnceWhateverFollows(t *testing.T) {
+	t.Parallel()
+	for name, next := range map[string]func(dispatch.Session){
+		"nothing":     func(dispatch.Session) {},
+		"a reply":     func(s dispatch.Session) { require.Equal(t, "told you", s.Authenticate(t.Context(), []byte{1}).Message) },
+		"a request":   func(s dispatch.Session) { require.Error(t, s.Admit(metadata, 13, "app")) },
+		"a handshake": func(s dispatch.Session) { s.Handshake(1, "WORDS") },
+	} {
+		audit, reg := &refusals{}, prometheus.NewRegistry()
+		sasls, err := sasl.New(sasl.DefaultConfig(), []sasl.Mechanism{sasltest.Words("WORDS")}, audit, reg)
+		require.NoError(t, err)
+		s := sasls.Session(client, nil)
+		require.Equal(t, "no", string(login(t, s, "alice told").Token))
+		next(s)
+		require.False(t, s.LoggedIn(), name)
+		require.Equal(t, []string{"10.0.0.7 app WORDS alice: told you"}, audit.told, name)
+		require.Equal(t, 1, testutil.CollectAndCount(reg, "kafka_gateway_logins_total"), name)
+	}
+}
