@@ -6,14 +6,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/MicahParks/jwkset"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/metric"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -71,6 +74,14 @@ func NewKeys(c Config, log *zap.Logger) *Keys {
 		k.source, k.location = &file{path: c.JWKS}, c.JWKS
 	}
 	return k
+}
+
+// registerMetrics registers the metric of the key set. reg may be nil.
+func (k *Keys) registerMetrics(reg prometheus.Registerer) error {
+	var set metric.Set
+	set.BoolFunc("jwks_reload_failing",
+		"1 while the key set in sasl.oauthbearer.jwks cannot be loaded and any previous keys remain valid, 0 otherwise.", k.failed.Load)
+	return set.Register(reg)
 }
 
 // Start loads the keys, and reloads them in the background until Stop. An
@@ -133,7 +144,7 @@ func (k *Keys) watch(ctx context.Context) {
 		if failing || k.empty() {
 			pause = minReloadInterval
 		}
-		if backoff.Sleep(ctx, pause) != nil {
+		if k.sleep(ctx, pause) != nil {
 			return
 		}
 		err := k.load(ctx)
@@ -145,6 +156,18 @@ func (k *Keys) watch(ctx context.Context) {
 		}
 		failing = err != nil
 	}
+}
+
+// sleep waits between two background reloads. It ends early if a reload that a token has caused
+// fails meanwhile. Otherwise that failure would stay in the metric, unlogged, for the whole pause.
+func (k *Keys) sleep(ctx context.Context, pause time.Duration) error {
+	for pause > minReloadInterval && !k.failed.Load() {
+		pause -= minReloadInterval
+		if err := backoff.Sleep(ctx, minReloadInterval); err != nil {
+			return err
+		}
+	}
+	return backoff.Sleep(ctx, min(pause, minReloadInterval))
 }
 
 func (k *Keys) empty() bool {
@@ -250,6 +273,8 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 	return keys, nil
 }
 
+var toBase64URL = strings.NewReplacer("+", "-", "/", "_")
+
 // parseKey reads one entry of a key set, and reports whether it is a public key.
 func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
 	// Verification needs only the key material. These fields hide the X.509
@@ -264,6 +289,10 @@ func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
 	}
 	if json.Unmarshal(raw, &entry) != nil {
 		return jwkset.JWK{}, false
+	}
+	// RFC 7518 requires base64url, but some issuers write standard base64, which Kafka accepts.
+	for _, number := range []*string{&entry.N, &entry.E, &entry.X, &entry.Y} {
+		*number = toBase64URL.Replace(*number)
 	}
 	// With empty options, jwkset discards private key material.
 	key, err := jwkset.NewJWKFromMarshal(entry.JWKMarshal, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})

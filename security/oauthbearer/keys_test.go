@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/MicahParks/jwkset"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
@@ -419,4 +421,25 @@ func TestValidate(t *testing.T) {
 			require.NotContains(t, err.Error(), "user:password")
 		}
 	}
+}
+
+// A reload that a token has caused is retried too, so the metric does not outlast the outage.
+func TestMetricShowsAFailingReload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := script(answer{set: setOf(t, "one")})
+		k, reg := keysOf(t, s), prometheus.NewRegistry()
+		require.NoError(t, k.registerMetrics(reg))
+		require.NoError(t, k.Start(t.Context()))
+		defer k.Stop()
+		s.now.Store(&answer{set: []byte("{")})
+		time.Sleep(minReloadInterval + time.Second)
+		require.Zero(t, testutil.ToFloat64(reg))
+		_, err := k.KeyRead(t.Context(), "two")
+		require.Error(t, err)
+		require.EqualValues(t, 1, testutil.ToFloat64(reg))
+		s.now.Store(&answer{set: setOf(t, "two")})
+		time.Sleep(2 * minReloadInterval)
+		require.Zero(t, testutil.ToFloat64(reg))
+	})
 }

@@ -51,7 +51,7 @@ func parse(message string) (authzID, token string, err error) {
 	case !strings.EqualFold(scheme, "bearer"):
 		return "", "", errScheme
 	case !tokenText.MatchString(token):
-		return "", "", errMessage
+		return "", "", errNotJWT
 	}
 	for _, pair := range pairs[1:] {
 		// A second "auth" could make two parsers see different tokens (RFC 7628

@@ -1,6 +1,7 @@
 package oauthbearer
 
 import (
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
@@ -12,6 +13,7 @@ type params struct {
 	Config    Config `optional:"true"`
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
+	Metrics   prometheus.Registerer `optional:"true"`
 }
 
 // Module adds OAUTHBEARER to the mechanisms that sasl.mechanisms can select.
@@ -30,5 +32,5 @@ var Module = fx.Module("oauthbearer", fx.Provide(func(p params) (sasl.Out, error
 		return sasl.Out{}, err
 	}
 	p.Lifecycle.Append(fx.StartStopHook(keys.Start, keys.Stop))
-	return sasl.Out{Mechanism: New(tokens)}, nil
+	return sasl.Out{Mechanism: New(tokens)}, keys.registerMetrics(p.Metrics)
 }))

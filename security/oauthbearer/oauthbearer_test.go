@@ -7,6 +7,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"os"
@@ -237,6 +238,57 @@ func TestRefusalNamesAnAlgorithmThatIsNotListed(t *testing.T) {
 		require.ErrorAs(t, err, &why)
 		require.ErrorContains(t, why.Cause, want)
 		require.Equal(t, `{"status":"invalid_token"}`, why.Message, "the client learns no more")
+	}
+}
+
+func TestRefusalNamesTheClaimAndTheSetting(t *testing.T) {
+	t.Parallel()
+	mine := newIssuer(t, "mine", jwt.SigningMethodES256)
+	m := open(t, file(t, set(mine)), func(c *oauthbearer.Config) {
+		c.Issuer, c.Audience, c.Scope = "login", []string{"kafka"}, []string{"use"}
+	})
+	with := func(claim string, value any) string {
+		claims := jwt.MapClaims{"iss": "login", "aud": "kafka", "sub": "alice", "scope": "use"}
+		claims[claim] = value
+		return mine.token(t, claims)
+	}
+	for token, want := range map[string]string{
+		"private.opaque":         "not a JWT",
+		"private+opaque==":       "not a JWT",
+		with("iss", nil):         "no claim iss, which must equal sasl.oauthbearer.expected_issuer (login)",
+		with("iss", "private"):   "iss differs from sasl.oauthbearer.expected_issuer (login)",
+		with("aud", []string{}):  "aud is missing or empty; have the issuer add one of sasl.oauthbearer.expected_audience (kafka)",
+		with("aud", "private"):   "aud has none of sasl.oauthbearer.expected_audience (kafka)",
+		with("exp", "private"):   "exp is missing or not a number",
+		with("exp", 1):           "exp is more than sasl.oauthbearer.clock_skew",
+		with("nbf", 1e10):        "nbf is more than sasl.oauthbearer.clock_skew",
+		with("sub", nil):         "sasl.oauthbearer.principal_claim names (sub)",
+		with("scope", nil):       "sasl.oauthbearer.scope_claim names (scope) is missing",
+		with("scope", "private"): "sasl.oauthbearer.required_scope has use",
+	} {
+		_, err := login(t, m, message(token))
+		var why *sasl.Refused
+		require.ErrorAs(t, err, &why)
+		require.ErrorContains(t, why.Cause, want)
+		require.NotContains(t, why.Error(), "private")
+		require.Contains(t, []string{"", `{"status":"invalid_token"}`, `{"status":"insufficient_scope","scope":"use"}`}, why.Message)
+	}
+}
+
+func TestKeysInStandardBase64(t *testing.T) {
+	t.Parallel()
+	for _, alg := range []jwt.SigningMethod{jwt.SigningMethodRS256, jwt.SigningMethodES256} {
+		var mine issuer
+		for !strings.ContainsAny(mine.set.N+mine.set.X, "-_") { // or the two encodings would be alike
+			mine = newIssuer(t, "mine", alg)
+		}
+		for _, number := range []*string{&mine.set.N, &mine.set.X, &mine.set.Y} {
+			raw, err := base64.RawURLEncoding.DecodeString(*number)
+			require.NoError(t, err)
+			*number = base64.StdEncoding.EncodeToString(raw)
+		}
+		_, err := login(t, open(t, file(t, set(mine)), nil), message(mine.token(t, jwt.MapClaims{"sub": "alice"})))
+		require.NoError(t, err, alg.Alg())
 	}
 }
 

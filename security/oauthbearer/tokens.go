@@ -18,7 +18,7 @@ import (
 
 // Token errors, in addition to those of the jwt library.
 var (
-	errUser            = errors.New("the token's principal claim is missing or invalid")
+	errNotJWT          = errors.New("the token is not a JWT; if it is an opaque token, have the issuer use JWTs as access tokens")
 	errScope           = errors.New("the token lacks a required scope")
 	errToken           = errors.New("invalid token")
 	errKeysUnavailable = errors.New("the JWKS could not be loaded and the token's signing key is unknown")
@@ -85,7 +85,7 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	}
 	user, ok := tokenClaims[t.cfg.PrincipalClaim].(string)
 	if !ok || user == "" || len(user) > maxUser || !utf8.ValidString(user) || strings.ContainsRune(user, 0) {
-		return claims{}, errUser
+		return claims{}, fmt.Errorf("the token has no valid user name in the claim that sasl.oauthbearer.principal_claim names (%s)", t.cfg.PrincipalClaim)
 	}
 	expires, err := tokenClaims.GetExpirationTime()
 	if err != nil || expires == nil {
@@ -98,7 +98,7 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	granted := scopes(tokenClaims[t.cfg.ScopeClaim])
 	for _, wanted := range t.cfg.Scope {
 		if !slices.Contains(granted, wanted) {
-			return c, errScope
+			return c, t.missingScope(wanted, granted)
 		}
 	}
 	return c, nil
@@ -137,18 +137,9 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 	case keyUnknown(err) && (t.keys.mayBeStale() || ctx.Err() != nil): // ctx may have ended the wait for a refresh
 		return nil, fmt.Errorf("%w: %w", sasl.ErrUnavailable, errKeysUnavailable)
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", errToken, safeError(err))
+		return nil, fmt.Errorf("%w: %w", errToken, t.reason(err, tokenClaims))
 	}
 	return parsed, nil
-}
-
-// unlisted explains why a signing method is refused. Its name comes from the jwt library, not from the token.
-func (t *Tokens) unlisted(method jwt.SigningMethod) error {
-	name, listed := method.Alg(), strings.Join(t.cfg.Algorithms, ", ")
-	if !slices.Contains(algorithms, name) {
-		return fmt.Errorf("its algorithm %s is not supported; have the issuer sign with one of sasl.oauthbearer.algorithms (%s)", name, listed)
-	}
-	return fmt.Errorf("its algorithm %s is not in sasl.oauthbearer.algorithms (%s); add it if the issuer signs with it", name, listed)
 }
 
 // keysFor returns every key that may have signed a token. A key set can list one key ID several
@@ -171,24 +162,6 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 		}
 	}
 	return set, err
-}
-
-// safeErrors are the library's errors that are safe to log, because they contain
-// nothing from the token.
-var safeErrors = []error{
-	jwt.ErrTokenExpired, jwt.ErrTokenNotValidYet, jwt.ErrTokenInvalidIssuer, jwt.ErrTokenInvalidAudience,
-	jwt.ErrTokenRequiredClaimMissing, jwt.ErrTokenSignatureInvalid, errKey, jwt.ErrTokenUnverifiable,
-	jwt.ErrTokenMalformed, jwt.ErrTokenInvalidClaims,
-}
-
-// safeError replaces an error of the jwt library with one that is safe to log.
-func safeError(err error) error {
-	for _, known := range safeErrors {
-		if errors.Is(err, known) {
-			return known
-		}
-	}
-	return errors.New("token verification failed")
 }
 
 // scopes parses a scope claim: a space-separated string or a list of strings.

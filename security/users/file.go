@@ -10,11 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/permissions"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
+	"github.com/iggykafka/gateway/internal/util/metric"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
@@ -58,7 +60,9 @@ func (s *Store) poll(now time.Time) {
 		return
 	}
 	s.fileInfo = info
-	if err := s.readFile(); err != nil {
+	err := s.readFile()
+	s.failing.Store(err != nil)
+	if err != nil {
 		if s.fileErr != err.Error() || changed && now.Sub(s.loggedAt) >= errorLogInterval {
 			s.loggedAt = now
 			s.log.Error("cannot reload the changed users file; the previous users stay in effect", zap.Error(err))
@@ -70,6 +74,17 @@ func (s *Store) poll(now time.Time) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	s.log.Info("users file reloaded", zap.String("file", s.file), zap.Int("users", len(s.fileUsers)))
+}
+
+// registerMetrics registers the metric of the users file, if there is such a file. reg may be nil.
+func (s *Store) registerMetrics(reg prometheus.Registerer) error {
+	if s.file == "" {
+		return nil
+	}
+	var set metric.Set
+	set.BoolFunc("users_file_reload_failing",
+		"1 while the changed sasl.users_file cannot be loaded and the previous passwords remain valid, 0 otherwise.", s.failing.Load)
+	return set.Register(reg)
 }
 
 func sameFile(a, b os.FileInfo) bool {

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -35,6 +37,8 @@ func TestPoll(t *testing.T) {
 		s := New(Config{UsersFile: path}, nil, zap.New(core))
 		require.NoError(t, s.watchFile(&filewatch.Watch{}))
 		defer s.Stop()
+		reg := prometheus.NewRegistry()
+		require.NoError(t, s.registerMetrics(reg))
 		told := func() (all []string) {
 			time.Sleep(3 * filewatch.PollEvery)
 			synctest.Wait()
@@ -49,6 +53,7 @@ func TestPoll(t *testing.T) {
 			return ok
 		}
 		require.Empty(t, told(), "the same file")
+		require.Zero(t, testutil.ToFloat64(reg))
 		write(of("alice"), of("bob"))
 		require.Equal(t, []string{"info "}, told())
 		require.True(t, knows("bob"))
@@ -57,12 +62,14 @@ func TestPoll(t *testing.T) {
 		require.Equal(t, []string{"error " + path + ": " + broken}, told())
 		write(of("alice"), "bob:")
 		require.Equal(t, []string{"error " + path + ": " + broken}, told(), "another file with the same fault")
+		require.EqualValues(t, 1, testutil.ToFloat64(reg))
 		require.NoError(t, os.Remove(path))
 		require.Equal(t, []string{"error " + path + " cannot be read: no such file or directory; \"kafka-gateway scram NAME\" prints the lines for this file"}, told())
 		require.True(t, knows("bob"))
 		write(of("carol"))
 		require.Equal(t, []string{"info "}, told())
 		require.True(t, knows("carol"))
+		require.Zero(t, testutil.ToFloat64(reg))
 		require.False(t, knows("bob"))
 	})
 }

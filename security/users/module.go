@@ -3,6 +3,7 @@ package users
 import (
 	"errors"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
@@ -27,6 +28,7 @@ type params struct {
 	Backend   backend.Backend
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
+	Metrics   prometheus.Registerer       `optional:"true"`
 	Others    []security.ScramCredentials `group:"gateway.scramcredentials"`
 }
 
@@ -35,7 +37,7 @@ func provide(p params) (security.ScramCredentials, error) {
 	case 0:
 		s := New(p.Config, p.Backend, p.Log.Named("users"))
 		p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Stop))
-		return s, nil
+		return s, s.registerMetrics(p.Metrics)
 	case 1:
 		return p.Others[0], nil
 	}

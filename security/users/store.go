@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,6 +37,7 @@ type Store struct {
 	fileInfo os.FileInfo      // the file when it was last read; nil for none
 	fileErr  string           // the error of that read, if any
 	loggedAt time.Time        // when that error was last logged
+	failing  atomic.Bool      // whether there is such an error, for the metric
 
 	// reloader reloads the stored credentials after a change through another gateway, or a write
 	// whose outcome is unknown. Its lock is held during a change.

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -81,6 +83,7 @@ func registries(t *testing.T) []*prometheus.Registry {
 		gatewaytest.Config(func(c *app.Config) { c.TLS.Certificate, c.TLS.Key = own.Certificate, own.Key }),
 		gatewaytest.Config(func(c *app.Config) { c.Registry.Listen = "127.0.0.1:0" }),
 		gatewaytest.Config(func(c *app.Config) { c.Storage.SizeLimit = "50%" }),
+		credentialFiles(t),
 		plugin.New("filter", plugin.Filter{Topics: []string{"orders"}, Produce: pass}))
 
 	addr := gatewaytest.Start(t, fx.Populate(&onIggy), gatewaytest.Iggy(iggytest.FakeCluster(t).Address(), "orders"),
@@ -92,6 +95,17 @@ func registries(t *testing.T) []*prometheus.Registry {
 	gatewaytest.Start(t, fx.Populate(&scaledOut), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t))
 	gatewaytest.Start(t, fx.Populate(&replica), replicaOf(addr))
 	return []*prometheus.Registry{secured, onIggy, scaledOut, replica, relayRegistry(t)}
+}
+
+// credentialFiles gives a gateway a users file and a key set.
+func credentialFiles(t *testing.T) fx.Option {
+	users, keys := filepath.Join(t.TempDir(), "users"), filepath.Join(t.TempDir(), "keys.json")
+	require.NoError(t, os.WriteFile(users, nil, 0o600))
+	require.NoError(t, os.WriteFile(keys, []byte(`{"keys":[{"kty":"OKP","crv":"Ed25519","x":"`+strings.Repeat("A", 43)+`"}]}`), 0o600))
+	return gatewaytest.Config(func(c *app.Config) {
+		c.SASL.Users.UsersFile = users
+		c.SASL.OAuthBearer.JWKS, c.SASL.OAuthBearer.Issuer, c.SASL.OAuthBearer.Audience = keys, "login", []string{"kafka"}
+	})
 }
 
 // relayRegistry has the metrics of the relay, which only the program opens.

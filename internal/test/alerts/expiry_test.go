@@ -36,3 +36,17 @@ func TestFailingExpiryCheckAlertsUnlessItIsBrief(t *testing.T) {
 		s.expect(11*time.Minute, "CredentialUnchecked")
 	})
 }
+
+func TestFailingReloadAlerts(t *testing.T) {
+	for alert, series := range map[string]string{"UsersFileReloadFailing": "users_file_reload_failing", "JWKSReloadFailing": "jwks_reload_failing"} {
+		evaluate(t, func(t *testing.T, s *scraper) {
+			failing := 0
+			s.targets = []target{{"kafka-gateway", "gateway", "", func() (string, error) {
+				return fmt.Sprintf("kafka_gateway_%s %d\n", series, failing), nil
+			}}}
+			s.expectNoneSoFar(6 * time.Minute)
+			failing = 1
+			s.expect(6*time.Minute, alert)
+		})
+	}
+}

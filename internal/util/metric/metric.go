@@ -44,6 +44,16 @@ func (s *Set) GaugeFunc(name, help string, labels prometheus.Labels, value func(
 	add(s, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help, ConstLabels: labels}, value))
 }
 
+// BoolFunc creates a gauge that is 1 if a condition holds at the scrape, and 0 otherwise.
+func (s *Set) BoolFunc(name, help string, holds func() bool) {
+	s.GaugeFunc(name, help, nil, func() float64 {
+		if holds() {
+			return 1
+		}
+		return 0
+	})
+}
+
 // Histograms creates a histogram with labels.
 func (s *Set) Histograms(name, help string, buckets []float64, labels ...string) *prometheus.HistogramVec {
 	return add(s, prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: namespace, Name: name, Help: help, Buckets: buckets}, labels))
