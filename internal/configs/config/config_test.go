@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -158,4 +159,17 @@ func TestBracketsThatAreNoList(t *testing.T) {
 	s, problems := loadFile(t, `tags: "[a,b]"`)
 	require.Empty(t, problems)
 	require.Equal(t, []string{"[a", "b]"}, s.Tags)
+}
+
+func TestSecretInPlaceOfAFileNameIsNotShown(t *testing.T) {
+	body := "MIGH" + strings.Repeat("secret", 20)
+	pem := "-----BEGIN PRIVATE KEY-----\n" + body + "\n-----END PRIVATE KEY-----\n"
+	for _, value := range []string{pem, strings.ReplaceAll(pem, "\n", " "), "${KEY}", body, base64.StdEncoding.EncodeToString([]byte(pem)), "eyJh.eyJz.secret"} {
+		var s struct {
+			Key string `config:"key,path"`
+		}
+		report := NewTree(&s, func(*Key) {}, nil).Load(Sources{Flags: map[string]string{"key": value}, Environ: []string{"KEY=" + pem}})
+		require.Equal(t, []string{"key: " + errContent.Error() + " (flag --key)"}, report.Problems())
+		require.Equal(t, "(hidden)", s.Key)
+	}
 }

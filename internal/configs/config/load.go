@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -237,8 +238,11 @@ func (l loader) expandPaths() {
 			continue
 		}
 		path, err := ExpandPath(k.String(), l.environ)
-		if err == nil {
+		switch {
+		case err == nil:
 			err = k.Set(path)
+		case errors.Is(err, errContent): // no later check may quote the value
+			err = errors.Join(err, k.Set("(hidden)"))
 		}
 		if err != nil {
 			l.Reject(k.Name, "%v", err)
@@ -246,11 +250,24 @@ func (l loader) expandPaths() {
 	}
 }
 
+// fileContent matches what belongs in a file, but is often given in place of its name.
+var fileContent = regexp.MustCompile(`-----BEGIN ` + // PEM
+	`|^LS0tLS1CRUdJTi` + // PEM in base64, as in a Kubernetes Secret
+	`|^(MI[GI]|MHcC|MC4C)[A-Za-z0-9+/=\s]{60,}$` + // a key without PEM's first and last line
+	`|^eyJ[\w-]+\.eyJ`) // a JWT
+
+var errContent = errors.New("the name of a file is needed, not the key, certificate or token itself; save the text in a file, and name that file")
+
 // ExpandPath expands ~ and variables in a file name, unless a file with that literal name
 // exists. The first release did not expand names, and may have stored data under one.
+// If the name is really a key or a token, the error does not quote it.
 func ExpandPath(path string, environ []string) (string, error) {
 	if _, err := os.Lstat(path); err == nil {
 		return path, nil
 	}
-	return parse.Path(path, func(name string) string { return Getenv(environ, name) })
+	expanded, err := parse.Path(path, func(name string) string { return Getenv(environ, name) })
+	if fileContent.MatchString(expanded) {
+		return "", errContent
+	}
+	return expanded, err
 }
