@@ -94,8 +94,8 @@ func (o *migrateOptions) addAccept(c *cobra.Command) {
 
 // addCreation adds the flags that say what is created on the target.
 func (o *migrateOptions) addCreation(c *cobra.Command) {
-	c.Flags().BoolVar(&o.SkipACLs, "skip-acls", false, "do not copy ACLs")
-	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not copy quotas")
+	c.Flags().BoolVar(&o.SkipACLs, "skip-acls", false, "do not copy ACLs; not remembered, so give it to each run and again to finish")
+	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not copy quotas; not remembered, so give it to each run and again to finish")
 	c.Flags().Int16Var(&o.ReplicationFactor, "replication-factor", 0, "replication factor of new topics (default: the target's)")
 }
 

@@ -44,6 +44,8 @@ func TestMigrate(t *testing.T) {
 		{line: "status --observe 0 --ready-for consumers", err: "not ready for consumers: the group billing"},
 		{line: "verify", err: "no migration has been started"},
 		{line: "run --rate 1MB", out: "records     6 copied"},
+		{line: "run --skip-acls --skip-quotas", out: `until "migrate finish --skip-acls --skip-quotas"`},
+		{line: "run", out: `until "migrate finish"`},
 		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
 		{line: "verify", out: "orders  6      0          0        0      0\n\nNo differences."},
 		{line: "status --observe 0 --ready-for finish", out: `Run "migrate finish" before`},

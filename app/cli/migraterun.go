@@ -52,7 +52,7 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 				defer stop()
 			}
 			// o.do connects, shows the given text as the activity, runs the function and prints its result.
-			return o.do(c, "copying", copying(run, (*migrate.Migration).Run))
+			return o.do(c, "copying", o.copying(run, (*migrate.Migration).Run))
 		},
 	}
 	c.Flags().BoolVarP(&run.Follow, "follow", "f", false, "go on with new records, topics, partitions and offsets until stopped")
@@ -92,13 +92,15 @@ func migrateFinish(o *migrateOptions) *cobra.Command {
 			"translated offsets, give each topic the source's retention, compaction, timestamp and size\n" +
 			"configs. Stop the clients first: a topic that still receives records is not finished, and\n" +
 			"neither is a mirror with an active group on the source, or any topic that \"migrate status\"\n" +
-			"does not call safe. The state stays on the target.",
+			"does not call safe. The state stays on the target.\n\n" +
+			"If the runs had --skip-acls or --skip-quotas, give these flags again. Otherwise finish\n" +
+			"copies the source's ACLs and quotas, including those that you have deleted on the target.",
 		Example: "  kafka-gateway migrate finish --from kafka:9092 --to gateway:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if run.MaxQuiet <= 0 {
 				return UsageError{errors.New("--max-quiet must be above 0")}
 			}
-			return o.do(c, "finishing", copying(run, (*migrate.Migration).Finish))
+			return o.do(c, "finishing", o.copying(run, (*migrate.Migration).Finish))
 		},
 	}
 	o.addRunFlags(c, &run, "those of the runs")
@@ -128,7 +130,7 @@ func parseByteRate(text string) (int64, error) {
 
 // copying returns an action that runs operation, which is Migration.Run or Migration.Finish. The
 // action shows the progress, and prints each warning or error (a finding) as it occurs.
-func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.Context, migrate.RunOptions) (*migrate.Summary, error)) migrateAction {
+func (o *migrateOptions) copying(run migrate.RunOptions, operation func(*migrate.Migration, context.Context, migrate.RunOptions) (*migrate.Summary, error)) migrateAction {
 	return func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
 		run.Found = func(f migrate.Finding) { d.at(f.Severity).say("%s: %s: %s", f.Severity, f.Subject, f.Message) }
 		stop := showProgress(d, run.Progress)
@@ -137,8 +139,20 @@ func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.
 		if summary == nil {
 			return nil, err
 		}
-		return migrateSummary{summary}, err
+		return migrateSummary{summary, o.finishCommand()}, err
 	}
+}
+
+// finishCommand returns the command that finishes the migration without copying what this run skips.
+func (o *migrateOptions) finishCommand() string {
+	finish := "migrate finish"
+	if o.SkipACLs {
+		finish += " --skip-acls"
+	}
+	if o.SkipQuotas {
+		finish += " --skip-quotas"
+	}
+	return finish
 }
 
 // at returns a display whose messages have the priority of a severity, if they go to the journal.
@@ -211,7 +225,10 @@ func byteSize(n int64) string {
 func counted[N int | int64](n N, noun string) string { return english.Plural(int(n), noun, "") }
 
 // migrateSummary is the output of "migrate run" and "migrate finish".
-type migrateSummary struct{ *migrate.Summary }
+type migrateSummary struct {
+	*migrate.Summary
+	finish string // the command to suggest for unfinished topics
+}
 
 // table omits the warnings and errors (findings), which were printed as they occurred.
 func (s migrateSummary) table(t *table) {
@@ -230,8 +247,8 @@ func (s migrateSummary) table(t *table) {
 		t.row("finished", list(s.Finished))
 	}
 	if s.Unfinished > 0 && s.Offsets == migrate.Same {
-		t.row("unfinished", counted(s.Unfinished, "mirror")+`, read-only until "migrate finish" or "migrate promote"`)
+		t.row("unfinished", fmt.Sprintf(`%s, read-only until %q or "migrate promote"`, counted(s.Unfinished, "mirror"), s.finish))
 	} else if s.Unfinished > 0 {
-		t.row("unfinished", counted(s.Unfinished, "topic")+`, without retention or compaction until "migrate finish"`)
+		t.row("unfinished", fmt.Sprintf("%s, without retention or compaction until %q", counted(s.Unfinished, "topic"), s.finish))
 	}
 }

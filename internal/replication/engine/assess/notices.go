@@ -29,7 +29,7 @@ func (a *assessor) checkACLs() {
 		a.addNotice(Error, ACLSubject, "%s", describeRunProblem(stored))
 	case missingCount > 0:
 		a.addNotice(Warning, ACLSubject,
-			"the target lacks %d of the source's; a run without --skip-acls copies them", missingCount)
+			"the target lacks %d of the source's; a run without --skip-acls copies them, and so does finish", missingCount)
 	case a.Snapshot.ACLs.Err != nil: // only a warning, because the operator may use --skip-acls for that very reason
 		a.addNotice(Warning, ACLSubject, "they cannot be compared: %v", a.Snapshot.ACLs.Err)
 	}
