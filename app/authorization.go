@@ -34,6 +34,8 @@ func (l *loaded) checkAuthorization(reject func(key, format string, args ...any)
 // warnAboutSecurity logs settings that appear to secure the gateway but do not.
 func (l loaded) warnAboutSecurity(log *zap.Logger) {
 	l.warnAboutAuthorization(log.Named("authorization"))
+	warnAboutPrincipals(log, "authorization.super_users", l.Authorization.SuperUsers)
+	warnAboutPrincipals(log, "authorization.credential_readers", l.Authorization.CredentialReaders)
 	l.warnAboutUnusedSections(log)
 	all := l.Server.All()
 	if !slices.ContainsFunc(all, l.authenticatesClients) {
@@ -62,6 +64,20 @@ func (l loaded) warnAboutAuthorization(log *zap.Logger) {
 	case firstExposed >= 0 && slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()):
 		log.Warn("any client of this listener may do everything: User:ANONYMOUS is one of authorization.super_users",
 			zap.String("listener", all[firstExposed].Name), zap.String("listen", all[firstExposed].Listen))
+	}
+}
+
+// warnAboutPrincipals logs the principals of a configuration key that probably match no client. They
+// are no error, because a plugin can give clients principals of any type.
+func warnAboutPrincipals(log *zap.Logger, key string, principals []string) {
+	for _, principal := range principals {
+		switch {
+		case !strings.HasPrefix(principal, "User:"):
+			log.Warn("the type of this principal is not User, so it matches no user; write User:NAME, also for a name with colons",
+				zap.String("key", key), zap.String("principal", principal))
+		case strings.HasSuffix(principal, "*"):
+			log.Warn("* is no wildcard in this key; name each principal", zap.String("key", key), zap.String("principal", principal))
+		}
 	}
 }
 

@@ -51,6 +51,8 @@ func TestOpennessIsToldOf(t *testing.T) {
 			acls("protocol", "SASL_PLAINTEXT", "listeners.more.listen", "10.0.0.1:1", "authorization.super_users", "User:a,User:ANONYMOUS"),
 			[]string{super, beside},
 		},
+		{acls("protocol", "SASL_PLAINTEXT", "authorization.super_users", "User:system:a,system:b,User:*"), []string{"is not User", "no wildcard"}},
+		{acls("protocol", "SASL_PLAINTEXT", "authorization.credential_readers", "system:b"), []string{"is not User"}},
 		{map[string]string{"sasl.users_file": "users"}, []string{logins}},
 		{map[string]string{"sasl.users_file": "users", "protocol": "SASL_PLAINTEXT"}, nil},
 		{map[string]string{"tls.certificate": "tls.crt"}, []string{plain}},

@@ -101,12 +101,19 @@ func newACLCommand(c *cobra.Command, f *aclFlags, patterns ...string) *cobra.Com
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster resource")
 	flags.Var(command.Enum(&f.pattern, patterns...), "resource-pattern-type", "how names match: "+strings.Join(patterns, ", "))
 	flags.StringSliceVar(&f.operationNames, "operation", nil, "operations, such as read,write,describe or all")
-	flags.StringArrayVar(&f.allow.principals, "allow-principal", nil, "allowed `principal`, such as User:alice or alice; may be repeated")
+	flags.StringArrayVar(&f.allow.principals, "allow-principal", nil, "allowed `principal`, such as User:alice, or alice if the name has no colon; may be repeated")
 	flags.StringArrayVar(&f.deny.principals, "deny-principal", nil, "denied `principal`; may be repeated")
 	flags.StringSliceVar(&f.allow.hosts, "allow-host", nil, "IP addresses of the allowed principals (default: any)")
 	flags.StringSliceVar(&f.deny.hosts, "deny-host", nil, "IP addresses of the denied principals (default: any)")
 	// The function none rejects positional arguments. c's own check runs last, on normalized flags.
 	c.Args = cobra.MatchAll(none, f.normalize, c.Args)
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		for _, warning := range f.warnings() {
+			printWarning(c.ErrOrStderr(), warning)
+		}
+		return run(c, args)
+	}
 	return c
 }
 
@@ -228,8 +235,13 @@ func (f *aclFlags) matches(r aclRow) bool {
 	})
 }
 
-// find returns the ACLs that match the flags, sorted.
-func (f *aclFlags) find(ctx context.Context, admin adminClient) (aclRows, error) {
+// filter returns the ACLs that match the flags.
+func (f *aclFlags) filter(rows aclRows) aclRows {
+	return slices.DeleteFunc(slices.Clone(rows), func(r aclRow) bool { return !f.matches(r) })
+}
+
+// describeACLs returns all ACLs of the cluster, sorted.
+func describeACLs(ctx context.Context, admin adminClient) (aclRows, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -240,13 +252,10 @@ func (f *aclFlags) find(ctx context.Context, admin adminClient) (aclRows, error)
 	rows := aclRows{}
 	for _, resource := range resp.Resources {
 		for _, acl := range resource.ACLs {
-			r := aclRow{
+			rows = append(rows, aclRow{
 				Principal: acl.Principal, Host: acl.Host, Operation: acl.Operation, Permission: acl.PermissionType,
 				ResourceType: resource.ResourceType, ResourceName: resource.ResourceName, PatternType: resource.ResourcePatternType,
-			}
-			if f.matches(r) {
-				rows = append(rows, r)
-			}
+			})
 		}
 	}
 	slices.SortFunc(rows, func(a, b aclRow) int {
@@ -267,11 +276,11 @@ func aclsList(o *options) *cobra.Command {
 		Use: "list", Short: "List ACLs", Long: "List ACLs.\n\n" + aclFilterHelp, Args: none,
 		Example: "  kafka-gateway acls list\n  kafka-gateway acls list --topic orders --resource-pattern-type match",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
-			rows, err := f.find(ctx, admin)
+			rows, err := describeACLs(ctx, admin)
 			if err != nil {
 				return nil, err
 			}
-			return rows, nil
+			return f.filter(rows), nil
 		}),
 	}, f, filterPatterns...)
 }
@@ -325,10 +334,11 @@ func aclsDelete(o *options) *cobra.Command {
 			return nil
 		},
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
-			rows, err := f.find(ctx, admin)
+			existing, err := describeACLs(ctx, admin)
 			if err != nil {
 				return nil, err
 			}
+			rows, warning := f.filter(existing), f.deletionWarning(existing)
 			req := kmsg.NewPtrDeleteACLsRequest()
 			for i, r := range rows {
 				rows[i].Result = "would be deleted"
@@ -338,7 +348,7 @@ func aclsDelete(o *options) *cobra.Command {
 				})
 			}
 			if dryRun || len(rows) == 0 {
-				return rows, nil
+				return withWarning(rows, warning), nil
 			}
 			resp, err := req.RequestWith(ctx, admin.kgoClient)
 			if err != nil || len(resp.Results) != len(rows) {
@@ -350,7 +360,7 @@ func aclsDelete(o *options) *cobra.Command {
 				}
 				err = errors.Join(err, rows[i].setOutcome("deleted", r.ErrorCode, r.ErrorMessage))
 			}
-			return rows, err
+			return withWarning(rows, warning), err
 		}),
 	}, f, filterPatterns...)
 	c.Flags().BoolVar(&all, "all", false, "allow an empty filter, which deletes every ACL")

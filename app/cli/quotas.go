@@ -38,6 +38,20 @@ func (e quotaEntity) String() string {
 	return strings.Join(parts, ",")
 }
 
+// warning returns a warning if a name is written as in an ACL, and so probably matches no client.
+// Otherwise it returns "".
+func (e quotaEntity) warning() string {
+	if user, isPrincipal := strings.CutPrefix(orEmpty(e["user"]), "User:"); isPrincipal {
+		return "a quota takes a user's name, not a principal; write user=" + user
+	}
+	for _, kind := range entityTypes {
+		if strings.HasSuffix(orEmpty(e[kind]), "*") {
+			return "* is no wildcard in a quota; for all names, write --default " + kind
+		}
+	}
+	return ""
+}
+
 // addEntityFlags adds --name and --default to c, and fills the returned entity from them.
 func addEntityFlags(c *cobra.Command) quotaEntity {
 	entity := quotaEntity{}
@@ -146,7 +160,8 @@ func quotasAlter(o *options) *cobra.Command {
 		for _, a := range altered {
 			report.add(entity.String(), successText, withMessage(a.Err, a.ErrMessage))
 		}
-		return report.resultAndErrors()
+		output, err := report.resultAndErrors()
+		return withWarning(output, entity.warning()), err
 	})
 	c.Flags().Func("add", "quota to set, as `QUOTA=VALUE`; may be repeated", eachItem(func(text string) error {
 		op, err := parseQuota(text)

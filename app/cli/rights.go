@@ -112,11 +112,32 @@ type resultWithNote struct {
 // MarshalJSON encodes the result without the note.
 func (r resultWithNote) MarshalJSON() ([]byte, error) { return json.Marshal(r.result) }
 
+// resultWithWarning is a result with a warning for standard error.
+type resultWithWarning resultWithNote
+
+// MarshalJSON encodes the result without the warning.
+func (r resultWithWarning) MarshalJSON() ([]byte, error) { return json.Marshal(r.result) }
+
+// withWarning adds a warning to a result, unless the warning is empty.
+func withWarning(r result, warning string) result {
+	if warning == "" {
+		return r
+	}
+	return resultWithWarning{r, warning}
+}
+
+func printWarning(w io.Writer, warning string) {
+	fmt.Fprintln(w, "kafka-gateway: warning:", Printable(warning))
+}
+
 // printNotes writes the notes about a result, such as what it omits, to w.
 func (o *options) printNotes(w io.Writer, output result) {
 	if n, ok := output.(resultWithNote); ok {
 		o.printNotes(w, n.result)
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
+	}
+	if n, ok := output.(resultWithWarning); ok {
+		printWarning(w, n.note)
 	}
 	if topics, _ := output.(topicDetailsList); topics.withHiddenConfigs() != nil {
 		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic; the command ran as %s %s",
