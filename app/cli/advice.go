@@ -75,8 +75,8 @@ func advice(err error, tlsAlert bool, attempt *connectionAttempt) string {
 		return "the server's certificate must be replaced"
 	case tlsAlert:
 		return "the server may require a client certificate from a CA that it trusts: --cert and --key"
-	case errors.Is(err, kerr.SaslAuthenticationFailed) && attempt.whitespaceHint != "":
-		return attempt.whitespaceHint + "; remove them, and if that does not help, see the gateway's audit log"
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && attempt.loginHint != "":
+		return attempt.loginHint + ", and if that does not help, see the gateway's audit log"
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && attempt.TokenFile != "":
 		return "the token was rejected; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):

@@ -9,21 +9,16 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strings"
 	"sync/atomic"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/app/internal/keystore"
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/network"
-	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/ssl"
 )
@@ -154,22 +149,49 @@ type connectionSettings struct {
 	tls   *tls.Config    // nil for plaintext
 	login sasl.Mechanism // the SASL mechanism; nil without SASL
 	user  string         // the SASL user, or "" if only the server can determine it
-	// whitespaceHint is a hint that the password or token file ends in white space, for use if
-	// authentication fails. It is empty otherwise.
-	whitespaceHint string
+	// loginHint names a likely mistake in the credentials and its remedy, for use if authentication
+	// fails. It may be empty.
+	loginHint string
 }
 
-// resolve reads the --command-config file, if there is one, and applies the flags on top of it.
+// resolve combines the flags with the --command-config file, if there is one. Properties that a flag
+// overrides are not checked, so they may be incomplete or name missing files.
 func (c Connection) resolve() (s connectionSettings, err error) {
+	var file propertiesFile
 	if c.CommandConfig != "" {
-		if s, err = readProperties(c.CommandConfig); err != nil {
-			return connectionSettings{}, UsageError{fmt.Errorf("--command-config %s: %w", c.CommandConfig, err)}
+		if file, err = readProperties(c.CommandConfig); err != nil {
+			return connectionSettings{}, UsageError{c.propertiesError(err)}
 		}
 	}
-	if err := errors.Join(c.applyTLSFlags(&s), c.applySASLFlags(&s)); err != nil {
+	s.properties = file.properties
+	if file.usesTLS {
+		if c.Key != "" {
+			c.Certificate = cmp.Or(c.Certificate, file.properties["ssl.certificate.location"])
+		}
+		if s.tls, err = file.properties.without(c.overriddenTLS()).tls(); err != nil {
+			return connectionSettings{}, UsageError{c.propertiesError(err)}
+		}
+	}
+	if err := errors.Join(c.applyTLSFlags(&s), c.applySASL(&s, file.login)); err != nil {
 		return connectionSettings{}, UsageError{err}
 	}
 	return s, nil
+}
+
+// propertiesError adds the name of the --command-config file to an error in it.
+func (c Connection) propertiesError(err error) error {
+	return fmt.Errorf("--command-config %s: %w", c.CommandConfig, err)
+}
+
+// overriddenTLS returns the properties that the TLS flags replace.
+func (c Connection) overriddenTLS() (names []string) {
+	if c.CA != "" {
+		names = append(names, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location")
+	}
+	if c.Certificate != "" {
+		names = append(names, "ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.certificate.location")
+	}
+	return names
 }
 
 // describeUser describes the client's identity for error messages. The principal may differ,
@@ -277,72 +299,4 @@ func certPool(content []byte) (*x509.CertPool, error) {
 		return nil, errors.New(notPEM(content))
 	}
 	return p, nil
-}
-
-// applySASLFlags sets s.login from the SASL flags, which override the properties.
-func (c Connection) applySASLFlags(s *connectionSettings) error {
-	switch {
-	case c.TokenFile != "":
-		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && !strings.EqualFold(c.Mechanism, mechanismOAuth) {
-			return errors.New("--token-file uses OAUTHBEARER, and excludes --user, --password-file or another --mechanism")
-		}
-		var err error
-		if _, s.whitespaceHint, err = readSecretFile("--token-file", c.TokenFile); err != nil {
-			return err
-		}
-		s.login = oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			token, _, err := readSecretFile("--token-file", c.TokenFile)
-			return oauth.Auth{Token: token}, err
-		})
-		s.user = ""
-		return nil
-	case c.User == "" && c.PasswordFile == "" && c.Mechanism == "":
-		return nil
-	case c.User == "" || c.PasswordFile == "":
-		return errors.New("SASL needs --user and --password-file, or --token-file")
-	}
-	password, hint, err := readSecretFile("--password-file", c.PasswordFile)
-	if err != nil {
-		return err
-	}
-	if s.login, err = passwordMechanism(cmp.Or(c.Mechanism, mechanismSHA512), c.User, password); err != nil {
-		return fmt.Errorf("--mechanism: %w", err)
-	}
-	s.user, s.whitespaceHint = c.User, hint
-	return nil
-}
-
-// passwordMechanism returns the named SASL mechanism with a user's credentials.
-func passwordMechanism(mechanism, user, password string) (sasl.Mechanism, error) {
-	mechanism, err := parse.Enum(mechanism, mechanismPlain, mechanismSHA256, mechanismSHA512)
-	login := passwordLogin{user: user, password: password}
-	switch mechanism {
-	case mechanismPlain:
-		login.Mechanism = saslplain.Auth{User: user, Pass: password}.AsMechanism()
-	case mechanismSHA256:
-		login.Mechanism = scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
-	case mechanismSHA512:
-		login.Mechanism = scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
-	default:
-		return nil, err
-	}
-	return login, nil
-}
-
-// readSecretFile reads a file that holds one secret, and removes the line ending that editors add. It
-// keeps trailing spaces, which may be part of a password. whitespaceHint describes them, as a hint
-// in case the secret is rejected.
-func readSecretFile(flag, name string) (secret, whitespaceHint string, err error) {
-	content, err := readFile(name)
-	if err != nil {
-		return "", "", fmt.Errorf("%s: %w", flag, err)
-	}
-	secret, rest, _ := strings.Cut(strings.ReplaceAll(string(content), "\r", "\n"), "\n")
-	if secret == "" || strings.TrimSpace(rest) != "" {
-		return "", "", fmt.Errorf("%s: %s must contain exactly one line", flag, name)
-	}
-	if found := smallfile.TrailingBlanks(content); found != "" {
-		whitespaceHint = fmt.Sprintf("%s %s has %s", flag, name, found)
-	}
-	return secret, whitespaceHint, nil
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -71,30 +72,41 @@ func (p clientProperties) warnAboutIgnored(c *cobra.Command) {
 	}
 }
 
-// readProperties reads a client's properties file, and applies its security settings.
-func readProperties(name string) (s connectionSettings, err error) {
+// propertiesFile is a client's properties file, with what its security.protocol enables.
+type propertiesFile struct {
+	properties clientProperties
+	usesTLS    bool
+	login      *loginSettings // nil without SASL
+}
+
+// readProperties reads a client's properties file.
+func readProperties(name string) (file propertiesFile, err error) {
 	content, err := readFile(name)
 	if err != nil {
-		return s, errors.New(strings.TrimPrefix(err.Error(), name+" ")) // the caller names the file
+		return file, errors.New(strings.TrimPrefix(err.Error(), name+" ")) // the caller names the file
 	}
 	p, err := parseProperties(content)
 	if err != nil {
-		return s, err
+		return file, err
 	}
-	s.properties = p
 	protocol, err := parse.Enum(cmp.Or(p["security.protocol"], "PLAINTEXT"), "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	if err != nil {
-		return s, fmt.Errorf("security.protocol: %w", err)
+		return file, fmt.Errorf("security.protocol: %w", err)
 	}
-	if strings.HasSuffix(protocol, "SSL") {
-		if s.tls, err = p.tls(); err != nil {
-			return s, err
-		}
-	}
+	file = propertiesFile{properties: p, usesTLS: strings.HasSuffix(protocol, "SSL")}
 	if strings.HasPrefix(protocol, "SASL") {
-		err = p.applySASL(&s)
+		file.login = p.login(content)
 	}
-	return s, err
+	return file, nil
+}
+
+// without returns a copy that lacks the named properties.
+func (p clientProperties) without(names []string) clientProperties {
+	rest := maps.Clone(p)
+	for _, name := range names {
+		delete(rest, name)
+	}
+	return rest
 }
 
 // tls builds the TLS configuration from the ssl.* properties.
@@ -160,7 +172,7 @@ func (p clientProperties) truststore() (*x509.CertPool, error) {
 func (p clientProperties) keystore() ([]tls.Certificate, error) {
 	content, err := p.readStore("ssl.keystore")
 	if chain, key := p["ssl.keystore.certificate.chain"], p["ssl.keystore.key"]; chain != "" && key != "" {
-		content = []byte(chain + "\n" + key)
+		content = inlinePEM(chain + "\n" + key)
 	}
 	switch {
 	case err != nil || len(content) == 0:
@@ -184,7 +196,7 @@ func (p clientProperties) keystore() ([]tls.Certificate, error) {
 func (p clientProperties) readStore(name string) ([]byte, error) {
 	location := p[name+".location"]
 	if location == "" {
-		return []byte(p[name+".certificates"]), nil
+		return inlinePEM(p[name+".certificates"]), nil
 	}
 	content, err := readFile(location)
 	if err != nil {
@@ -195,6 +207,12 @@ func (p clientProperties) readStore(name string) ([]byte, error) {
 	}
 	return content, nil
 }
+
+var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [^-]+-----)\s*`)
+
+// inlinePEM puts the boundaries of the PEM text in a property on lines of their own. A value that is
+// continued with backslashes has lost its line ends.
+func inlinePEM(value string) []byte { return []byte(pemBoundary.ReplaceAllString(value, "\n$1\n")) }
 
 // storeError adds the store's file name to err and, if a password was wrong, the property to check.
 func (p clientProperties) storeError(name string, err error) error {
@@ -220,10 +238,9 @@ func notPEM(content []byte) string {
 // skipHostnameCheck verifies the server's certificate chain but not its host name, as an empty
 // ssl.endpoint.identification.algorithm specifies.
 func skipHostnameCheck(c *tls.Config) {
-	roots := c.RootCAs
 	c.InsecureSkipVerify = true // #nosec G402 -- VerifyConnection does all of it but the name, as the properties ask
 	c.VerifyConnection = func(state tls.ConnectionState) error {
-		opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+		opts := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()} // --ca may have set the roots since
 		for _, intermediate := range state.PeerCertificates[1:] {
 			opts.Intermediates.AddCert(intermediate)
 		}
@@ -236,8 +253,8 @@ func skipHostnameCheck(c *tls.Config) {
 // a value that is in double quotes (2), in single quotes (3) or unquoted (4).
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
 
-// applySASL sets the SASL mechanism and the user from the sasl.* properties.
-func (p clientProperties) applySASL(s *connectionSettings) (err error) {
+// login returns the settings of the sasl.* properties. content is the file that p was parsed from.
+func (p clientProperties) login(content []byte) *loginSettings {
 	mechanism := strings.ToUpper(cmp.Or(p["sasl.mechanism"], p["sasl.mechanisms"])) // the latter is librdkafka's
 	options := map[string]string{"username": p["sasl.username"], "password": p["sasl.password"]}
 	jaas := p["sasl.jaas.config"]
@@ -245,26 +262,28 @@ func (p clientProperties) applySASL(s *connectionSettings) (err error) {
 		quoted := cmp.Or(found[2], found[3])
 		options[found[1]] = cmp.Or(jaasEscape.ReplaceAllString(quoted, "$1"), found[4])
 	}
+	return &loginSettings{
+		mechanism: mechanism, otherModule: jaas != "" && !jaasModule.MatchString(jaas),
+		user: options["username"], userHint: misreadHint(content, "username", options["username"], "--user"),
+		password: options["password"], passwordHint: misreadHint(content, "password", options["password"], "--password-file"),
+	}
+}
+
+// misreadHint returns a hint if the client that a file was written for reads its username or password
+// differently, or else "". It is only a hint, because the value may also be meant as it is read here.
+func misreadHint(content []byte, option, value, flag string) string {
+	backslash := regexp.MustCompile(`(?m)^\s*sasl\.` + option + `\b.*\\`)
 	switch {
-	case mechanism == "":
-		return errors.New("sasl.mechanism: is missing; set PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
-	case mechanism == "GSSAPI":
-		return errors.New("sasl.mechanism: GSSAPI is not supported")
-	case mechanism == mechanismOAuth:
-		return errors.New("sasl.mechanism: OAUTHBEARER is not read from properties; use --token-file")
-	case jaas != "" && !jaasModule.MatchString(jaas):
-		return errors.New("sasl.jaas.config: needs PlainLoginModule or ScramLoginModule")
-	case options["username"] == "" || options["password"] == "":
-		return errors.New("needs a username and a password in sasl.jaas.config, or sasl.username and sasl.password")
+	case configProvider.MatchString(value):
+		return fmt.Sprintf("the %s in --command-config refers to a config provider, as in ${env:NAME}, which is not expanded; use %s", option, flag)
+	case backslash.Match(smallfile.WithLF(content)):
+		return fmt.Sprintf("sasl.%s in --command-config has a backslash, which is read as an escape, as in Java and unlike in kcat; use %s", option, flag)
 	}
-	if s.login, err = passwordMechanism(mechanism, options["username"], options["password"]); err != nil {
-		return fmt.Errorf("sasl.mechanism: %w", err)
-	}
-	s.user = options["username"]
-	return nil
+	return ""
 }
 
 var (
-	jaasEscape = regexp.MustCompile(`\\(.)`)
-	jaasModule = regexp.MustCompile(`^\S+\.(Plain|Scram)LoginModule\b`)
+	configProvider = regexp.MustCompile(`\$\{[^}]+:[^}]+\}`)
+	jaasEscape     = regexp.MustCompile(`\\(.)`)
+	jaasModule     = regexp.MustCompile(`^\S+\.(Plain|Scram)LoginModule\b`)
 )

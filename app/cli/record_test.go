@@ -157,7 +157,7 @@ func FuzzInput(f *testing.F) {
 		}
 		_, _ = parseQuota(string(data))
 		if p, err := parseProperties(data); err == nil {
-			_ = p.applySASL(&connectionSettings{})
+			_, _ = p.login(data).build()
 		}
 		var s offsetRange
 		if s.Set(string(data)) == nil {
