@@ -27,12 +27,13 @@ const (
 	V100RC1 = "0899460b"
 	V100RC2 = "ee2644c0"
 	V100RC3 = "23b95b64"
+	V100RC4 = "af0b4316"
 	// Latest is the commit of release.Latest.
-	Latest = V100RC3
+	Latest = V100RC4
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2, V100RC3}
+var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2, V100RC3, V100RC4}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {
