@@ -18,7 +18,7 @@ const (
 	maxCachedMembers  = 100_000
 	maxCachedFailures = 1000
 	maxProducers      = 10_000
-	maxCachedBytes    = 16 << 20 // of sources
+	maxCachedBytes    = 192 << 20 // of what the schemas compile to
 	// retryAfter is how long a failure is remembered.
 	retryAfter = 10 * time.Second
 	// recheckAfter replaces it for a produced schema, which may be registered at any time.
@@ -60,7 +60,7 @@ type knownOutage struct {
 	nextProbe time.Time
 }
 
-// entry is one load. Its other fields are final once done is closed.
+// entry is one load. Its result is final once done is closed.
 type entry struct {
 	done chan struct{}
 	// deadline is shared by all callers, so a slow load delays many records only once.
@@ -69,12 +69,15 @@ type entry struct {
 	compiled
 	err     error
 	retryAt time.Time // zero unless the load has failed
+
+	// charged is its part of cache.bytes, and can change while cache.mu is held.
+	charged int
 }
 
 func newCache(load func(context.Context, schemaID) (compiled, error), wait time.Duration, size int) *cache {
 	c := &cache{load: load, wait: wait}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.entries, _ = simplelru.NewLRU(size, func(_ schemaID, e *entry) { c.bytes -= e.size }) // the sizes are valid
+	c.entries, _ = simplelru.NewLRU(size, func(_ schemaID, e *entry) { c.bytes -= e.charged }) // the sizes are valid
 	c.attempts, _ = simplelru.NewLRU[schemaID, *entry](maxCachedFailures, nil)
 	c.limiters, _ = simplelru.NewLRU[string, *rate.Limiter](maxCachedFailures, nil)
 	c.limitedUntil, _ = simplelru.NewLRU[Producer, time.Time](maxProducers, nil)
@@ -177,9 +180,25 @@ func (c *cache) finish(from Origin, id schemaID, e *entry, loaded compiled, err 
 	case !c.entries.Contains(id):
 		c.attempts.Remove(id)
 		c.entries.Add(id, e)
-		for c.bytes += e.size; c.bytes > maxCachedBytes; {
-			c.entries.RemoveOldest()
-		}
+		c.charge(e, e.size)
+	}
+}
+
+// resize sets the size of a schema that has grown since it was loaded.
+func (c *cache) resize(id schemaID, size int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e, ok := c.entries.Get(id); ok {
+		c.charge(e, size)
+	}
+}
+
+// charge sets the size of the newest entry, and evicts others to make space for it.
+func (c *cache) charge(e *entry, size int) {
+	c.bytes += size - e.charged
+	e.charged = size
+	for c.bytes > maxCachedBytes && c.entries.Len() > 1 {
+		c.entries.RemoveOldest()
 	}
 }
 

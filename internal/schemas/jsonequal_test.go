@@ -58,8 +58,8 @@ func TestEqualPartsHideNoConflict(t *testing.T) {
 		}
 		r, w := jsonschema.NewCodec(reader, nil), jsonschema.NewCodec(writer, nil)
 		for _, document := range documents {
-			if w.Validate([]byte(document)) == nil {
-				require.NoError(t, r.Validate([]byte(document)), "%s reads %s, but not %s", reader, writer, document)
+			if w.Validate(t.Context(), []byte(document)) == nil {
+				require.NoError(t, r.Validate(t.Context(), []byte(document)), "%s reads %s, but not %s", reader, writer, document)
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -35,6 +36,8 @@ type Registry struct {
 	cache     *cache
 	// members has an entry without a codec for each schema that is known to belong to a subject.
 	members *cache
+	// A load has a deadline, so it does not share its gate with the slow compilation of JSON Schemas.
+	parsing, compiling *Gate
 }
 
 // Open returns a client without connecting. Its errors are of type *SettingError.
@@ -59,7 +62,7 @@ func Open(s Settings) (*Registry, error) {
 	if local {
 		servers.transport = s.Local
 	}
-	r := &Registry{transport: transport}
+	r := &Registry{transport: transport, parsing: NewGate(), compiling: NewGate()}
 	r.http = &http.Client{
 		Transport: servers, Timeout: s.Timeout,
 		// A redirect could take the credentials to another port, or to plain HTTP.
@@ -84,7 +87,9 @@ func (r *Registry) Close() {
 type compiled struct {
 	codec.Codec
 	format sr.SchemaType
-	size   int // of its sources, in bytes
+	size   int // of the codec, in bytes
+	// prepare must be called before a cached schema validates.
+	prepare func()
 	// context is set instead of the other fields if an alias has led to another schema context.
 	context string
 }
@@ -94,7 +99,17 @@ func (r *Registry) load(ctx context.Context, id schemaID) (compiled, error) {
 	if err != nil {
 		return compiled{}, err
 	}
-	return r.compile(ctx, schema, id.context)
+	c, err := r.compile(ctx, schema, id.context)
+	c.prepare = func() {}
+	if lazy, ok := c.Codec.(codec.Lazy); ok {
+		c.prepare = sync.OnceFunc(func() {
+			_ = r.compiling.Do(ctx, c.size, func() error { // it fails only once the client is closed
+				r.cache.resize(id, c.size+lazy.Compile())
+				return nil
+			})
+		})
+	}
+	return c, err
 }
 
 var errNoSuchSchema = refusal{errors.New("the schema registry responded with 404 Not Found: no such schema")}
@@ -124,20 +139,25 @@ func (r *Registry) compile(ctx context.Context, schema sr.Schema, schemaContext 
 	if err != nil {
 		return compiled{}, err
 	}
-	if c, err := compileWith(schema, references); err == nil {
+	if c, err := r.compileWith(ctx, schema, references); err == nil {
 		return c, nil
 	}
 	if references, err = resolver.FirstListed(schema); err != nil {
 		return compiled{}, err
 	}
-	return compileWith(schema, references)
+	return r.compileWith(ctx, schema, references)
 }
 
-func compileWith(schema sr.Schema, references []Reference) (c compiled, err error) {
-	c = compiled{format: schema.Type, size: len(schema.Schema)}
-	for _, r := range references {
-		c.size += len(r.Text)
-	}
+func (r *Registry) compileWith(ctx context.Context, schema sr.Schema, references []Reference) (c compiled, err error) {
+	err = r.parsing.Do(ctx, SourceSize(schema.Schema, references), func() (err error) {
+		c, err = newCompiled(schema, references)
+		return err
+	})
+	return c, err
+}
+
+func newCompiled(schema sr.Schema, references []Reference) (c compiled, err error) {
+	c.format = schema.Type
 	switch schema.Type {
 	case sr.TypeAvro:
 		c.Codec, err = avro.NewCodec(schema.Schema, references)
@@ -149,6 +169,7 @@ func compileWith(schema sr.Schema, references []Reference) (c compiled, err erro
 	if err != nil {
 		return compiled{}, refusal{fmt.Errorf("invalid %s schema: %.300s", formatNames[schema.Type], err)}
 	}
+	c.size = c.Size()
 	return c, nil
 }
 

@@ -93,7 +93,7 @@ func roundTrip(t *testing.T, r *Registry, subject string) func(require.TestingT,
 	return func(t require.TestingT, data []byte) (string, []byte) {
 		check, err := r.Validator(ctx, Origin{Topic: strings.TrimSuffix(subject, "-value")}, []Strategy{TopicName}, data, nil)
 		require.NoError(t, err)
-		require.NoError(t, check())
+		require.NoError(t, check.Check(ctx))
 		decoded, err := r.Decode(ctx, data, nil)
 		require.NoError(t, err)
 		require.NoError(t, decoded.Incomplete)
@@ -214,7 +214,7 @@ func FuzzDecode(f *testing.F) {
 			header = nil
 		}
 		if check, err := r.Validator(t.Context(), Origin{Topic: "protobuf"}, []Strategy{TopicName}, data, header); err == nil {
-			_ = check()
+			_ = check.Check(t.Context())
 		}
 		if decoded, _ := r.Decode(t.Context(), data, header); decoded != nil {
 			require.True(t, json.Valid(decoded.JSON) && utf8.Valid(decoded.JSON) && !bytes.ContainsRune(decoded.JSON, '\n'), "%q", decoded.JSON)

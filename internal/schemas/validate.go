@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/sr"
+
 	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
@@ -14,7 +16,23 @@ import (
 var ErrUnavailable = errors.New("the schema could not be looked up")
 
 // A Validator checks one value whose schema has been found.
-type Validator func() error
+type Validator struct {
+	codec   codec.Codec
+	format  sr.SchemaType
+	id      schemaID
+	payload []byte
+}
+
+// Cost estimates the memory that Check takes, in bytes.
+func (v Validator) Cost() int { return v.codec.Cost(v.payload) }
+
+// Check returns why the value is invalid, or an error that matches that of ctx.
+func (v Validator) Check(ctx context.Context) error {
+	if err := v.codec.Validate(ctx, v.payload); err != nil {
+		return fmt.Errorf("%s, %v: %w", formatNames[v.format], v.id, err)
+	}
+	return nil
+}
 
 // Origin says who has produced a value, and where to.
 type Origin struct {
@@ -36,17 +54,17 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	id, payload, err := unframe(data, header)
 	switch {
 	case err != nil:
-		return nil, err
+		return Validator{}, err
 	case id == schemaID{}:
-		return nil, errors.New("it has no schema ID; write it with a schema registry's serializer")
+		return Validator{}, errors.New("it has no schema ID; write it with a schema registry's serializer")
 	case len(data) > codec.MaxInput:
-		return nil, errInputTooLarge
+		return Validator{}, errInputTooLarge
 	}
 	var names, subjects []string
 	if slices.ContainsFunc(strategies, func(s Strategy) bool { return s != TopicName }) {
 		c, err := r.cache.get(ctx, from, id)
 		if err != nil {
-			return nil, lookupError(id, err)
+			return Validator{}, lookupError(id, err)
 		}
 		names = slices.DeleteFunc(c.Names(c.withIndexes(payload, header)), func(name string) bool {
 			return strings.Trim(name, ".") == "" || strings.Contains(name, subjectSeparator)
@@ -56,11 +74,11 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 		subjects = append(subjects, strategy.subjects(from.Topic, names)...)
 	}
 	if len(subjects) == 0 {
-		return nil, fmt.Errorf("%v has no record name or title, from which its subject is derived", id)
+		return Validator{}, fmt.Errorf("%v has no record name or title, from which its subject is derived", id)
 	}
 	c, err := r.members.get(ctx, from, schemaID{number: id.number, guid: id.guid, subjects: strings.Join(subjects, subjectSeparator)})
 	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) {
-		return nil, fmt.Errorf("%v is not a version of subject %s", id, strings.Join(subjects, " or "))
+		return Validator{}, fmt.Errorf("%v is not a version of subject %s", id, strings.Join(subjects, " or "))
 	}
 	if id.context = c.context; err == nil {
 		c, err = r.cache.get(ctx, from, id)
@@ -69,14 +87,10 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 		}
 	}
 	if err != nil {
-		return nil, lookupError(id, err)
+		return Validator{}, lookupError(id, err)
 	}
-	return func() error {
-		if err := c.Validate(c.withIndexes(payload, header)); err != nil {
-			return fmt.Errorf("%s, %v: %w", formatNames[c.format], id, err)
-		}
-		return nil
-	}, nil
+	c.prepare()
+	return Validator{c.Codec, c.format, id, c.withIndexes(payload, header)}, nil
 }
 
 func lookupError(id schemaID, err error) error {

@@ -96,7 +96,7 @@ func validate(t *testing.T, r *Registry, from Origin, data, header []byte, strat
 	if err != nil {
 		return err
 	}
-	return check()
+	return check.Check(t.Context())
 }
 
 var guidHeader = []byte("\x010123456789abcdef")

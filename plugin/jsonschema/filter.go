@@ -33,7 +33,7 @@ func (r rule) covers(topic string) bool {
 type validator struct {
 	rules         []rule
 	maxValueBytes int
-	slots         *validation.Slots
+	memory        *validation.Memory
 }
 
 // newFilter compiles the schemas. Without rules, the filter does nothing.
@@ -41,7 +41,7 @@ func newFilter(s Settings, log *zap.Logger) (plugin.Filter, error) {
 	if len(s.Rules) == 0 {
 		return plugin.Filter{}, nil
 	}
-	v := &validator{maxValueBytes: s.MaxValueBytes, slots: validation.NewSlots()}
+	v := &validator{maxValueBytes: s.MaxValueBytes, memory: validation.NewMemory()}
 	filter := plugin.Filter{ExcludeTopics: validation.Excluded(s.ExcludeTopics), Produce: v.validate}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(s.Rules)) {
@@ -68,23 +68,36 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 	case len(r.Value) > v.maxValueBytes:
 		return validation.Reject(fmt.Errorf("invalid value: %d bytes exceed plugins.jsonschema.max_value_bytes (%d)", len(r.Value), v.maxValueBytes))
 	}
-	return v.slots.Check(ctx, call, len(r.Value), func() error { return v.check(r) })
+	text, framed := unframe(r.Value)
+	rules, cost := make([]*rule, 0, 4), 0
+	for i := range v.rules {
+		rule := &v.rules[i]
+		if !rule.covers(r.Topic) {
+			continue
+		}
+		if framed && !rule.framed {
+			return validation.Reject(fmt.Errorf("invalid value: it has a schema registry prefix, but rule %s does not set framed", rule.name))
+		}
+		rules = append(rules, rule)
+		cost = max(cost, rule.schema.Cost(text))
+	}
+	err := v.memory.Check(ctx, call.Peer, r.Topic, cost, func() error { return check(ctx, rules, text) })
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ctx.Err()): // the value may be valid
+		return ctx.Err()
+	}
+	return validation.Reject(err)
 }
 
-func (v *validator) check(r *plugin.Record) error {
-	text, framed := unframe(r.Value)
-	if i := slices.IndexFunc(v.rules, func(rule rule) bool { return framed && !rule.framed && rule.covers(r.Topic) }); i >= 0 {
-		return fmt.Errorf("invalid value: it has a schema registry prefix, but rule %s does not set framed", v.rules[i].name)
-	}
+func check(ctx context.Context, rules []*rule, text []byte) error {
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		return fmt.Errorf("invalid value: %w", err)
 	}
-	for _, rule := range v.rules {
-		if !rule.covers(r.Topic) {
-			continue
-		}
-		switch err := rule.schema.Validate(doc); {
+	for _, rule := range rules {
+		switch err := rule.schema.Validate(ctx, doc); {
 		case errors.Is(err, jsondoc.ErrInvalidSchema):
 			return fmt.Errorf("rule %s: %w", rule.name, err)
 		case err != nil:

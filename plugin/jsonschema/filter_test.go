@@ -112,8 +112,8 @@ func TestSchemaEncodings(t *testing.T) {
 	for _, text := range []string{schema, "\ufeff" + schema, utf16} {
 		compiled, err := compile(writeFile(t, "my #1 100% schema.json", text))
 		require.NoError(t, err)
-		require.NoError(t, compiled.Validate("é"))
-		require.Error(t, compiled.Validate("e"))
+		require.NoError(t, compiled.Validate(t.Context(), "é"))
+		require.Error(t, compiled.Validate(t.Context(), "e"))
 	}
 }
 

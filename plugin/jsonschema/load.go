@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -34,7 +35,8 @@ func compile(file string) (*jsondoc.Schema, error) {
 	}
 	// As a URL, the name may contain # and %.
 	location := url.URL{Scheme: "file", Path: "/" + strings.TrimPrefix(filepath.ToSlash(file), "/")}
-	schema, err := jsondoc.Compile(location.String(), new(loader), (*jsonschema.Compiler).AssertFormat)
+	documents := jsondoc.NewDocuments(new(loader), math.MaxInt) // the operator has chosen the files
+	schema, err := jsondoc.Compile(location.String(), documents, (*jsonschema.Compiler).AssertFormat)
 	if load, ok := errors.AsType[*jsonschema.LoadURLError](err); ok {
 		return nil, load.Err
 	}

@@ -22,13 +22,13 @@ import (
 type validator struct {
 	registry   *schemas.Registry
 	strategies []schemas.Strategy
-	slots      *validation.Slots
+	memory     *validation.Memory
 	log        *zap.Logger
 	warnings   rate.Sometimes
 }
 
 func newValidator(registry *schemas.Registry, strategies []schemas.Strategy, log *zap.Logger) *validator {
-	return &validator{registry, strategies, validation.NewSlots(), log, rate.Sometimes{Interval: time.Minute}}
+	return &validator{registry, strategies, validation.NewMemory(), log, rate.Sometimes{Interval: time.Minute}}
 }
 
 func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.Record) error {
@@ -45,27 +45,25 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 	if call.Peer != nil {
 		from.Producer.Port = call.Peer.Port
 	}
-	check, err := v.registry.Validator(ctx, from, v.strategies, r.Value, header)
+	value, err := v.registry.Validator(ctx, from, v.strategies, r.Value, header)
 	if errors.Is(err, schemas.ErrUnavailable) { // the cause can name the registry's address, so producers do not get it
 		v.warnings.Do(func() {
 			v.log.Warn("schema lookup failed; producers retry", zap.String("topic", r.Topic), zap.Error(err))
 		})
 		return plugin.Retry("%w in the schema registry; the gateway's log has the cause", cause.Redact(err, schemas.ErrUnavailable))
 	}
-	var result error
-	flaw := invalid(err)
-	if flaw != nil {
-		result = validation.Reject(flaw)
-	} else {
-		result = v.slots.Check(ctx, call, len(r.Value), func() error {
-			flaw = invalid(check())
-			return flaw
-		})
+	if err == nil {
+		err = v.memory.Check(ctx, call.Peer, r.Topic, value.Cost(), func() error { return value.Check(ctx) })
 	}
-	if flaw != nil && !v.mayDescribe(ctx, call, from, r.Value, header) {
-		return validation.Withhold(flaw, "invalid value; without READ on "+schemas.StorageTopic+", only the gateway's log has the reason")
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ctx.Err()): // the value may be valid
+		return ctx.Err()
+	case !v.mayDescribe(ctx, call, from, r.Value, header):
+		return validation.Withhold(invalid(err), "invalid value; without READ on "+schemas.StorageTopic+", only the gateway's log has the reason")
 	}
-	return result
+	return validation.Reject(invalid(err))
 }
 
 // mayDescribe reports whether a producer may learn why a value is invalid. The reason can have names
@@ -77,7 +75,7 @@ func (v *validator) mayDescribe(ctx context.Context, call handler.Call, from sch
 }
 
 func invalid(err error) error {
-	if err == nil || errors.Is(err, jsondoc.ErrInvalidSchema) {
+	if errors.Is(err, jsondoc.ErrInvalidSchema) {
 		return err
 	}
 	return fmt.Errorf("invalid value: %w", err)

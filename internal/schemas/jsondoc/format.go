@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -13,13 +14,13 @@ import (
 //
 // It still checks the formats, and then discards their violations. If it ignored them, every string
 // would match both branches of a oneOf of a date and a date-time, and so be rejected.
-func (s *Schema) ValidateExceptFormats(doc any) error {
-	err := s.Validate(doc)
+func (s *Schema) ValidateExceptFormats(ctx context.Context, doc any) error {
+	err := s.Validate(ctx, doc)
 	if _, violated := errors.AsType[*jsonschema.ValidationError](err); !violated {
 		return err
 	}
 	// The library leaves a schema at a wrong format, which may have hidden other violations.
-	err = s.validate(doc, true)
+	err = s.validate(ctx, doc, true)
 	if violation, ok := errors.AsType[*jsonschema.ValidationError](err); ok && discardFormats(violation) {
 		return nil
 	}

@@ -41,10 +41,10 @@ func TestFormatAloneRejectsNothing(t *testing.T) {
 		doc, err := Parse([]byte(c.doc))
 		require.NoError(t, err)
 		violation := ""
-		if err := s.ValidateExceptFormats(doc); err != nil {
+		if err := s.ValidateExceptFormats(t.Context(), doc); err != nil {
 			violation = Describe(err).(*Error).WithoutValue
 		}
 		require.Equal(t, c.violation, violation, "%+v", c)
-		require.Equal(t, c.strict, s.Validate(doc) == nil, "%+v", c)
+		require.Equal(t, c.strict, s.Validate(t.Context(), doc) == nil, "%+v", c)
 	}
 }

@@ -57,7 +57,7 @@ func TestUnsupportedPatternsBlameTheSchema(t *testing.T) {
 			schema, err := compileText(fmt.Sprintf(form, pattern))
 			require.NoError(t, err, pattern)
 			require.ErrorContains(t, schema.Unsupported[pattern], want, pattern)
-			err = schema.Validate(map[string]any{"a": "text"})
+			err = schema.Validate(t.Context(), map[string]any{"a": "text"})
 			require.ErrorIs(t, err, ErrInvalidSchema, pattern)
 			require.ErrorContains(t, err, want, pattern)
 		}
@@ -75,12 +75,12 @@ func TestTheFlagUHasGosMeaning(t *testing.T) {
 	schema, err := compileText(`{"pattern":"(?U)^a+$"}`)
 	require.NoError(t, err)
 	require.Empty(t, schema.Unsupported)
-	require.NoError(t, schema.Validate("aa"))
-	require.ErrorAs(t, schema.Validate("b"), new(*jsonschema.ValidationError))
+	require.NoError(t, schema.Validate(t.Context(), "aa"))
+	require.ErrorAs(t, schema.Validate(t.Context(), "b"), new(*jsonschema.ValidationError))
 }
 
 func compileText(text string) (*Schema, error) {
-	return Compile("test:///schema", once{strings.NewReader(text)}, func(*jsonschema.Compiler) {})
+	return Compile("test:///schema", documents(text), func(*jsonschema.Compiler) {})
 }
 
 // With the format regex, a record supplies the pattern.

@@ -37,6 +37,9 @@ func Parse(text []byte) (any, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("not JSON: invalid UTF-8")
 	}
+	if HasMoreValues(text, maxValues) {
+		return nil, fmt.Errorf("more than %d JSON values", maxValues)
+	}
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("not JSON: empty")
@@ -44,41 +47,85 @@ func Parse(text []byte) (any, error) {
 	if err != nil {
 		return nil, &Error{"not JSON: " + err.Error(), "not JSON", err}
 	}
-	values := 0
-	return doc, checkLimits(doc, 0, &values)
+	return doc, checkLimits(doc, 0)
 }
 
-func checkLimits(doc any, depth int, values *int) error {
-	if *values++; *values > maxValues {
-		return fmt.Errorf("more than %d JSON values", maxValues)
+// mostValues quickly returns an upper bound for the values in a JSON text.
+func mostValues(text []byte) int {
+	return 1 + bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
+}
+
+// HasMoreValues reports whether a JSON text has more than limit values. It does not parse them, which
+// can take fifty times the memory of their text.
+func HasMoreValues(text []byte, limit int) bool {
+	if len(text) < limit || mostValues(text) <= limit {
+		return false
 	}
+	values, inString, justOpened := 1, false, false
+	for i := 0; i < len(text) && values <= limit; i++ {
+		switch c := text[i]; {
+		case inString && c == '\\':
+			i++
+		case inString:
+			inString = c != '"'
+		case c > ' ':
+			if c == ',' || justOpened && c != ']' && c != '}' {
+				values++
+			}
+			inString = c == '"'
+			justOpened = c == '[' || c == '{'
+		}
+	}
+	return values > limit
+}
+
+func countValues(doc any) int {
+	values := 1
+	switch doc := doc.(type) {
+	case map[string]any:
+		for _, child := range doc {
+			values += countValues(child)
+		}
+	case []any:
+		for _, child := range doc {
+			values += countValues(child)
+		}
+	}
+	return values
+}
+
+func checkLimits(doc any, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("JSON nested deeper than %d levels", maxDepth)
 	}
 	switch doc := doc.(type) {
 	case map[string]any:
 		for _, child := range doc {
-			if err := checkLimits(child, depth+1, values); err != nil {
+			if err := checkLimits(child, depth+1); err != nil {
 				return err
 			}
 		}
 	case []any:
 		for _, child := range doc {
-			if err := checkLimits(child, depth+1, values); err != nil {
+			if err := checkLimits(child, depth+1); err != nil {
 				return err
 			}
 		}
 	case json.Number:
-		exponent := ""
-		if i := strings.IndexAny(doc.String(), "eE"); i >= 0 {
-			exponent = strings.TrimLeft(doc.String()[i+1:], "+-0")
-		}
-		if len(doc) > maxNumberLength || len(exponent) > maxExponentDigits {
+		if len(doc) > maxNumberLength || len(exponentOf(doc)) > maxExponentDigits {
 			const problem = "is too long or has too large an exponent"
 			return &Error{Text: fmt.Sprintf("JSON number %.20s %s", doc, problem), WithoutValue: "a JSON number " + problem}
 		}
 	}
 	return nil
+}
+
+// exponentOf returns the significant digits of a number's exponent.
+func exponentOf(n json.Number) string {
+	if i := strings.IndexAny(n.String(), "eE"); i >= 0 {
+		return strings.TrimLeft(n.String()[i+1:], "+-0")
+	}
+	return ""
 }
 
 // Describe returns the first few violations of a validation error, in one line. It leaves out
@@ -88,19 +135,11 @@ func Describe(err error) error {
 	if !ok {
 		return err
 	}
-	const most = 3
 	var found, keywords []string
-	var visit func(*jsonschema.ValidationError)
-	visit = func(e *jsonschema.ValidationError) {
-		if len(e.Causes) == 0 && len(found) < most {
-			found = append(found, strings.TrimPrefix(e.Error(), "at '': "))
-			keywords = append(keywords, violatedKeyword(e))
-		}
-		for _, cause := range e.Causes {
-			visit(cause)
-		}
+	for _, e := range appendViolations(nil, root, maxViolations) {
+		found = append(found, strings.TrimPrefix(e.Error(), "at '': "))
+		keywords = append(keywords, violatedKeyword(e))
 	}
-	visit(root)
 	return &Error{Text: strings.Join(found, "; "), WithoutValue: "violates " + strings.Join(keywords, ", ")}
 }
 

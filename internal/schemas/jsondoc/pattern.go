@@ -49,7 +49,7 @@ func (b *budget) compilePattern(pattern string) (jsonschema.Regexp, error) {
 		return re, err
 	}
 	// What Go can read, such as (?U), has Go's meaning. It would take Java's \b{g} for literal text.
-	if linear, err := regexp.Compile(withGoEscapes(pattern)); err == nil && !strings.Contains(pattern, `\b{g`) {
+	if linear, err := ParseLinear(withGoEscapes(pattern)); err == nil && !strings.Contains(pattern, `\b{g`) {
 		return linearPattern{linear, pattern}, nil
 	}
 	for _, dialect := range []regexp2.RegexOptions{regexp2.ECMAScript | regexp2.Unicode, regexp2.RE2, regexp2.ECMAScript} {
@@ -77,7 +77,7 @@ func (b *budget) compileAsMeant(pattern string) (jsonschema.Regexp, error) {
 	case literalInLegacy.MatchString(pattern):
 		readings[2] = reading{withGoEscapes(java), regexp2.RE2}
 	}
-	linear, err := regexp.Compile(forGo)
+	linear, err := ParseLinear(forGo)
 	if err == nil {
 		return linearPattern{linear, pattern}, nil
 	}
@@ -94,7 +94,7 @@ func (b *budget) compileAsMeant(pattern string) (jsonschema.Regexp, error) {
 }
 
 type linearPattern struct {
-	*regexp.Regexp
+	*Linear
 	source string
 }
 

@@ -1,26 +1,27 @@
 package jsondoc
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"reflect"
 	"runtime"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
 // Limits on one validation. Patterns that backtrack and recursive alternatives both take
-// exponential time on some documents. A step applies one subschema to one value, and may
-// allocate an error, so the limit on steps also bounds memory.
+// exponential time on some documents. A step applies one subschema to one value.
 const (
 	timeLimit                = time.Second           // of CPU time, so that load or a pause rejects nothing
 	unmetered                = 10 * time.Millisecond // comes first, because the CPU clock is slow to read
 	baseSteps, stepsPerValue = 250_000, 1000
 	stepsPerClockReading     = 64
 )
+
+// The memory of one validation in bytes: for each byte of text, for each value with its errors, and for
+// each byte that a pattern may have to backtrack over.
+const costPerByte, costPerValue, costPerBacktrack = 5, 400, 64
 
 // ErrTooComplex is the error of a validation that has reached a limit.
 var ErrTooComplex = errors.New("checking it takes too long; simplify the schema's patterns or recursive alternatives")
@@ -36,71 +37,46 @@ var ErrInvalidSchema = errors.New("the schema is invalid or unsupported")
 type Schema struct {
 	// Unsupported has the error of each pattern that cannot be applied, by its text.
 	Unsupported map[string]error
+	// Size estimates the memory of the schema with its first copy, in bytes.
+	Size int
 
-	compile func() (*instance, error)
-	// first holds a copy that the garbage collector does not take, and others holds the rest.
-	first  atomic.Pointer[instance]
-	others sync.Pool
+	backtracks bool
+	copies     *copies
 }
 
 type instance struct {
-	schema      *jsonschema.Schema
-	budget      budget
-	unsupported map[string]error
+	schema                *jsonschema.Schema
+	subschemas, branching int // how many it has, and how many more hold their branches (prune.go)
+	budget                budget
 	// deferFormats moves the check of each format behind the other keywords of its schema (format.go).
 	deferFormats bool
 }
 
-// compilePattern notes the schema's unsupported patterns. Those that come later are from documents.
-func (in *instance) compilePattern(pattern string) (jsonschema.Regexp, error) {
-	re, err := in.budget.compilePattern(pattern)
-	if p, ok := re.(unsupportedPattern); ok && in.schema == nil {
-		in.unsupported[pattern] = p.err
+// Cost estimates the memory in bytes that it takes to parse a text and validate it.
+func (s *Schema) Cost(text []byte) int {
+	cost := costPerByte*len(text) + costPerValue*min(mostValues(text), maxValues)
+	if s.backtracks {
+		cost += min(costPerBacktrack*len(text), 8*maxBacktrackSlots)
 	}
-	return re, err
-}
-
-// Compile compiles the schema at a URL. It loads each document once. configure sets the options
-// of a compiler.
-func Compile(url string, loader jsonschema.URLLoader, configure func(*jsonschema.Compiler)) (*Schema, error) {
-	documents := &cachedLoader{next: loader}
-	s := &Schema{compile: func() (_ *instance, err error) {
-		in, compiler := &instance{unsupported: map[string]error{}}, jsonschema.NewCompiler()
-		configure(compiler)
-		compiler.UseLoader(documents)
-		compiler.UseRegexpEngine(in.compilePattern)
-		if in.schema, err = compiler.Compile(url); err == nil {
-			in.attach(reflect.ValueOf(in.schema), map[*jsonschema.Schema]bool{})
-		}
-		return in, err
-	}}
-	in, err := s.compile()
-	if err != nil {
-		return nil, err
-	}
-	s.Unsupported = in.unsupported
-	s.first.Store(in)
-	return s, nil
+	return cost
 }
 
 // Validate returns a *jsonschema.ValidationError if the document does not match. It returns
-// ErrTooComplex, or an error that matches ErrInvalidSchema, if it cannot tell.
-func (s *Schema) Validate(doc any) error { return s.validate(doc, false) }
+// ErrTooComplex, or an error that matches ErrInvalidSchema, if it cannot tell. If ctx ends while all
+// copies are in use, it returns that error.
+func (s *Schema) Validate(ctx context.Context, doc any) error { return s.validate(ctx, doc, false) }
 
-func (s *Schema) validate(doc any, deferFormats bool) (err error) {
-	in := s.first.Swap(nil)
-	if in == nil {
-		in, _ = s.others.Get().(*instance)
+func (s *Schema) validate(ctx context.Context, doc any, deferFormats bool) (err error) {
+	in, err := s.copies.take(ctx)
+	if err != nil {
+		return err
 	}
-	if in == nil {
-		if in, err = s.compile(); err != nil {
-			return fmt.Errorf("compile the schema again: %w", err)
-		}
-	}
+	defer s.copies.put(in)
 	defer func() {
 		if in.budget.cpuDeadline != 0 {
 			runtime.UnlockOSThread()
 		}
+		in.budget = budget{}
 		if cause := recover(); cause == ErrTooComplex {
 			err = ErrTooComplex
 		} else if p, ok := cause.(unsupportedPattern); ok {
@@ -108,13 +84,8 @@ func (s *Schema) validate(doc any, deferFormats bool) (err error) {
 		} else if cause != nil {
 			panic(cause)
 		}
-		if !s.first.CompareAndSwap(nil, in) {
-			s.others.Put(in)
-		}
 	}()
-	values := 0
-	_ = checkLimits(doc, 0, &values) // only to count them
-	in.budget = budget{recheckAt: time.Now().Add(unmetered), steps: baseSteps + stepsPerValue*values}
+	in.budget = budget{recheckAt: time.Now().Add(unmetered), steps: baseSteps, uncounted: doc}
 	in.deferFormats = deferFormats
 	return in.schema.Validate(doc)
 }
@@ -126,6 +97,23 @@ type budget struct {
 	// cpuDeadline is in terms of threadTime. Once it is set, the goroutine is locked to its thread.
 	cpuDeadline time.Duration
 	steps       int
+	// uncounted is the document until the steps for its values are added, which few validations need.
+	uncounted any
+}
+
+// step panics if the steps or the CPU time are spent.
+func (b *budget) step() {
+	if b.steps == 0 && b.uncounted != nil {
+		b.steps = stepsPerValue * countValues(b.uncounted)
+		b.uncounted = nil
+	}
+	b.steps--
+	if b.steps < 0 {
+		panic(ErrTooComplex)
+	}
+	if b.steps%stepsPerClockReading == 0 {
+		b.checkTime()
+	}
 }
 
 // checkTime panics if the CPU time is spent. Otherwise it returns how long it will last at least.
@@ -178,29 +166,7 @@ func (b *budget) charging(next *jsonschema.Format) *jsonschema.Format {
 		next = &jsonschema.Format{Validate: func(any) error { return nil }}
 	}
 	return &jsonschema.Format{Name: next.Name, Validate: func(value any) error {
-		if b.steps--; b.steps < 0 {
-			panic(ErrTooComplex)
-		}
-		if b.steps%stepsPerClockReading == 0 {
-			b.checkTime()
-		}
+		b.step()
 		return next.Validate(value)
 	}}
-}
-
-// cachedLoader gives all copies of a schema the same documents, even if their files change.
-type cachedLoader struct {
-	next jsonschema.URLLoader
-	docs sync.Map // by URL
-}
-
-func (l *cachedLoader) Load(url string) (any, error) {
-	if doc, ok := l.docs.Load(url); ok {
-		return doc, nil
-	}
-	doc, err := l.next.Load(url)
-	if err == nil {
-		l.docs.Store(url, doc)
-	}
-	return doc, err
 }

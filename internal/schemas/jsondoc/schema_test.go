@@ -21,9 +21,11 @@ type once struct{ *strings.Reader }
 
 func (o once) Load(string) (any, error) { return jsonschema.UnmarshalJSON(o) }
 
+func documents(text string) *Documents { return NewDocuments(once{strings.NewReader(text)}, 64<<20) }
+
 func compile(t *testing.T, text string) *Schema {
 	t.Cleanup(regexp2.StopTimeoutClock)
-	s, err := Compile("test:///schema", once{strings.NewReader(text)}, (*jsonschema.Compiler).AssertFormat)
+	s, err := Compile("test:///schema", documents(text), (*jsonschema.Compiler).AssertFormat)
 	require.NoError(t, err, text)
 	return s
 }
@@ -39,6 +41,7 @@ func TestPatterns(t *testing.T) {
 		`^\uD83D\uDE00$`:        {"😀", "a"},
 		`^.{1,2000}$`:           {strings.Repeat("é", 2000), strings.Repeat("a", 2001)},
 		`^(?=.*\d)\w+$`:         {"a1", "a1\n"},
+		`^[\p{L} ]{1,255}$|^1$`: {"é a", "é1"},
 		`^(a|b)\1$`:             {"bb", "ab"},
 		`^(?!x)[\p{L}\_]+$`:     {"é_", "x"},
 		`^\p{Script=Greek}[^]$`: {"α\n", "a\n"},
@@ -46,10 +49,10 @@ func TestPatterns(t *testing.T) {
 		`(?i)^[[:alpha:]]\z`:    {"A", "1"},
 	} {
 		s := compile(t, fmt.Sprintf(`{"pattern":%q}`, pattern))
-		require.NoError(t, s.Validate(c.good), pattern)
-		require.ErrorAs(t, s.Validate(c.bad), new(*jsonschema.ValidationError), pattern)
+		require.NoError(t, s.Validate(t.Context(), c.good), pattern)
+		require.ErrorAs(t, s.Validate(t.Context(), c.bad), new(*jsonschema.ValidationError), pattern)
 	}
-	_, err := Compile("test:///schema", once{strings.NewReader(`{"pattern":"("}`)}, func(*jsonschema.Compiler) {})
+	_, err := Compile("test:///schema", documents(`{"pattern":"("}`), func(*jsonschema.Compiler) {})
 	require.Error(t, err)
 }
 
@@ -61,20 +64,21 @@ func TestExponentialValidationsEnd(t *testing.T) {
 		s := compile(t, schema)
 		doc, err := Parse([]byte(text))
 		require.NoError(t, err)
-		require.ErrorIs(t, s.Validate(doc), ErrTooComplex, schema)
-		require.NoError(t, s.Validate(true), "the next validation has a new budget")
+		require.ErrorIs(t, s.Validate(t.Context(), doc), ErrTooComplex, schema)
+		require.NoError(t, s.Validate(t.Context(), true), "the next validation has a new budget")
 	}
 }
 
 func TestConcurrentValidations(t *testing.T) {
 	s := compile(t, `{"pattern":"^(?=a)","format":"email"}`)
-	s.first.Store(nil) // as if it were in use
+	s.copies.spares = newSpares()
+	<-s.copies.available // as if it were in use
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
-			assert.NoError(t, s.Validate("a@example.com"))
-			assert.Error(t, s.Validate("b@example.com"))
-			assert.Error(t, s.Validate("a"))
+			assert.NoError(t, s.Validate(t.Context(), "a@example.com"))
+			assert.Error(t, s.Validate(t.Context(), "b@example.com"))
+			assert.Error(t, s.Validate(t.Context(), "a"))
 		})
 	}
 	all.Wait()
@@ -90,7 +94,7 @@ func TestErrorsWithoutTheValue(t *testing.T) {
 	} {
 		doc, err := Parse([]byte(text))
 		if err == nil {
-			err = Describe(s.Validate(doc))
+			err = Describe(s.Validate(t.Context(), doc))
 		}
 		described, ok := errors.AsType[*Error](err)
 		require.True(t, ok, text)

@@ -3,7 +3,6 @@
 package jsondoc
 
 import (
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +13,7 @@ import (
 
 func TestPausesRejectNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := Compile("test:///schema", once{strings.NewReader(`{"items":{"format":"pause"}}`)}, func(c *jsonschema.Compiler) {
+		s, err := Compile("test:///schema", documents(`{"items":{"format":"pause"}}`), func(c *jsonschema.Compiler) {
 			c.AssertFormat()
 			c.RegisterFormat(&jsonschema.Format{Name: "pause", Validate: func(any) error {
 				time.Sleep(timeLimit)
@@ -22,6 +21,6 @@ func TestPausesRejectNothing(t *testing.T) {
 			}})
 		})
 		require.NoError(t, err)
-		require.NoError(t, s.Validate(make([]any, 3*stepsPerClockReading)))
+		require.NoError(t, s.Validate(t.Context(), make([]any, 3*stepsPerClockReading)))
 	})
 }

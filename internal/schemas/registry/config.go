@@ -22,9 +22,10 @@
 // # Limits of schemas and records
 //
 //   - A schema in this registry must fit the max.message.bytes of _schemas, and may have 200 levels
-//     of nesting and 10,000 JSON subschemas.
+//     of nesting and 10,000 JSON subschemas. A request may have 10,000 JSON values around its schema.
+//   - An Avro schema may have 750,000 tokens, and a Protobuf file 500,000. Their full names may add up to 16 MiB.
 //   - A decoded Avro or Protobuf record may have 100 levels of nesting, and a Protobuf record about
-//     100,000 fields.
+//     100,000 fields, or twice as many if it is only validated.
 //   - Validated JSON and its schema may have 64 levels of nesting and 100,000 values. A schema in
 //     files may have 100 files of 1 MiB each.
 //
@@ -38,7 +39,7 @@
 //   - Schemas in other contexts are not served.
 //   - If references lead to several versions of one file, the most direct reference counts, and then
 //     the highest version.
-//   - A comparison of two schemas may take 2 million steps.
+//   - A comparison of two schemas may take 2 million steps, and evaluate 16 MiB of compiled patterns of each.
 //   - During a storage outage, the last known users and ACLs apply.
 package registry
 

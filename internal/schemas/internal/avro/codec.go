@@ -15,7 +15,7 @@ import (
 )
 
 // avroType is a node of a schema in which names are resolved, so it may have cycles. The root
-// is the schema's codec.
+// converts the schema's records.
 type avroType struct {
 	kind    string
 	name    string          // the full name, or the kind
@@ -56,13 +56,26 @@ var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double
 // NewCodec reads only what determines the encoding. Registries accept names, defaults and
 // annotations that the specification does not, and Avro libraries refuse such schemas.
 func NewCodec(text string, references []syntax.Reference) (codec.Codec, error) {
-	return new(avroParser).parseAll(text, references)
+	p := new(avroParser)
+	root, err := p.parseAll(text, references)
+	if err != nil {
+		return nil, err
+	}
+	return avroCodec{root, p.size.bytes + p.size.names}, nil
 }
+
+type avroCodec struct {
+	*avroType
+	bytes int
+}
+
+func (c avroCodec) Size() int { return c.bytes }
 
 type avroParser struct {
 	keepJSON bool
 	named    map[string]*avroType
 	uses     []avroUse
+	size     footprint
 }
 
 // avroUse is a type that is given by its name, whose definition may come later.
@@ -105,9 +118,13 @@ func (p *avroParser) parseAll(text string, references []syntax.Reference) (*avro
 }
 
 func (p *avroParser) parseText(text string) (*avroType, error) {
-	node, err := syntax.ParseJSON([]byte(syntax.WithoutComments(text)))
+	node, err := parseSchemaJSON(syntax.WithoutComments(text))
 	if err != nil {
 		return nil, err
+	}
+	p.size.add(node, 0)
+	if p.size.names > syntax.MaxFullNamesBytes {
+		return nil, syntax.ErrLongNames
 	}
 	return p.parse(node.WithoutRepeats(), ""), nil
 }

@@ -124,7 +124,7 @@ func TestAvroPrintsWhatValidationRefuses(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want[0], string(decoded.JSON))
 		require.Equal(t, strings.Contains(want[0], "?"), decoded.Incomplete != nil)
-		require.EqualError(t, s.Validate([]byte(payload)), want[1])
+		require.EqualError(t, s.Validate(t.Context(), []byte(payload)), want[1])
 	}
 }
 
@@ -140,7 +140,7 @@ func FuzzAvro(f *testing.F) {
 		encode, err := s.Encoder("")
 		require.NoError(t, err)
 		if payload, err := encode(nil, []byte(text)); err == nil {
-			require.Contains(t, []error{nil, codec.ErrTooDeep, codec.ErrTooLarge}, s.Validate(payload))
+			require.Contains(t, []error{nil, codec.ErrTooDeep, codec.ErrTooLarge}, s.Validate(t.Context(), payload))
 		}
 	})
 }

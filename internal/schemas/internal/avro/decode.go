@@ -3,6 +3,7 @@ package avro
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -28,7 +29,10 @@ func (t *avroType) Decode(payload []byte) (d codec.Decoded, err error) {
 	return d, err
 }
 
-func (t *avroType) Validate(payload []byte) error {
+// Cost is 0, because validation keeps nothing of the payload.
+func (*avroType) Cost([]byte) int { return 0 }
+
+func (t *avroType) Validate(_ context.Context, payload []byte) error {
 	w := avroDecoder{in: payload, validating: true}
 	_, err := w.root(t)
 	return err
@@ -44,6 +48,7 @@ type avroDecoder struct {
 	// validating writes only enough to count toward the limit, and refuses values that only
 	// some libraries can read.
 	validating bool
+	dropped    int    // the bytes of out that a validation has only counted
 	field      string // the one that is being read
 	replaced   error  // about the first string that is not UTF-8
 	times      []codec.Time
@@ -59,7 +64,7 @@ func (w *avroDecoder) root(t *avroType) ([]byte, error) {
 	switch {
 	case w.err != nil:
 		return nil, w.err
-	case len(w.out) > codec.MaxOutput:
+	case w.dropped+len(w.out) > codec.MaxOutput:
 		return nil, codec.ErrTooLarge
 	case len(w.in) > 0:
 		return nil, fmt.Errorf("%d bytes follow the record", len(w.in))
@@ -103,10 +108,14 @@ func (w *avroDecoder) index(count int) (i int64, ok bool) {
 func (w *avroDecoder) write(text string) { w.out = append(w.out, text...) }
 
 func (w *avroDecoder) value(t *avroType, depth int) {
+	if w.validating {
+		w.dropped += len(w.out)
+		w.out = w.out[:0]
+	}
 	switch {
 	case depth > codec.MaxDepth:
 		w.fail(codec.ErrTooDeep)
-	case len(w.out) > codec.MaxOutput:
+	case w.dropped+len(w.out) > codec.MaxOutput:
 		w.fail(codec.ErrTooLarge)
 	case t.kind == "record":
 		w.record(t, depth)
@@ -240,7 +249,10 @@ func (w *avroDecoder) require(valid bool, t *avroType) {
 func (w *avroDecoder) string() {
 	data, _ := w.take(w.long())
 	if !utf8.Valid(data) {
-		data, w.replaced = bytes.ToValidUTF8(data, []byte("?")), cmp.Or(w.replaced, codec.NotUTF8(cmp.Or(w.field, "the value")))
+		w.replaced = cmp.Or(w.replaced, codec.NotUTF8(cmp.Or(w.field, "the value")))
+		if !w.validating {
+			data = bytes.ToValidUTF8(data, []byte("?"))
+		}
 	}
 	if !w.validating {
 		w.text(string(data))

@@ -27,7 +27,7 @@ func Define(text string, references []syntax.Reference) (*Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, err := syntax.ParseJSON([]byte(text))
+	node, err := parseSchemaJSON(text)
 	if err == nil {
 		err = checkAvroLimits(node, 0)
 	}

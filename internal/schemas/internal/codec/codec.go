@@ -2,6 +2,7 @@
 package codec
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -33,12 +34,23 @@ type Codec interface {
 	// Decode returns the payload as compact JSON.
 	Decode(payload []byte) (Decoded, error)
 	// Validate fails unless every consumer can read the payload with the schema.
-	Validate(payload []byte) error
+	// It returns the error of ctx if that ends while it waits for other validations.
+	Validate(ctx context.Context, payload []byte) error
+	// Cost estimates the memory that Validate takes, in bytes.
+	Cost(payload []byte) int
+	// Size estimates the memory that the codec keeps, in bytes.
+	Size() int
 	// Names returns what a serializer may have taken as the payload's record name.
 	Names(payload []byte) []string
 	// Encoder returns a function that appends the payload for a JSON text. name selects one of
 	// the schema's types, and may be empty.
 	Encoder(name string) (EncodeFunc, error)
+}
+
+// Lazy is a Codec that needs more memory than its Size to validate or encode.
+type Lazy interface {
+	// Compile prepares for that, and returns the further bytes. Validate reports its errors.
+	Compile() int
 }
 
 // EncodeFunc appends the payload for a JSON text.

@@ -3,6 +3,7 @@ package jsonschema
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -15,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 )
+
+// MaxCompiledBytes limits the memory that a schema with its references takes to compile.
+const MaxCompiledBytes = 64 << 20
 
 // jsonSchema is the codec of a JSON Schema. Decoding does not validate, so a record can be read
 // even if it does not match its schema, or if the schema is invalid.
@@ -32,7 +36,7 @@ func NewCodec(text string, references []syntax.Reference) codec.Codec {
 		s.title = root.Get("title").Text()
 	}
 	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
-		schema, err := jsondoc.Compile(rootURL, s, func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
+		schema, err := jsondoc.Compile(rootURL, jsondoc.NewDocuments(s, MaxCompiledBytes), func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
 		if err != nil {
 			return nil, fmt.Errorf("%w: %.600s", jsondoc.ErrInvalidSchema, oneLine(err))
 		}
@@ -46,7 +50,32 @@ func (*jsonSchema) Decode(payload []byte) (d codec.Decoded, err error) {
 	return d, err
 }
 
-func (s *jsonSchema) Validate(payload []byte) error {
+func (s *jsonSchema) Size() int {
+	size := len(s.text) + len(s.title)
+	for _, ref := range s.references {
+		size += len(ref.Name) + len(ref.Text)
+	}
+	return size
+}
+
+// Compile implements codec.Lazy.
+func (s *jsonSchema) Compile() int {
+	schema, err := s.compiled()
+	if err != nil {
+		return 0
+	}
+	return schema.Size
+}
+
+func (s *jsonSchema) Cost(payload []byte) int {
+	schema, err := s.compiled()
+	if err != nil {
+		return 0
+	}
+	return schema.Cost(payload)
+}
+
+func (s *jsonSchema) Validate(ctx context.Context, payload []byte) error {
 	schema, err := s.compiled()
 	if err != nil {
 		return err
@@ -55,7 +84,7 @@ func (s *jsonSchema) Validate(payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := schema.ValidateExceptFormats(value); err != nil {
+	if err := schema.ValidateExceptFormats(ctx, value); err != nil {
 		return jsondoc.Describe(err)
 	}
 	return nil
@@ -75,7 +104,7 @@ func (s *jsonSchema) Encoder(string) (codec.EncodeFunc, error) {
 		}
 		value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 		if err == nil {
-			err = schema.ValidateExceptFormats(value)
+			err = schema.ValidateExceptFormats(context.Background(), value)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%.500s", oneLine(err))

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
@@ -42,12 +42,13 @@ func Define(text string, references []syntax.Reference) (*Definition, error) {
 	}
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft7)
-	dynamic := &dynamicFinder{next: &limitedLoader{next: &jsonSchema{text: text, references: references}}}
+	loader := &limitedLoader{next: &jsonSchema{text: text, references: references}}
+	dynamic := &dynamicFinder{next: jsondoc.NewDocuments(loader, MaxCompiledBytes)}
 	compiler.UseLoader(dynamic)
-	compiler.UseRegexpEngine(newPattern)
+	compiler.UseRegexpEngine((&patterns{byText: map[string]*pattern{}}).get)
 	root, err := compiler.Compile(rootURL)
 	if err != nil {
-		return nil, errors.New(oneLine(err))
+		return nil, errors.New(oneLine(jsondoc.Shorten(err)))
 	}
 	parsed := syntax.Parsed{Text: string(compact), Fingerprint: sha256.Sum256(normal)}
 	return &Definition{parsed, root, dynamic.resolve(compiler, root)}, nil
@@ -91,19 +92,37 @@ func (l *limitedLoader) count(doc any) {
 // linear time, but lacks some syntax. Such a pattern is compatible only with itself.
 type pattern struct {
 	text     string
-	compiled func() (*regexp.Regexp, error)
+	compiled func() (*jsondoc.Linear, error)
 }
 
-// maxPatternBytes limits the patterns that are evaluated.
-const maxPatternBytes = 1000
+// Limits on the patterns that are evaluated: the text of each, and what all of one schema compile to.
+const (
+	maxPatternBytes         = 1000
+	maxCompiledPatternBytes = 16 << 20
+)
 
-func newPattern(text string) (jsonschema.Regexp, error) {
-	return &pattern{text, sync.OnceValues(func() (*regexp.Regexp, error) {
-		if len(text) > maxPatternBytes {
-			return nil, errors.ErrUnsupported
-		}
-		return regexp.Compile(text)
-	})}, nil
+// patterns has those of one schema.
+type patterns struct {
+	byText map[string]*pattern
+	bytes  atomic.Int64
+}
+
+func (p *patterns) get(text string) (jsonschema.Regexp, error) {
+	if p.byText[text] == nil {
+		p.byText[text] = &pattern{text, sync.OnceValues(func() (*jsondoc.Linear, error) { return p.parse(text) })}
+	}
+	return p.byText[text], nil
+}
+
+func (p *patterns) parse(text string) (*jsondoc.Linear, error) {
+	if len(text) > maxPatternBytes {
+		return nil, errors.ErrUnsupported
+	}
+	linear, err := jsondoc.ParseLinear(text)
+	if err == nil && p.bytes.Add(int64(linear.Size)) > maxCompiledPatternBytes {
+		return nil, errors.ErrUnsupported
+	}
+	return linear, err
 }
 
 func (p *pattern) String() string { return p.text }

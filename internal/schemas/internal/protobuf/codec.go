@@ -4,6 +4,7 @@ package protobuf
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +26,9 @@ type Codec struct {
 	types protobufTypes
 	// hidesEntries is set if the registry shows maps without the messages for their entries.
 	hidesEntries bool
+	// mayRequire is set unless all files are proto3, which has no required fields.
+	mayRequire bool
+	size       int
 }
 
 // protobufTypes has the types of a file and its imports, for extensions and Any.
@@ -65,7 +69,7 @@ func (s Codec) at(indexes []int, skipEntries bool) (m protoreflect.MessageDescri
 // read unmarshals a payload. Java's serializer numbers the messages that the schema's text
 // shows, and those for Go and Python also count map entries. The registry's form decides,
 // unless the record fits only the other numbering.
-func (s Codec) read(payload []byte) (*protobufRecord, error) {
+func (s Codec) read(payload []byte, limit sizeLimit) (*protobufRecord, error) {
 	indexes, payload, err := codec.Wire.DecodeIndex(payload, codec.MaxDepth)
 	if err != nil {
 		return nil, errors.New("the message indexes are not valid")
@@ -74,9 +78,9 @@ func (s Codec) read(payload []byte) (*protobufRecord, error) {
 	if usual = cmp.Or(usual, other); usual == nil {
 		return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
 	}
-	r := readProtobuf(s.types, usual, payload)
+	r := readProtobuf(newScanner(s.types, limit), usual, payload)
 	if other != nil && other != usual && !r.fits() {
-		if second := readProtobuf(s.types, other, payload); second.fits() {
+		if second := readProtobuf(newScanner(s.types, limit), other, payload); second.fits() {
 			return second, nil
 		}
 	}
@@ -97,7 +101,7 @@ func (s Codec) Names(payload []byte) (names []string) {
 // Decode implements codec.Codec.
 func (s Codec) Decode(payload []byte) (d codec.Decoded, err error) {
 	defer recoverConversion(&err)
-	r, err := s.read(payload)
+	r, err := s.read(payload, decodingLimit)
 	if err != nil {
 		return d, err
 	}
@@ -115,13 +119,16 @@ func (s Codec) Decode(payload []byte) (d codec.Decoded, err error) {
 }
 
 // Validate accepts unknown fields, which a correct producer passes on.
-func (s Codec) Validate(payload []byte) (err error) {
+func (s Codec) Validate(_ context.Context, payload []byte) (err error) {
 	defer recoverConversion(&err)
-	r, err := s.read(payload)
+	r, err := s.read(payload, validationLimit)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(r.err, r.invalid, proto.CheckInitialized(r.message))
+	if err := cmp.Or(r.err, r.invalid); err != nil || !s.mayRequire {
+		return err
+	}
+	return proto.CheckInitialized(r.message)
 }
 
 // recoverConversion turns a panic of protojson into an error. That library recognizes well-known

@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"bytes"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -68,7 +69,7 @@ func TestOneProtobufFieldDoesNotHideTheOthers(t *testing.T) {
 		require.NoError(t, err, c.note)
 		require.Equal(t, `{"id":"a"`+c.json+`}`, string(decoded.JSON))
 		require.ErrorContains(t, decoded.Incomplete, c.note)
-		require.Equal(t, c.valid, s.Validate(payload) == nil, c.note)
+		require.Equal(t, c.valid, s.Validate(t.Context(), payload) == nil, c.note)
 		require.True(t, strings.HasSuffix(string(payload), c.payload), "the record is unchanged")
 	}
 }
@@ -114,10 +115,34 @@ func TestProtobufLimits(t *testing.T) {
 		payload []byte
 		want    error
 	}{
-		{many, codec.ErrTooLarge}, {field(3, make([]byte, 1<<20)), codec.ErrTooLarge}, {nested, codec.ErrTooDeep}, {nestedAny, codec.ErrTooDeep},
-		{append(field(2, field(2, many)), field(2, typeURL)...), codec.ErrTooLarge}, // the two parts are merged into one Any
+		{many, decodingLimit.err}, {field(3, make([]byte, 1<<20)), decodingLimit.err}, {nested, codec.ErrTooDeep}, {nestedAny, codec.ErrTooDeep},
+		{append(field(2, field(2, many)), field(2, typeURL)...), decodingLimit.err}, // the two parts are merged into one Any
 	} {
 		_, err := s.Decode(append([]byte{0}, c.payload...))
 		require.ErrorIs(t, err, c.want, i)
 	}
+	require.NoError(t, s.Validate(t.Context(), append([]byte{0}, many...)), "validation has twice the limit")
+	require.ErrorContains(t, s.Validate(t.Context(), append([]byte{0}, bytes.Repeat(many, 2)...)), "exceeds 16 MiB, counting 64 bytes for each value")
+}
+
+func TestCostCoversTheMessage(t *testing.T) {
+	s, err := NewCodec(`syntax = "proto3"; message M { repeated M list = 1; M inner = 2; string text = 3; }`, nil)
+	require.NoError(t, err)
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	for _, element := range []string{"\x0a\x00", "\x0a\x05\x12\x03\x1a\x01\xff"} {
+		payload := append([]byte{0}, bytes.Repeat([]byte(element), 20_000)...)
+		cost := s.Cost(payload)
+		before := heap()
+		r, err := s.(Codec).read(payload, validationLimit)
+		require.NoError(t, err)
+		require.Less(t, heap()-before, cost)
+		require.NoError(t, r.err)
+		require.True(t, bytes.HasSuffix(payload, []byte(element)), "the payload has not changed")
+	}
+	require.Less(t, s.Cost(protowire.AppendBytes([]byte{0, 0x1a}, make([]byte, 1<<20))), 8<<20, "one long string is light work")
 }

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/bufbuild/protocompile/linker"
@@ -21,7 +22,7 @@ type File struct {
 	relativeNames bool
 }
 
-// Describe fails only for a syntax error. What cannot be resolved stays as it is written.
+// Describe fails only for a syntax error, or at a limit. What cannot be resolved stays as it is written.
 func Describe(text string, references []syntax.Reference) (d File, err error) {
 	if err := syntax.CheckNesting(text); err != nil {
 		return d, err
@@ -35,7 +36,9 @@ func Describe(text string, references []syntax.Reference) (d File, err error) {
 	if err != nil {
 		return d, err
 	}
-	_ = l.load(rootFile) // the types of an invalid file are known too
+	if err := l.load(rootFile); errors.Is(err, syntax.ErrLongNames) { // the types of an invalid file are known too
+		return d, err
+	}
 	eachElement(file, func(name protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
 		d.relativeNames = d.relativeNames || f.TypeName != nil && !strings.HasPrefix(f.GetTypeName(), ".")
 		l.resolve(name, f)

@@ -24,6 +24,9 @@ import (
 // rootFile names the schema itself, which has no name in the registry.
 const rootFile = "(schema)"
 
+// maxTokens is above the count in 2 MiB of ordinary source code.
+const maxTokens = 500_000
+
 // NewCodec does not run a compiler. Registries accept and return what protoc refuses, such
 // as undefined options and explicit map entries, and none of that changes the encoding.
 func NewCodec(text string, references []syntax.Reference) (codec.Codec, error) {
@@ -34,7 +37,7 @@ func NewCodec(text string, references []syntax.Reference) (codec.Codec, error) {
 		return nil, err
 	}
 	file, err := l.files.FindFileByPath(rootFile)
-	return Codec{file, protobufTypes{dynamicpb.NewTypes(l.files)}, l.hidesEntries}, err
+	return Codec{file, protobufTypes{dynamicpb.NewTypes(l.files)}, l.hidesEntries, l.mayRequire, l.size + 2*l.names}, err
 }
 
 type protobufLoader struct {
@@ -46,8 +49,11 @@ type protobufLoader struct {
 	// missing are imports without a source. They matter only if a type comes from them.
 	missing      []string
 	hidesEntries bool // see Codec
+	mayRequire   bool // see Codec
 	// lenient goes on after an invalid import.
 	lenient bool
+	// names is the sum of the full names in the files, and size estimates the rest of their memory.
+	names, size int
 }
 
 func newProtobufLoader(text string, references []syntax.Reference, builtIn ...syntax.Reference) *protobufLoader {
@@ -70,6 +76,10 @@ func (l *protobufLoader) load(name string) (err error) {
 	} else if file == nil {
 		file, l.missing = new(descriptorpb.FileDescriptorProto), append(l.missing, name)
 	}
+	if err := l.count(file); err != nil {
+		return err
+	}
+	l.mayRequire = l.mayRequire || file.GetSyntax() != "proto3"
 	file.Name = &name
 	file.Service, file.SourceCodeInfo = nil, nil
 	for _, imported := range file.GetDependency() {
@@ -90,6 +100,19 @@ func (l *protobufLoader) load(name string) (err error) {
 		return err
 	}
 	return l.files.RegisterFile(linked)
+}
+
+// count fails before a file is linked if its full names would take too much memory.
+func (l *protobufLoader) count(file *descriptorpb.FileDescriptorProto) error {
+	l.size += 4 * proto.Size(file)
+	return walk.DescriptorProtos(file, func(name protoreflect.FullName, _ proto.Message) error {
+		l.size += elementBytes
+		l.names += len(name)
+		if l.names > syntax.MaxFullNamesBytes {
+			return syntax.ErrLongNames
+		}
+		return nil
+	})
 }
 
 // parse accepts both forms of a schema: text, and a descriptor in base64, which is what some
@@ -120,6 +143,9 @@ func DecodeDescriptor(text string) *descriptorpb.FileDescriptorProto {
 }
 
 func parseProtobufSource(s syntax.Reference) (parser.Result, error) {
+	if err := syntax.CheckTokens(s.Text, maxTokens); err != nil {
+		return nil, err
+	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(s.Name, strings.NewReader(s.Text), handler)
 	if err != nil {

@@ -26,8 +26,8 @@ type protobufRecord struct {
 	invalid, unprintable, unknown error
 }
 
-func readProtobuf(types protobufTypes, descriptor protoreflect.MessageDescriptor, data []byte) *protobufRecord {
-	r := &protobufRecord{scanner: protobufScanner{types: types, longest: map[protoreflect.FullName]int{}}, message: dynamicpb.NewMessage(descriptor)}
+func readProtobuf(scanner protobufScanner, descriptor protoreflect.MessageDescriptor, data []byte) *protobufRecord {
+	r := &protobufRecord{scanner: scanner, message: dynamicpb.NewMessage(descriptor)}
 	r.err = r.unmarshal(r.message, data, 0)
 	if r.err == nil && !r.keep(r.message, descriptor, 0) {
 		r.err = cmp.Or(r.err, r.unprintable)
@@ -117,7 +117,7 @@ func (r *protobufRecord) keepAny(m protoreflect.Message, field protoreflect.Desc
 		r.unprintable = cmp.Or(r.unprintable, fmt.Errorf("%s is not decoded: the schema does not define %.100q", field.FullName(), url))
 	default:
 		known := dynamicpb.NewMessage(packed.Descriptor())
-		if err := r.unmarshal(known, data, depth+1); err == codec.ErrTooDeep || err == codec.ErrTooLarge {
+		if err := r.unmarshal(known, data, depth+1); err == codec.ErrTooDeep || err == r.scanner.limit.err {
 			r.err = err
 			return false
 		} else if err != nil {

@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"cmp"
+	"fmt"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -10,15 +11,31 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
-// valueCost is charged for each value besides its text. It limits a record to about 130,000
-// values, each of which can take several hundred bytes as a dynamic message.
+// valueCost is charged for each value besides its text, because a value can take several hundred
+// bytes as a dynamic message.
 const valueCost = 64
+
+// sizeLimit is the most that the scanner may charge for one record, and the error beyond that.
+type sizeLimit struct {
+	bytes int
+	err   error
+}
+
+// Validation allows more, because it builds no JSON, and its callers reserve the record's cost.
+var decodingLimit, validationLimit = newSizeLimit(codec.MaxOutput), newSizeLimit(2 * codec.MaxOutput)
+
+func newSizeLimit(bytes int) sizeLimit {
+	return sizeLimit{bytes, fmt.Errorf("the record has too many values: it exceeds %d MiB, counting %d bytes for each value besides its name and content", bytes>>20, valueCost)}
+}
 
 // protobufScanner checks the encoded messages of one record against the limits, before they are
 // allocated. The library has no limit on size, and none on the nesting of Any.
 type protobufScanner struct {
 	types protobufTypes
+	limit sizeLimit
 	total int
+	// estimating leaves the data unchanged, and assumes the most for the content of an Any.
+	estimating bool
 	// longest has the length of the longest name of each enum.
 	longest map[protoreflect.FullName]int
 	// replaced is the first string whose invalid bytes were overwritten, so that the library
@@ -26,10 +43,14 @@ type protobufScanner struct {
 	replaced protoreflect.FullName
 }
 
+func newScanner(types protobufTypes, limit sizeLimit) protobufScanner {
+	return protobufScanner{types: types, limit: limit, longest: map[protoreflect.FullName]int{}}
+}
+
 func (r *protobufScanner) add(cost int) error {
 	r.total += cost
-	if r.total > codec.MaxOutput {
-		return codec.ErrTooLarge
+	if r.total > r.limit.bytes {
+		return r.limit.err
 	}
 	return nil
 }
@@ -86,14 +107,17 @@ func (r *protobufScanner) field(m protoreflect.MessageDescriptor, number protowi
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return r.message(f.Message(), value, depth+1)
 	case protoreflect.StringKind, protoreflect.BytesKind:
-		if f.Kind() == protoreflect.StringKind && !utf8.Valid(value) {
+		if r.estimating && f.FullName() == "google.protobuf.Any.value" {
+			return r.add(len(value) * chargePerByte)
+		}
+		if !r.estimating && f.Kind() == protoreflect.StringKind && !utf8.Valid(value) {
 			r.replace(f, value)
 		}
 		return r.add(len(value))
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
 		return r.add(len(value) * valueCost / 16)
 	case protoreflect.EnumKind:
-		return r.add(each * min(len(value), codec.MaxOutput/each+1))
+		return r.add(each * min(len(value), r.limit.bytes/each+1))
 	}
 	return r.add(len(value) * valueCost / 4) // packed numbers, each of at least one byte
 }

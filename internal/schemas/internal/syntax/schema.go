@@ -13,6 +13,8 @@ const (
 	// name inside it repeats.
 	MaxSchemaDepth = 200
 	MaxNameBytes   = 2000
+	// MaxFullNamesBytes limits the sum of the full names in a schema and its references.
+	MaxFullNamesBytes = 16 << 20
 	// MaxReferences limits the schemas that one refers to, directly or not.
 	MaxReferences = 200
 )
@@ -21,6 +23,7 @@ const (
 var (
 	ErrSchemaTooDeep = fmt.Errorf("the schema is nested deeper than %d levels", MaxSchemaDepth)
 	ErrLongName      = fmt.Errorf("a name is longer than %d bytes", MaxNameBytes)
+	ErrLongNames     = fmt.Errorf("the full names in the schema together exceed %d MiB", MaxFullNamesBytes>>20)
 )
 
 // Reference is the text of a schema, and the name by which another one refers to it.
@@ -64,6 +67,20 @@ func CheckNesting(text string) error {
 			}
 		case "}", ">", "]":
 			depth = max(depth-1, 0)
+		}
+	}
+	return nil
+}
+
+// CheckTokens fails for a text with more than limit tokens. A parser takes hundreds of bytes for each.
+func CheckTokens(text string, limit int) error {
+	if len(text) <= limit {
+		return nil
+	}
+	l := Lexer{Rest: text}
+	for count := 1; l.Next() != ""; count++ {
+		if count > limit {
+			return fmt.Errorf("the schema has more than %d tokens", limit)
 		}
 	}
 	return nil

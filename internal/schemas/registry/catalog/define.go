@@ -34,6 +34,25 @@ func (c *Catalog) Define(s Schema) (*schemas.Definition, error) {
 	return nil, invalid(s, flaw)
 }
 
+// LargestSource returns the size in bytes, with references, of the largest among a schema and the
+// versions of a subject, which a request may have to parse too.
+func (c *Catalog) LargestSource(subject string, s Schema) int {
+	largest := c.SourceSize(s)
+	for _, v := range c.versionsOf(subject, true) {
+		largest = max(largest, c.SourceSize(v.Schema))
+	}
+	return largest
+}
+
+// SourceSize returns the size in bytes of a schema with its references.
+func (c *Catalog) SourceSize(s Schema) int {
+	if len(s.References) == 0 {
+		return len(s.Text)
+	}
+	references, _ := c.resolver(s).Nearest(s.plain()) // Define reports the errors
+	return schemas.SourceSize(s.Text, references)
+}
+
 // Serialized returns a stored Protobuf schema as a descriptor in base64, even if it is not valid.
 func (c *Catalog) Serialized(s Schema) (string, error) {
 	d, err := c.Define(s)

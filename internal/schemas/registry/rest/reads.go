@@ -36,7 +36,7 @@ func (r *request) formatted(c *catalog.Catalog, v *catalog.Version) (*catalog.Ve
 		return v, nil
 	}
 	serialized := *v
-	return &serialized, r.parse(func() (err error) {
+	return &serialized, r.parsing.Do(r.ctx, c.SourceSize(v.Schema), func() (err error) {
 		serialized.Text, err = c.Serialized(v.Schema)
 		return err
 	})
@@ -230,7 +230,7 @@ func (r *request) lookup() (response, error) {
 }
 
 func (r *request) closest(c *catalog.Catalog, s catalog.Schema, deleted bool) (v *catalog.Version, err error) {
-	err = r.parse(func() (err error) {
+	err = r.parse(c, s, func() (err error) {
 		v, err = c.Lookup(r.ctx, r.subject, s, deleted)
 		return err
 	})
@@ -248,7 +248,7 @@ func (r *request) check() (response, error) {
 		Messages   []string `json:"messages,omitzero"`
 	}
 	if err == nil {
-		err = r.parse(func() (err error) {
+		err = r.parse(c, posted.Schema, func() (err error) {
 			body.Messages, err = c.Check(r.ctx, r.subject, version, posted.Schema)
 			return err
 		})

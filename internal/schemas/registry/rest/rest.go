@@ -11,7 +11,6 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
@@ -34,6 +34,8 @@ const (
 	Timeout = 15 * time.Second
 	// maxBodyBytes allows for JSON's escapes.
 	maxBodyBytes = 2 * schemas.MaxBytes
+	// maxBodyValues limits what a body is decoded to. The schema in it is one value.
+	maxBodyValues = 10_000
 	// maxBufferedBytes limits the bodies of all requests together.
 	maxBufferedBytes = 16 * maxBodyBytes
 	// maxSpellings limits the memory that keeps a spelling from being logged twice.
@@ -68,7 +70,7 @@ type API struct {
 	mux      *http.ServeMux
 	buffered *semaphore.Weighted
 	// parsing leaves processors and memory to Kafka's clients.
-	parsing  *semaphore.Weighted
+	parsing  *schemas.Gate
 	log      *zap.Logger
 	warnings rate.Sometimes
 	// substitutions limits the log messages of closestInstead.
@@ -83,7 +85,7 @@ type API struct {
 func New(s *store.Store, log *zap.Logger) *API {
 	a := &API{
 		store: s, mux: http.NewServeMux(), log: log, warnings: rate.Sometimes{Interval: time.Minute}, substitutions: rate.Sometimes{Interval: time.Second},
-		buffered: semaphore.NewWeighted(maxBufferedBytes), parsing: semaphore.NewWeighted(int64(min(max(runtime.GOMAXPROCS(0)/2, 2), 4))),
+		buffered: semaphore.NewWeighted(maxBufferedBytes), parsing: schemas.NewGate(),
 	}
 	a.otherAPIs.Interval = time.Minute
 	a.spellings, _ = lru.New[spelling, struct{}](maxSpellings) // the size is valid
@@ -232,6 +234,9 @@ func (r *request) decode(into any) error {
 	if len(body) > maxBodyBytes {
 		return catalog.Errorf(catalog.TooLarge, "The request exceeds %d MiB.", maxBodyBytes>>20)
 	}
+	if jsondoc.HasMoreValues(body, maxBodyValues) {
+		return catalog.Errorf(catalog.TooLarge, "The request has more than %d JSON values.", maxBodyValues)
+	}
 	err = cmp.Or(err, json.Unmarshal(body, into))
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text has Go's types
 		err = fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "the body"), wrong.Value)
@@ -254,11 +259,7 @@ func (r *request) version() (int, error) {
 	return 0, catalog.Errorf(catalog.InvalidVersion, `The specified version '%.100s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string "latest".`, text)
 }
 
-// parse runs work that may parse schemas.
-func (r *request) parse(work func() error) error {
-	if err := r.parsing.Acquire(r.ctx, 1); err != nil {
-		return err
-	}
-	defer r.parsing.Release(1)
-	return work()
+// parse runs work that may parse a schema, and the versions of the request's subject.
+func (r *request) parse(c *catalog.Catalog, s catalog.Schema, work func() error) error {
+	return r.parsing.Do(r.ctx, c.LargestSource(r.subject, s), work)
 }

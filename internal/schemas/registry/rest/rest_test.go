@@ -178,6 +178,7 @@ func testLimitsOfRequests(t *testing.T) {
 		{"application/x-www-form-urlencoded", sized(1), `"error_code":415`},
 		{"application/octet-stream", `[]`, "not valid: the body cannot be a JSON array"},
 		{"application/json", sized(5 << 20), "The request exceeds 4 MiB"},
+		{"application/json", `{"references":[` + strings.Repeat("{},", 10_000) + `{}]}`, "more than 10000 JSON values"},
 		{"application/json", sized(3 << 20), "exceed 2 MiB"},
 		{"application/json", sized(3 << 19), "max.message.bytes"},
 		{"application/vnd.schemaregistry.v1+json; charset=utf-8", sized(1 << 19), `"id":1`},

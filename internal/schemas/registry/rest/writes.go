@@ -31,7 +31,7 @@ func (r *request) register() (response, error) {
 	posted, c, err := r.posted()
 	var v *catalog.Version
 	if err == nil { // most requests repeat a registration, and need not wait for other writes
-		err = r.parse(func() error {
+		err = r.parse(c, posted.Schema, func() error {
 			v = r.existing(c, posted)
 			return nil
 		})

@@ -1,0 +1,131 @@
+package jsondoc
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// separateRepeatedIDs changes each repetition of an $id that no reference names. Generators that inline
+// a fragment in several places repeat its $id, which the library refuses.
+//
+// A repetition gets a query that makes it unique. To delete the $id would change the meaning of the
+// relative references inside its subschema, and of a $schema beside it.
+func separateRepeatedIDs(doc any, location string) {
+	base, err := url.Parse(location)
+	if err != nil {
+		return // the library reports it
+	}
+	index := idIndex{referenced: map[string]bool{}}
+	index.visit(doc, idScope{base: base, keyword: "$id"})
+	seen := map[string]bool{}
+	for i, d := range index.declared {
+		id := d.id.String()
+		switch {
+		case !seen[id] || index.referenced[id]:
+			seen[id] = true
+		case d.id.Fragment != "": // an anchor, as they were written until draft 7
+			delete(d.schema, d.keyword)
+		default:
+			d.id.RawQuery += fmt.Sprintf("&repetition=%d", i)
+			d.schema[d.keyword] = d.id.String()
+		}
+	}
+}
+
+// idIndex has the IDs of a document, and the targets of its references, as absolute URLs.
+type idIndex struct {
+	declared   []declaredID // in a fixed order, with the root's first
+	referenced map[string]bool
+}
+
+type declaredID struct {
+	id      url.URL
+	schema  map[string]any
+	keyword string
+}
+
+// idScope is what a subschema inherits.
+type idScope struct {
+	base    *url.URL
+	keyword string // draft 4 writes $id as id
+	// nested is set below the root, and embedded inside a nested schema that has an ID.
+	nested, embedded bool
+}
+
+func (x *idIndex) visit(value any, scope idScope) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			x.visit(item, scope)
+		}
+	case map[string]any:
+		x.addReferences(value, scope) // until draft 7, a $ref ignores the ID beside it
+		scope = x.addID(value, scope)
+		x.addReferences(value, scope)
+		scope.nested = true
+		for _, keyword := range slices.Sorted(maps.Keys(value)) {
+			x.visitKeyword(keyword, value[keyword], scope)
+		}
+	}
+}
+
+func (x *idIndex) visitKeyword(keyword string, value any, scope idScope) {
+	switch keyword {
+	case "const", "enum", "default", "examples": // these hold data
+	case "properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas":
+		byName, _ := value.(map[string]any)
+		for _, name := range slices.Sorted(maps.Keys(byName)) {
+			x.visit(byName[name], scope)
+		}
+	default:
+		x.visit(value, scope)
+	}
+}
+
+// addID returns the scope inside the schema.
+func (x *idIndex) addID(schema map[string]any, scope idScope) idScope {
+	if draft, ok := schema["$schema"].(string); ok {
+		keyword := "$id"
+		if strings.Contains(draft, "/draft-04/") {
+			keyword = "id"
+		}
+		if !scope.nested || schema[keyword] != nil { // otherwise the library ignores $schema
+			scope.keyword = keyword
+		}
+	}
+	text, _ := schema[scope.keyword].(string)
+	id, err := scope.base.Parse(text)
+	if err != nil || text == "" || text == "#" {
+		return scope
+	}
+	if !strings.HasPrefix(text, "#") {
+		id.Fragment = ""
+		scope.base = id
+		scope.embedded = scope.nested
+	}
+	x.declared = append(x.declared, declaredID{*id, schema, scope.keyword})
+	return scope
+}
+
+func (x *idIndex) addReferences(schema map[string]any, scope idScope) {
+	for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
+		text, ok := schema[keyword].(string)
+		if !ok {
+			continue
+		}
+		target, err := scope.base.Parse(text)
+		if err != nil {
+			continue
+		}
+		if target.Fragment != "" {
+			x.referenced[target.String()] = true
+		}
+		if scope.embedded || !strings.HasPrefix(text, "#") { // otherwise it leads into the root, whatever its ID
+			target.Fragment = ""
+			x.referenced[target.String()] = true
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package jsondoc
+
+import (
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/stretchr/testify/require"
+)
+
+const draft4, draft7 = `"$schema":"http://json-schema.org/draft-04/schema#",`, `"$schema":"http://json-schema.org/draft-07/schema#",`
+
+func TestEachCopyOfARepeatedIDApplies(t *testing.T) {
+	for _, text := range []string{
+		`{"properties":{"a":{"$id":"/f","type":"string"},"default":{"$id":"f#","type":"boolean"}}}`,
+		`{"properties":{"a":{"$id":"urn:f","type":"string"},"default":{"$id":"urn:f","type":"boolean"}}}`,
+		`{` + draft4 + `"properties":{"a":{"id":"/f","type":"string"},"default":{"id":"/f","type":"boolean"}}}`,
+		`{` + draft7 + `"properties":{"a":{"$id":"#f","type":"string"},"default":{"$id":"#f","type":"boolean"}}}`,
+		`{"properties":{"a":{"$id":"/f","allOf":[{"$id":"g","type":"string"}]},"default":{"$id":"/f","allOf":[{"$id":"g","type":"boolean"}]}}}`,
+		`{"$id":"/f","$defs":{"s":{"type":"string"}},"properties":{"a":{"$ref":"#/$defs/s"},"default":{"$id":"/f","type":"boolean"}}}`,
+		`{"$defs":{"b":{"$id":"/d/b","type":"boolean"}},"properties":{"a":{"$id":"/d/f","type":"string"},"default":{"$id":"/d/f","$ref":"b"}}}`,
+	} {
+		s := compile(t, text)
+		require.NoError(t, s.Validate(t.Context(), map[string]any{"a": "x", "default": true}), text)
+		require.Error(t, s.Validate(t.Context(), map[string]any{"a": true}), text)
+		require.Error(t, s.Validate(t.Context(), map[string]any{"default": "x"}), text)
+	}
+	require.NoError(t, compile(t, `{"$id":"/f","const":{"$id":"/f"}}`).Validate(t.Context(), map[string]any{"$id": "/f"}), "data stays unchanged")
+}
+
+func TestAReferenceToARepeatedIDIsRefused(t *testing.T) {
+	for _, text := range []string{
+		`{"allOf":[{"$id":"/f"},{"$id":"/f"},{"$ref":"f"}]}`,
+		`{"allOf":[{"$id":"/f"},{"$id":"/f","items":{"$ref":"#"}}]}`,
+		`{` + draft7 + `"allOf":[{"$id":"#f"},{"$id":"#f"},{"$ref":"#f"}]}`,
+	} {
+		_, err := Compile("test:///schema", documents(text), func(*jsonschema.Compiler) {})
+		require.ErrorContains(t, err, "duplicate", text)
+	}
+}
