@@ -270,65 +270,69 @@ func (f *fetch) unlocked(call func()) {
 	call()
 }
 
-func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err error) {
+// readPlan is what one read of a partition intends to get.
+type readPlan struct {
+	offset   int64 // the first offset that the member could acquire
+	records  int64 // how many records the read expects to acquire
+	maxBytes int64 // how much to read for them
+	bufSize  int64 // the largest buffer that is worth borrowing
+}
+
+// read reads the next batches of partition i, and locks their records. Its results are those of
+// acquire. lent is the buffer to use, or nil to borrow one.
+//
+// The caller holds f.mu and p.reading. The latter keeps other fetches from reading this partition, but
+// read drops f.mu for each of its three calls to the backend. The reads of the request's other
+// partitions then run. They can use up the response's records and bytes, claim a part of them, take
+// memory, or set f.short.
+//
+// f.mu never guards the window or the log. At any time, locks can expire, members can acknowledge
+// records, and the partition can move to another gateway. So only lock decides what is acquired.
+func (f *fetch) read(ctx context.Context, i int, lent []byte) (needed int, err error) {
 	p, log := f.partitions[i], f.service.log
 	epoch := log.leaderEpoch(p.Partition)
-	var visible backend.Stable
-	f.unlocked(func() { visible, err = f.service.follow(ctx, p, f.cfg) })
+
+	// Follow the log. This drops f.mu, so the response may be full afterwards, although acquire has
+	// just checked that. The plan therefore uses only the limits that remain after the call.
+	visible, err := f.followLog(ctx, p)
 	if err != nil {
 		f.fail(i, err)
 		return 0, nil
 	}
 	claim := f.claim()
-	offset, ok := f.next(p, claim)
-	records, bytes := f.recordsLeft-f.recordsClaimed, f.bytesLeft-f.bytesClaimed
-	switch {
-	case !ok || offset >= visible.LastStable || f.full():
-		return 0, nil
-	case f.short || f.recordsClaimed > 0 && (records <= 0 || bytes <= 0):
-		return 0, errPostponed
+	plan, ok, err := f.planRead(p, claim, visible)
+	if !ok {
+		return 0, err
 	}
-	maxBytes, size := p.sizes.bytes(min(records, f.cfg.MaxLocks))
-	size, records = max(1, min(size, bytes)), min(records, visible.LastStable-offset)
-	f.recordsClaimed += records
-	var available int64
-	f.unlocked(func() { available, _, err = log.Available(ctx, p.Partition, offset, size) })
-	f.recordsClaimed -= records
-	if err != nil || available == 0 {
-		if err != nil {
-			f.fail(i, err)
-		}
-		return 0, nil
-	}
-	lent := buf
-	if f.borrowed = true; buf == nil {
-		if buf, err = f.memory.BufferUpTo(ctx, int(min(available, size))); err != nil {
-			return 0, err
-		}
-	}
-	ask := backend.Read{Partition: p.Partition, Offset: offset, MaxBytes: int(min(maxBytes, int64(len(buf)))), Buf: buf[:len(buf):len(buf)], AtLeastOne: true}
-	f.recordsClaimed, f.bytesClaimed = f.recordsClaimed+records, f.bytesClaimed+int64(len(buf))
-	var data []byte
-	f.unlocked(func() { data, _, err = log.Read(ctx, ask) })
-	f.recordsClaimed, f.bytesClaimed = f.recordsClaimed-records, f.bytesClaimed-int64(len(buf))
+
+	// Size the buffer. This drops f.mu, so other reads may use limits that the plan counted on, and
+	// take memory. That at worst makes this read too large, or its buffer too small.
+	available, err := f.measure(ctx, p, plan)
 	if err != nil {
 		f.fail(i, err)
 		return 0, nil
 	}
-	// Only the first batch of a response may exceed the limits (KIP-74).
-	first := f.recordsLeft == f.req.MaxRecords
-	if f.full() || !first && int64(len(data)) > f.bytesLeft {
+	if available == 0 {
 		return 0, nil
 	}
-	if more := len(data) - len(buf); more > 0 {
-		if reserved, err := f.memory.TryReserve(ctx, 2*int64(more)); !reserved {
-			if first {
-				needed, f.short = len(data), true
-			}
-			return needed, err
-		}
+	buf, err := f.buffer(ctx, lent, min(available, plan.bufSize))
+	if err != nil {
+		return 0, err
 	}
-	batches, err := describe(ctx, data, offset, visible, f.memory)
+
+	// Read the batches. This drops f.mu for the last time. Other reads may fill the response, or give
+	// it its first batch, so admit checks the limits again. They then stay as they are until lock.
+	data, err := f.readLog(ctx, p, plan, buf)
+	if err != nil {
+		f.fail(i, err)
+		return 0, nil
+	}
+	if fits, needed, err := f.admit(ctx, len(data), len(buf)); !fits {
+		return needed, err
+	}
+
+	// Lock the records, unless the log has begun a new leader epoch during any of the steps.
+	batches, err := describe(ctx, data, plan.offset, visible, f.memory)
 	if err != nil {
 		f.fail(i, err)
 		return 0, nil
@@ -341,6 +345,80 @@ func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err er
 	}
 	f.lock(p, claim, batches, data, &f.results[i])
 	return 0, nil
+}
+
+// followLog returns the part of the log that the group may read. It drops f.mu meanwhile.
+func (f *fetch) followLog(ctx context.Context, p *partition) (visible backend.Stable, err error) {
+	f.unlocked(func() { visible, err = f.service.follow(ctx, p, f.cfg) })
+	return visible, err
+}
+
+// planRead fits a read into the limits that other reads have neither used nor claimed. ok is false if
+// there is nothing to read now. The error is then errPostponed if the read must wait for the others.
+func (f *fetch) planRead(p *partition, claim *window.Claim, visible backend.Stable) (_ readPlan, ok bool, _ error) {
+	offset, ok := f.next(p, claim)
+	records, bytes := f.recordsLeft-f.recordsClaimed, f.bytesLeft-f.bytesClaimed
+	switch {
+	case !ok || offset >= visible.LastStable || f.full():
+		return readPlan{}, false, nil
+	case f.short || f.recordsClaimed > 0 && (records <= 0 || bytes <= 0):
+		return readPlan{}, false, errPostponed
+	}
+	maxBytes, size := p.sizes.bytes(min(records, f.cfg.MaxLocks))
+	return readPlan{
+		offset: offset, records: min(records, visible.LastStable-offset),
+		maxBytes: maxBytes, bufSize: max(1, min(size, bytes)),
+	}, true, nil
+}
+
+// measure returns how many bytes the log has for a plan. It drops f.mu, and claims the plan's records
+// meanwhile, so that other reads do not count on them.
+func (f *fetch) measure(ctx context.Context, p *partition, plan readPlan) (available int64, err error) {
+	f.recordsClaimed += plan.records
+	f.unlocked(func() { available, _, err = f.service.log.Available(ctx, p.Partition, plan.offset, plan.bufSize) })
+	f.recordsClaimed -= plan.records
+	return available, err
+}
+
+// buffer returns lent or, if that is nil, borrows up to size bytes.
+func (f *fetch) buffer(ctx context.Context, lent []byte, size int64) ([]byte, error) {
+	f.borrowed = true
+	if lent != nil {
+		return lent, nil
+	}
+	return f.memory.BufferUpTo(ctx, int(size))
+}
+
+// readLog returns at least one batch, even if that is larger than buf. It drops f.mu, and claims the
+// plan's records and the buffer's bytes meanwhile.
+func (f *fetch) readLog(ctx context.Context, p *partition, plan readPlan, buf []byte) (data []byte, err error) {
+	size := int64(len(buf))
+	ask := backend.Read{Partition: p.Partition, Offset: plan.offset, MaxBytes: int(min(plan.maxBytes, size)), Buf: buf[:size:size], AtLeastOne: true}
+	f.recordsClaimed += plan.records
+	f.bytesClaimed += size
+	f.unlocked(func() { data, _, err = f.service.log.Read(ctx, ask) })
+	f.recordsClaimed -= plan.records
+	f.bytesClaimed -= size
+	return data, err
+}
+
+// admit reports whether size bytes of batches fit in the response, and reserves memory for the part
+// that exceeds their buffer. If there is none for the response's first batch, needed is that size.
+func (f *fetch) admit(ctx context.Context, size, bufSize int) (fits bool, needed int, err error) {
+	// Only the first batch of a response may exceed the limits (KIP-74).
+	first := f.recordsLeft == f.req.MaxRecords
+	if f.full() || !first && int64(size) > f.bytesLeft {
+		return false, 0, nil
+	}
+	if more := size - bufSize; more > 0 {
+		if reserved, err := f.memory.TryReserve(ctx, 2*int64(more)); !reserved {
+			if first {
+				needed, f.short = size, true
+			}
+			return false, needed, err
+		}
+	}
+	return true, 0, nil
 }
 
 // lock acquires records of batches, which lie in data, and keeps the batches that have any.
