@@ -113,6 +113,54 @@ func TestUniformIsBalancedAndSticky(t *testing.T) {
 	}
 }
 
+// Members join, alone or together, and leave. Nobody gets much more than an equal share of any topic.
+func TestUniformSplitsEachTopic(t *testing.T) {
+	t.Parallel()
+	excess := map[int]int{} // how often a topic's largest part exceeded an equal share by each amount
+	for seed := range uint64(500) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		var g assignor.Group
+		var all []int
+		for i := range 2 + rng.IntN(5) {
+			g.Topics, all = append(g.Topics, unassigned(1+rng.IntN(40))), append(all, i)
+		}
+		for step := range 6 {
+			members := max(1, len(g.Members)+rng.IntN(5)-1)
+			g.Members = make([]assignor.Member, members)
+			for m := range g.Members {
+				g.Members[m].Topics = slices.Clone(all)
+			}
+			for _, topic := range g.Topics {
+				for p, owner := range topic.Owners {
+					if owner >= members {
+						topic.Owners[p] = assignor.Unassigned
+					}
+				}
+			}
+			require.NoError(t, assignor.Run(assignor.Uniform{}, g))
+			for i, topic := range g.Topics {
+				_, split := owners(assignor.Group{Members: g.Members, Topics: g.Topics[i : i+1]})
+				share := (len(topic.Owners) + members - 1) / members
+				excess[slices.Max(split)-share]++
+				slack := 2 * min(step, 1) // the first assignment is exact
+				require.LessOrEqual(t, slices.Max(split), share+slack, "seed %d, step %d: %v", seed, step, split)
+			}
+		}
+	}
+	require.Less(t, excess[1]+excess[2], excess[0]/10, excess)
+}
+
+func TestUniformSplitsTopicsOfDifferentSubscriptions(t *testing.T) {
+	t.Parallel()
+	g := assignor.Group{
+		Members: []assignor.Member{{Topics: []int{0, 1}}, {Topics: []int{0, 1}}, {Topics: []int{2}}},
+		Topics:  []assignor.Topic{{Owners: make([]int, 4)}, {Owners: make([]int, 4)}, unassigned(2)},
+	}
+	require.NoError(t, assignor.Run(assignor.Uniform{}, g))
+	all, _ := owners(g)
+	require.Equal(t, []int{0, 0, 1, 1, 0, 0, 1, 1, 2, 2}, all)
+}
+
 type plugin func(assignor.Group) error
 
 func (plugin) Name() string                    { return "plugin" }

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+
+	"github.com/iggykafka/gateway/coordinator/internal/spread"
 )
 
 // Uniform spreads partitions evenly and keeps them with their previous owners where
 // it can. In the result, a partition's owner has at most one partition more than any
 // other subscriber of that topic. If all members have the same subscription, Uniform
-// moves as few partitions as possible.
+// moves as few partitions as possible. Among topics with the same subscribers, it chooses
+// the partitions that move so that each topic is split evenly too.
 type Uniform struct{}
 
 // Name returns "uniform".
@@ -18,18 +21,23 @@ func (Uniform) Name() string { return "uniform" }
 // Assign implements [Assignor].
 func (Uniform) Assign(g Group) error {
 	b := newBalancer(g)
+	pools := b.pools()
 	b.placeUnassigned()
 	for b.evenOut() {
+	}
+	for _, topics := range pools {
+		spread.Evenly(topics)
 	}
 	return nil
 }
 
 // balancer is the state of one run of Uniform.
 type balancer struct {
-	topics  []Topic // Owners holds each partition's member index: first the previous, then the new
-	members []*candidate
-	byLoad  []*candidate // sorted by ascending load
-	round   int          // counts the calls of moveOnePartition
+	topics     []Topic // Owners holds each partition's member index: first the previous, then the new
+	members    []*candidate
+	topicLists [][]int      // the Topics of one member for each subscription
+	byLoad     []*candidate // sorted by ascending load
+	round      int          // counts the calls of moveOnePartition
 }
 
 // candidate is a member and the partitions that it gets.
@@ -74,6 +82,7 @@ func newBalancer(g Group) *balancer {
 				sub.topics[t] = true
 			}
 			subscriptions[id] = sub
+			b.topicLists = append(b.topicLists, m.Topics)
 		}
 		b.members[i] = &candidate{index: i, subscription: sub}
 	}
@@ -91,6 +100,26 @@ func newBalancer(g Group) *balancer {
 		c.position = i
 	}
 	return b
+}
+
+// pools groups the topics that have the same subscribers, and records their present owners. Members
+// can exchange the partitions of one pool without any effect on the balance.
+func (b *balancer) pools() map[string][]spread.Topic {
+	// Each topic has a row of bytes, with one bit for each subscription that includes it.
+	width := (len(b.topicLists) + 7) / 8
+	rows := make([]byte, width*len(b.topics))
+	for i, topics := range b.topicLists {
+		for _, t := range topics {
+			rows[t*width+i/8] |= 1 << (i % 8)
+		}
+	}
+	pools := map[string][]spread.Topic{}
+	for t, topic := range b.topics {
+		row := string(rows[t*width:][:width])
+		pools[row] = append(pools[row], spread.Topic{Before: slices.Clone(topic.Owners), After: topic.Owners})
+	}
+	delete(pools, string(make([]byte, width))) // a topic without subscribers stays unassigned
+	return pools
 }
 
 func (c *candidate) add(topic, partition int) {

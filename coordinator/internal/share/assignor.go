@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/spread"
 )
 
 // simpleAssign returns each member's target assignment, by the rules of Kafka's simple assignor.
@@ -36,7 +37,7 @@ func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 		for i, index := range indexes {
 			previous[i] = p.partitionNumbers(members[index].target)
 		}
-		for i, numbers := range distribute(p.size, previous) {
+		for i, numbers := range p.split(previous) {
 			load[indexes[i]] += len(numbers)
 			targets[indexes[i]] = append(targets[indexes[i]], p.assignment(numbers)...)
 		}
@@ -59,6 +60,37 @@ func newPool(topics []coordinator.Topic) pool {
 		p.size += int(t.Partitions)
 	}
 	return p
+}
+
+// split is like distribute, but also splits each of the pool's topics evenly.
+func (p pool) split(previous [][]int) [][]int {
+	out := distribute(p.size, slices.Clone(previous))
+	if len(p.topics) == 1 || len(previous) > p.size { // in the second case, members share every partition
+		return out
+	}
+	before, after := slices.Repeat([]int{spread.Nobody}, p.size), make([]int, p.size)
+	for m, numbers := range out {
+		for _, n := range numbers {
+			after[n] = m
+		}
+		out[m] = numbers[:0]
+	}
+	for m, numbers := range previous {
+		for _, n := range numbers {
+			if before[n] != after[n] { // of several previous members, the one that has kept it counts
+				before[n] = m
+			}
+		}
+	}
+	topics := make([]spread.Topic, len(p.topics))
+	for i, t := range p.topics {
+		topics[i] = spread.Topic{Before: before[p.first[i]:][:t.Partitions], After: after[p.first[i]:][:t.Partitions]}
+	}
+	spread.Evenly(topics)
+	for n, m := range after {
+		out[m] = append(out[m], n)
+	}
+	return out
 }
 
 // partitionNumbers returns the numbers of an assignment's partitions that are in the pool.

@@ -1,7 +1,9 @@
 package share
 
 import (
+	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -40,6 +42,43 @@ func TestDistribute(t *testing.T) {
 			previous = out
 		}
 	})
+}
+
+// Members join and leave. Nobody gets much more than an equal share of any topic, and splitting the
+// topics takes no more partitions from their members than distribute does.
+func TestEachTopicIsSplit(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(100) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var topics []coordinator.Topic
+		for i := range 2 + rng.IntN(4) {
+			topics = append(topics, coordinator.Topic{Name: strconv.Itoa(i), Partitions: 1 + rng.Int32N(24)})
+		}
+		p := newPool(topics)
+		var previous [][]int
+		kept := func(out [][]int) (count int) {
+			for m, numbers := range out {
+				count += len(slices.DeleteFunc(slices.Clone(numbers), func(n int) bool { return !slices.Contains(previous[m], n) }))
+			}
+			return count
+		}
+		for range 6 {
+			members := max(1, len(previous)+rng.IntN(5)-1)
+			previous = append(previous, make([][]int, members)...)[:members]
+			out, plain := p.split(previous), distribute(p.size, slices.Clone(previous))
+			require.GreaterOrEqual(t, kept(out), kept(plain))
+			require.ElementsMatch(t, slices.Concat(plain...), slices.Concat(out...))
+			for m, numbers := range out {
+				require.Len(t, numbers, len(plain[m]))
+				for _, tp := range p.assignment(numbers) {
+					i := slices.IndexFunc(topics, func(topic coordinator.Topic) bool { return topic.Name == tp.Name })
+					share := (int(topics[i].Partitions) + members - 1) / members
+					require.LessOrEqual(t, len(tp.Partitions), share+1, "seed %d", seed)
+				}
+			}
+			previous = out
+		}
+	}
 }
 
 // Whatever happened before, one round of heartbeats gives every subscribed partition a
