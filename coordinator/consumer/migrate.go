@@ -23,9 +23,21 @@ func (g *Group) upgrade(now time.Time, h Heartbeat) (*state, Response) {
 	if refusal := s.adopt(now, g.classic.Export(), h.Request.Catalog); refusal.Code != coordinator.None {
 		return nil, refusal
 	}
+	// A new member starts a rebalance, but a static member that only replaces itself does not. The
+	// classic group may have been in the middle of one, or its leader may have missed new partitions.
+	replaced, _ := s.sender(h.Request, nil)
+	if replaced != nil && (g.classic.Mark().State != coordinator.Stable || s.hasUnassignedPartition()) {
+		s.BumpEpoch(now, "the classic group needed a rebalance")
+	}
 	response := s.heartbeat(now, h)
 	s.finishRequest(now)
 	return s, response
+}
+
+func (s *state) hasUnassignedPartition() bool {
+	return slices.ContainsFunc(s.topics, func(t *topic) bool {
+		return slices.ContainsFunc(t.slots, func(sl slot) bool { return sl.target == nil })
+	})
 }
 
 // adopt adds the members of a classic group, with the partitions that they own. catalog lists the

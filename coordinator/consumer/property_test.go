@@ -20,7 +20,9 @@ import (
 
 // Simulated clients of both protocols join, leave, crash, lose responses and change
 // their subscriptions, while topics change and the coordinator restarts from its last
-// save. No two members may ever consume one partition. When the faults stop, the group
+// save. Static clients also change their protocol.
+//
+// No two members may ever consume one partition. When the faults stop, the group
 // must converge to a complete and balanced assignment.
 func TestOneOwnerAndConvergence(t *testing.T) {
 	t.Parallel()
@@ -31,12 +33,22 @@ func TestOneOwnerAndConvergence(t *testing.T) {
 			for _, name := range topicNames {
 				s.setTopic(name, 1+rng.Int32N(8))
 			}
+			s.staticFleet = seed%8 >= 6
 			for range 200 {
 				s.randomEvent()
 				s.checkOwners()
 			}
 			s.verify()
-			s.converge()
+			if s.staticFleet {
+				for _, c := range s.clients {
+					s.restart(c, false)
+				}
+			}
+			// A new member starts a rebalance, which would hide a partition without an owner. But
+			// only a rebalance evens out what a classic leader has assigned.
+			s.converge(!s.mixed)
+			s.addClient(false)
+			s.converge(true)
 		})
 	}
 }
@@ -45,12 +57,14 @@ var topicNames = []string{"a1", "a2", "b"}
 
 type simulation struct {
 	*world
-	rng     *rand.Rand
-	mixed   bool // some clients use the classic protocol
-	clients []*client
-	parked  map[group.Call]*client
-	ids     int
-	stored  []byte
+	rng   *rand.Rand
+	mixed bool // some clients use the classic protocol
+	// staticFleet means that all clients are static and classic, until they all switch at the end.
+	staticFleet bool
+	clients     []*client
+	parked      map[group.Call]*client
+	ids         int
+	stored      []byte
 }
 
 type client struct {
@@ -86,10 +100,11 @@ func (s *simulation) resubscribe(c *client) {
 
 func (s *simulation) addClient(classic bool) {
 	c := &client{id: s.newID(), classic: classic}
+	if s.staticFleet || s.rng.IntN(4) == 0 {
+		c.instance = "i" + c.id
+	}
 	if classic {
 		c.id, c.next, c.cooperative = "", "join", s.rng.IntN(2) == 0
-	} else if s.rng.IntN(4) == 0 {
-		c.instance = "i" + c.id
 	}
 	s.resubscribe(c)
 	s.clients = append(s.clients, c)
@@ -104,7 +119,7 @@ func (s *simulation) randomEvent() {
 	i := s.rng.IntN(len(s.clients))
 	switch c, n := s.clients[i], s.rng.IntN(100); {
 	case n < 8 && len(s.clients) < 7:
-		s.addClient(s.mixed && s.rng.IntN(3) > 0)
+		s.addClient(s.staticFleet || s.mixed && s.rng.IntN(3) > 0)
 	case n < 8:
 	case n < 12:
 		s.leave(i)
@@ -129,8 +144,21 @@ func (s *simulation) randomEvent() {
 	}
 }
 
+// restart replaces a static classic client with a new process. Such a client sends no LeaveGroup.
+func (s *simulation) restart(c *client, classic bool) {
+	maps.DeleteFunc(s.parked, func(_ group.Call, waiting *client) bool { return waiting == c })
+	*c = client{instance: c.instance, topics: c.topics, classic: classic, cooperative: c.cooperative, next: "join"}
+	if !classic {
+		c.id = s.newID()
+	}
+}
+
 func (s *simulation) leave(i int) {
 	c := s.clients[i]
+	if c.classic && c.instance != "" {
+		s.restart(c, s.staticFleet || s.rng.IntN(2) == 0)
+		return
+	}
 	r := coordinator.ConsumerHeartbeatRequest{Group: "g", MemberID: c.id, Epoch: -1, InstanceID: machine.NilIfZero(c.instance), RebalanceTimeout: -1}
 	c.owned, c.assigned = nil, nil
 	if c.instance != "" { // it restarts
@@ -209,7 +237,8 @@ func (s *simulation) actClassic(c *client) {
 		}
 		s.deliver(s.step(group.Join{Call: call, NewID: s.newID(), Request: coordinator.JoinRequest{
 			Group: "g", MemberID: c.id, SessionTimeout: 45 * time.Second, RebalanceTimeout: 30 * time.Second, RequireMemberID: true,
-			ProtocolType: "consumer", Protocols: []coordinator.Protocol{{Name: "p", Metadata: writeMetadata(c.topics, c.owned)}},
+			InstanceID: machine.NilIfZero(c.instance), ProtocolType: "consumer",
+			Protocols: []coordinator.Protocol{{Name: "p", Metadata: writeMetadata(c.topics, c.owned)}},
 		}}))
 	case "sync":
 		s.deliver(s.step(group.Sync{Call: call, Request: coordinator.SyncRequest{
@@ -273,7 +302,7 @@ func (s *simulation) deliver(effects []group.Effect) {
 			require.Equal(s.t, coordinator.UnknownMemberID, code)
 			c.id, c.owned, c.next = "", nil, "join"
 		case e.Join.Generation > 0:
-			c.epoch, c.members, c.next = e.Join.Generation, e.Join.Members, "sync"
+			c.id, c.epoch, c.members, c.next = e.Join.MemberID, e.Join.Generation, e.Join.Members, "sync"
 		case e.Sync.ProtocolType != "":
 			c.owned, _, _ = readAssignment(e.Sync.Assignment)
 			for i := range c.owned {
@@ -297,7 +326,9 @@ func (s *simulation) checkOwners() map[coordinator.Partition]*client {
 	}
 	owners := map[coordinator.Partition]*client{}
 	for _, c := range s.clients {
-		if !members[c.id] {
+		// A classic group keeps a static member that has missed a rebalance, but fences its generation.
+		missed := c.instance != "" && s.g.Mark().State == coordinator.CompletingRebalance && c.epoch < s.g.Generation()
+		if !members[c.id] || missed {
 			c.owned, c.assigned = nil, nil
 		}
 		for _, tp := range c.owned {
@@ -313,9 +344,9 @@ func (s *simulation) checkOwners() map[coordinator.Partition]*client {
 	return owners
 }
 
-// converge runs without faults for longer than all timeouts.
-func (s *simulation) converge() {
-	s.addClient(false)
+// converge runs without faults for longer than all timeouts. Then every subscribed partition of a
+// consumer group must have an owner.
+func (s *simulation) converge(balanced bool) {
 	for range 50 {
 		s.now = s.now.Add(3 * time.Second)
 		s.deliver(s.g.Tick(s.now))
@@ -325,6 +356,9 @@ func (s *simulation) converge() {
 		}
 	}
 	s.verify()
+	if !slices.ContainsFunc(s.clients, func(c *client) bool { return !c.classic }) {
+		return // in a classic group, the assignment is up to the leader
+	}
 	d := s.g.DescribeConsumer()
 	require.Equal(s.t, coordinator.Stable, d.State)
 	require.Len(s.t, d.Members, len(s.clients))
@@ -343,6 +377,9 @@ func (s *simulation) converge() {
 			owner := owners[coordinator.Partition{Topic: t.ID, Index: index}]
 			require.Equal(s.t, len(subscribers) > 0, slices.Contains(subscribers, owner), "%s-%d", t.Name, index)
 			require.Equal(s.t, len(subscribers) > 0, owner != nil, "%s-%d", t.Name, index)
+			if !balanced {
+				continue
+			}
 			for _, c := range subscribers {
 				require.LessOrEqual(s.t, load[owner], load[c]+1, "%s-%d should move from %s to %s", t.Name, index, owner.id, c.id)
 			}
