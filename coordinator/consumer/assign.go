@@ -2,9 +2,11 @@ package consumer
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/assignor"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // This file computes the target assignment (KIP-848). Each partition has a slot, which records its
@@ -28,9 +30,10 @@ func (s *state) assignor() string {
 // the assignor are rate-limited by interval, in a large group and after a failure. If the assignor fails, the
 // previous target assignment stays.
 func (s *state) assign(now time.Time, interval time.Duration) error {
-	if !s.AssignmentDue(now) {
+	if !s.AssignmentDue(now) || s.Epoch == s.provisionalEpoch {
 		return nil
 	}
+	s.rematches.finish(s.Members) // the last member that one waited for may have left
 	input, topics := s.assignorInput()
 	name := s.assignor()
 	if err := assignor.Run(s.env.Assignors[name], input); err != nil {
@@ -38,6 +41,7 @@ func (s *state) assign(now time.Time, interval time.Duration) error {
 		s.env.AssignorFailed(s.ID, name, err)
 		return fmt.Errorf("assignor %s: %w", name, err)
 	}
+	provisional := s.withhold(input, topics)
 	for _, m := range s.Members {
 		for _, p := range m.target {
 			p.slot().target = nil
@@ -58,7 +62,37 @@ func (s *state) assign(now time.Time, interval time.Duration) error {
 	if interval > 0 {
 		s.DelayAssignment(now.Add(interval))
 	}
+	if provisional {
+		s.BumpEpoch(now, "the topics that match a pattern changed")
+		s.provisionalEpoch = s.Epoch
+	}
 	return nil
+}
+
+// withhold undoes each choice of the assignor that gives a member a topic outside its own
+// subscription, which can happen during a rematch. It reports whether there was any.
+func (s *state) withhold(result assignor.Group, topics []*topic) (withheld bool) {
+	if len(s.rematches.byPattern) == 0 {
+		return false
+	}
+	for i, t := range topics {
+		owners := result.Topics[i].Owners
+		for index, owner := range owners {
+			if owner != assignor.Unassigned && !s.Members[owner].subscription.has(t.name) {
+				owners[index] = t.slots[index].targetIndex()
+				withheld = true
+			}
+		}
+	}
+	return withheld
+}
+
+// targetIndex returns the slot's target in the form that assignors take.
+func (sl *slot) targetIndex() int {
+	if sl.target == nil {
+		return assignor.Unassigned
+	}
+	return sl.target.index
 }
 
 // assignorInput converts the group to the index-based form that assignors take. The second result
@@ -74,10 +108,7 @@ func (s *state) assignorInput() (assignor.Group, []*topic) {
 		}
 		owners := make([]int, t.count)
 		for i := range owners {
-			owners[i] = assignor.Unassigned
-			if m := t.slots[i].target; m != nil {
-				owners[i] = m.index
-			}
+			owners[i] = t.slots[i].targetIndex()
 		}
 		indexes[t.name] = len(topics)
 		topics = append(topics, t)
@@ -85,8 +116,12 @@ func (s *state) assignorInput() (assignor.Group, []*topic) {
 	}
 	topicIndexesOf := make(map[*subscription][]int, len(s.subscriptions))
 	for _, sub := range s.subscriptions {
+		names := sub.topics
+		if inQuestion := s.rematches.topics(sub.pattern); len(inQuestion) > 0 {
+			names = lists.Set(slices.Concat(names, inQuestion))
+		}
 		var list []int
-		for _, name := range sub.topics {
+		for _, name := range names {
 			if i, ok := indexes[name]; ok {
 				list = append(list, i)
 			}

@@ -27,9 +27,10 @@
 // # Cost
 //
 // A heartbeat that changes nothing takes constant time. One that changes a member's
-// assignment takes time in proportion to that member's partitions. Only two
-// operations visit the whole group: computing a target assignment, and the check for
-// expired members, which runs once per session timeout.
+// assignment takes time in proportion to that member's partitions. Only three
+// operations visit the whole group: computing a target assignment, a match of a pattern
+// whose topics are changing, and the check for expired members, which runs once per
+// session timeout.
 //
 // # Migration
 //

@@ -58,8 +58,10 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 	}
 	pattern := machine.ValueOr(r.Pattern, m.subscription.pattern)
 	// Match if the pattern is new, the topics have changed since the last match (matchedCatalog is
-	// the catalog version of that match), or rematchInterval has passed.
-	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || machine.DeadlinePassed(m.rematchAt, now)) {
+	// the catalog version of that match), another member has noticed a change, or rematchInterval
+	// has passed.
+	due := m.lastRematch < g.consumer.rematches.latest || machine.DeadlinePassed(m.rematchAt, now)
+	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || due) {
 		return pattern
 	}
 	return ""
@@ -92,11 +94,15 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		// sender is a new process that replaces the static member m.
 		if !isNew && (m.ID != p.ID || m.protocols != nil) {
 			s.resetStaticMember(m, coordinator.JoinEpoch)
+			m.matchedCatalog = 0 // the new process may have other permissions
+		}
+		if matched {
+			s.compareMatch(m, p.subscription, r.Catalog.Version)
 		}
 		m, memberChange = s.putMember(m, p) // "" unless the change needs a new assignment
 	}
 	if matched {
-		m.matchedCatalog, m.rematchAt = r.Catalog.Version, now.Add(rematchInterval)
+		s.recordMatch(m, r.Catalog.Version, now)
 	}
 	s.restartSession(m, now)
 

@@ -38,6 +38,7 @@ type member struct {
 
 	matchedCatalog uint64    // the version of the topic list that its topic regex was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
+	lastRematch    uint64    // the number of the last rematch that began before its match
 
 	index int // the position in state.Members; valid only after state.indexMembers
 }

@@ -29,6 +29,7 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 	if r.Err() != nil {
 		return nil, r.Err()
 	}
+	g.consumer.resumeRematches()
 	return g, nil
 }
 

@@ -32,6 +32,11 @@ type state struct {
 	subscriptions map[string]*subscription // by subscription.key
 	subscribed    counts                   // how many distinct subscriptions include each topic name
 
+	rematches rematches
+	// provisionalEpoch is the group epoch that follows a provisional assignment, or 0. The assignor
+	// need not run for that epoch until a rematch ends.
+	provisionalEpoch int32
+
 	topics         []*topic          // sorted by name, then by ID
 	byName         map[string]*topic // without deleted topics
 	byID           map[uuid.UUID]*topic
@@ -70,6 +75,7 @@ func (c counts) add(name string, n int) {
 func (s *state) finishRequest(now time.Time) {
 	if s.FinishRequest(now, s.assignor) { // true if the last member has just left
 		s.pruneTopics()
+		s.rematches.finish(nil)
 	}
 }
 
