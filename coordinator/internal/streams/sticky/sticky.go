@@ -1,12 +1,16 @@
 // Package sticky assigns the tasks of a streams group. In order of priority:
 //
 //  1. The numbers of active tasks of any two members differ by at most one.
-//  2. An active task stays with its member, or else goes to one that has its state.
+//  2. An active task stays with its member, or else goes to one that has its state: first to
+//     the member that runs its standby, then to that member's process, and then to an old copy.
 //  3. No process gets two copies (active or standby) of a task, so there may be fewer
 //     standby tasks than configured.
 //  4. The copies of a task go to processes whose client tags, such as a zone, differ.
-//  5. A standby task goes to a member that has its state, unless that member already has
-//     its share of tasks. Otherwise it goes to the process with the fewest tasks per member.
+//  5. A standby task goes to a member that does not have its share of tasks yet.
+//  6. The standbys of one process's tasks are spread over the other members and processes. If that
+//     process is lost, the first rule lets each member take over only a few of its tasks.
+//  7. A standby task goes to a member that has its state, or else to the process with the fewest
+//     tasks per member.
 package sticky
 
 import (
@@ -49,6 +53,11 @@ type process struct {
 	members []*member
 	tags    []string
 	tasks   int // the number of active and standby tasks of all its members
+	active  int // the number of active tasks alone
+
+	// These count the standbys of this process's active tasks, by where they run.
+	standbysOnMember  map[*member]int
+	standbysOnProcess map[*process]int
 }
 
 type member struct {
@@ -63,14 +72,46 @@ type placement struct {
 	Task
 	stateful bool
 	previous *member    // the member that had the active task before
-	warm     []*member  // the members that had a standby task, or have the state on disk
+	standbys []*member  // the members that had a standby task
+	stored   []*member  // the members that have the state on disk
 	copies   []*process // the processes that have been given a copy, the active one first
 }
 
+// byReadiness lists the ways to find members that have a task's state. The earlier the way, the
+// sooner its members can run the task.
+var byReadiness = []func(*placement) []*member{
+	func(t *placement) []*member { return t.standbys },
+	(*placement).previousMember,
+	(*placement).siblings,
+	func(t *placement) []*member { return t.stored },
+}
+
+func (t *placement) previousMember() []*member {
+	if t.previous == nil {
+		return nil
+	}
+	return []*member{t.previous}
+}
+
+// siblings returns the members whose process has kept the task's state up to date. They must reopen
+// the state, but have little to restore.
+func (t *placement) siblings() (members []*member) {
+	for _, m := range t.standbys {
+		members = append(members, m.process.members...)
+	}
+	for _, m := range t.stored {
+		if t.previous != nil && m.process == t.previous.process {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
 type assignor struct {
-	members   []*member
-	processes []*process
-	tasks     []*placement // sorted by Compare
+	subtopologies int
+	members       []*member
+	processes     []*process
+	tasks         []*placement // sorted by Compare
 }
 
 // Assign returns the assignment of each member. The same input gives the same output.
@@ -91,7 +132,7 @@ func Assign(members []Member, subtopologies []Subtopology, standbys int) []Assig
 }
 
 func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
-	a := &assignor{}
+	a := &assignor{subtopologies: len(subtopologies)}
 	byTask := map[Task]*placement{}
 	for i, s := range subtopologies {
 		for partition := range s.Tasks {
@@ -103,7 +144,7 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 	for _, in := range members {
 		p := byID[in.Process]
 		if p == nil {
-			p = &process{tags: in.Tags}
+			p = &process{tags: in.Tags, standbysOnMember: map[*member]int{}, standbysOnProcess: map[*process]int{}}
 			a.processes, byID[in.Process] = append(a.processes, p), p
 		}
 		m := &member{process: p}
@@ -113,9 +154,14 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 				t.previous = m
 			}
 		}
-		for _, task := range slices.Concat(in.Previous.Standby, in.Stored) {
+		for _, task := range in.Previous.Standby {
 			if t := byTask[task]; t != nil {
-				t.warm = append(t.warm, m)
+				t.standbys = append(t.standbys, m)
+			}
+		}
+		for _, task := range in.Stored {
+			if t := byTask[task]; t != nil {
+				t.stored = append(t.stored, m)
 			}
 		}
 	}
@@ -136,18 +182,27 @@ func (a *assignor) assignActive() {
 			extra--
 		}
 		m.Active = append(m.Active, t.Task)
+		m.process.active++
 		t.place(m)
 	}
 	// Visit the tasks by partition number, so that a member that must give up tasks keeps some of
-	// each subtopology.
+	// each subtopology. The subtopologies take turns to be last, so that members give up different ones.
+	turn := func(t *placement) int { return (t.Subtopology + int(t.Partition)) % a.subtopologies }
 	byPartition := slices.Clone(a.tasks)
-	slices.SortStableFunc(byPartition, func(a, b *placement) int { return cmp.Compare(a.Partition, b.Partition) })
+	slices.SortFunc(byPartition, func(a, b *placement) int {
+		if a.Partition != b.Partition {
+			return cmp.Compare(a.Partition, b.Partition)
+		}
+		return cmp.Compare(turn(a), turn(b))
+	})
 	for _, t := range byPartition {
 		give(t, t.previous)
 	}
-	for _, t := range a.tasks {
-		if t.copies == nil {
-			give(t, leastLoaded(t.warm, hasCapacity))
+	for _, candidates := range byReadiness {
+		for _, t := range byPartition {
+			if t.copies == nil {
+				give(t, leastLoaded(candidates(t), hasCapacity))
+			}
 		}
 	}
 	for _, t := range a.tasks {
@@ -157,65 +212,9 @@ func (a *assignor) assignActive() {
 	}
 }
 
-// assignStandby gives each stateful task the given number of standby tasks. It first uses members
-// that have the task's state, up to an even share of all tasks, and then any member.
-func (a *assignor) assignStandby(standbys int) {
-	stateful := slices.DeleteFunc(slices.Clone(a.tasks), func(t *placement) bool { return !t.stateful })
-	fairShare := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
-	// fill gives a task standbys until it has enough or no candidate is suitable. A candidate must
-	// have fewer than limit tasks.
-	fill := func(t *placement, candidates []*member, limit int) {
-		for len(t.copies) <= standbys {
-			least := a.leastOverlap(t)
-			m := leastLoaded(candidates, func(m *member) bool {
-				return m.tasks() < limit && !slices.Contains(t.copies, m.process) && t.overlap(m.process) == least
-			})
-			if m == nil {
-				return
-			}
-			m.Standby = append(m.Standby, t.Task)
-			t.place(m)
-		}
-	}
-	for _, t := range stateful {
-		if t.previous != nil {
-			fill(t, []*member{t.previous}, fairShare)
-		}
-		fill(t, t.warm, fairShare)
-	}
-	for _, t := range stateful {
-		fill(t, a.members, len(a.tasks)) // no effective limit
-	}
-}
-
 func (t *placement) place(m *member) {
 	t.copies = append(t.copies, m.process)
 	m.process.tasks++
-}
-
-// overlap counts the tag values that a process shares with the copies of a task.
-func (t *placement) overlap(p *process) (n int) {
-	for _, other := range t.copies {
-		for i, value := range p.tags {
-			if value == other.tags[i] {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-// leastOverlap returns the lowest overlap with t among the processes that have no copy of t.
-func (a *assignor) leastOverlap(t *placement) int {
-	least := -1
-	for _, p := range a.processes {
-		if n := t.overlap(p); (least < 0 || n < least) && !slices.Contains(t.copies, p) {
-			if least = n; n == 0 {
-				break
-			}
-		}
-	}
-	return least
 }
 
 // leastLoaded returns the suitable member with the lowest load, as lessLoaded compares it, or nil
@@ -233,5 +232,6 @@ func leastLoaded(members []*member, suitable func(*member) bool) (best *member) 
 // whether a has fewer tasks than b.
 func lessLoaded(a, b *member) bool {
 	p, q := a.process, b.process
-	return cmp.Or(cmp.Compare(p.tasks*len(q.members), q.tasks*len(p.members)), cmp.Compare(a.tasks(), b.tasks())) < 0
+	x, y := p.tasks*len(q.members), q.tasks*len(p.members)
+	return x < y || x == y && a.tasks() < b.tasks()
 }

@@ -2,6 +2,7 @@ package sticky
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -76,6 +77,107 @@ func checkActive(t *rapid.T, members []Member, result []Assignment) {
 		counts = append(counts, len(now))
 	}
 	require.LessOrEqual(t, slices.Max(counts)-slices.Min(counts), 1)
+}
+
+// Each member has capacity for one task, and the members with that task's state come in any order.
+func TestFailoverPrefersTheReadiestState(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		lost, busy := []Task{{0, 0}}, []Task{{0, 1}, {0, 2}}
+		standby := Member{Process: "standby", Previous: Assignment{Standby: lost}}
+		sibling, old := Member{Process: "standby"}, Member{Process: "old", Stored: lost}
+		if rapid.Bool().Draw(t, "reported") {
+			sibling.Stored = lost
+		}
+		members := []Member{standby, sibling, old, {Process: "empty"}}
+		occupied := rapid.IntRange(0, 2).Draw(t, "occupied")
+		for i := range occupied {
+			members[i].Previous.Active = busy[i : i+1]
+		}
+		want := members[occupied]
+		members = rapid.Permutation(members).Draw(t, "order")
+		result := Assign(members, []Subtopology{{Tasks: 3, Stateful: true}}, rapid.IntRange(0, 2).Draw(t, "standbys"))
+		got := slices.IndexFunc(result, func(a Assignment) bool { return slices.Equal(a.Active, lost) })
+		require.Equal(t, want, members[got])
+	})
+}
+
+// Whichever process is lost, most of its tasks go to a process with their standby. Zones leave fewer
+// partners to choose from, and the balance of active tasks limits what those may take.
+func TestStandbysAreUsedAtFailover(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ zones, standbys, percentRebuilt int }{{1, 1, 10}, {1, 2, 10}, {2, 2, 10}, {3, 1, 20}, {3, 2, 20}} {
+		for _, oneByOne := range []bool{false, true} {
+			var moved, rebuilt int
+			for seed := range uint64(30) {
+				rng := rand.New(rand.NewPCG(seed, 0))
+				processes, threads := 3+rng.IntN(5), 1+rng.IntN(3)
+				subtopologies := []Subtopology{{Tasks: 6 + rng.Int32N(54), Stateful: true}}
+				var members []Member
+				for p := range processes {
+					members = append(members, slices.Repeat([]Member{{Process: fmt.Sprint(p), Tags: []string{fmt.Sprint(p % c.zones)}}}, threads)...)
+					if oneByOne || p == processes-1 {
+						for i, a := range Assign(members, subtopologies, c.standbys) {
+							members[i].Previous = a
+						}
+					}
+				}
+				for p := range processes {
+					survivors := slices.Delete(slices.Clone(members), p*threads, (p+1)*threads)
+					m, r := countFailover(survivors, Assign(survivors, subtopologies, c.standbys))
+					moved, rebuilt = moved+m, rebuilt+r
+				}
+			}
+			limit := c.percentRebuilt
+			if oneByOne {
+				limit += 5 // running standbys move only if they pile up
+			}
+			require.Less(t, 100*rebuilt, limit*moved, "%+v, started one by one: %t", c, oneByOne)
+		}
+	}
+}
+
+// A lost process takes its own standbys with it, and those of its active tasks are promoted. Spreading
+// must not move many more than these, whether or not the tasks divide evenly.
+func TestFailoverKeepsOtherStandbys(t *testing.T) {
+	t.Parallel()
+	const tasks, threads = 600, 4
+	subtopologies := []Subtopology{{Tasks: tasks, Stateful: true}}
+	members := make([]Member, 31*threads)
+	for i := range members {
+		members[i].Process = fmt.Sprint(i / threads)
+	}
+	for step := range 6 {
+		moved := 0
+		for i, a := range Assign(members, subtopologies, 1) {
+			for _, task := range members[i].Previous.Standby {
+				if !slices.Contains(a.Standby, task) && !slices.Contains(a.Active, task) {
+					moved++
+				}
+			}
+			members[i].Previous = a
+		}
+		require.Less(t, moved, tasks/10, "step %d", step)
+		members = members[threads:]
+	}
+}
+
+// countFailover counts the active tasks that have moved, and those whose new process had no standby.
+func countFailover(members []Member, result []Assignment) (moved, rebuilt int) {
+	for i, m := range members {
+		for _, task := range result[i].Active {
+			if slices.Contains(m.Previous.Active, task) {
+				continue
+			}
+			moved++
+			hadStandby := func(other Member) bool {
+				return other.Process == m.Process && slices.Contains(other.Previous.Standby, task)
+			}
+			if !slices.ContainsFunc(members, hadStandby) {
+				rebuilt++
+			}
+		}
+	}
+	return moved, rebuilt
 }
 
 func TestStandbyTakesOver(t *testing.T) {

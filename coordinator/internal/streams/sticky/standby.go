@@ -1,0 +1,168 @@
+package sticky
+
+import (
+	"math"
+	"slices"
+)
+
+// standbyPlacer places the standby tasks, once the active tasks have their members.
+type standbyPlacer struct {
+	*assignor
+	standbys int          // how many each stateful task needs
+	waiting  []*placement // the tasks that have fewer
+}
+
+// rules limits which members may get a standby task.
+type rules struct {
+	maxTasks int  // the most tasks that a member may have
+	usable   bool // the member and its process must have the capacity to take the task over
+}
+
+// assignStandby gives each stateful task the given number of standby tasks. It makes several passes,
+// and gives up a rule only for the tasks that an earlier pass could not place.
+func (a *assignor) assignStandby(standbys int) {
+	stateful := slices.DeleteFunc(slices.Clone(a.tasks), func(t *placement) bool { return !t.stateful })
+	fairShare := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
+	s := standbyPlacer{assignor: a, standbys: standbys, waiting: stateful}
+	s.keepRunning(fairShare)
+	for _, r := range []rules{{maxTasks: fairShare, usable: true}, {maxTasks: fairShare}} {
+		s.placeNearState(r)
+		s.placeAnywhere(r)
+	}
+	s.placeAnywhere(rules{maxTasks: len(a.tasks)}) // no effective limit
+}
+
+// pass calls try for each standby that is missing. The tasks take turns, so that the last ones still
+// have a choice of members.
+func (s *standbyPlacer) pass(try func(*placement)) {
+	for range s.standbys {
+		for _, t := range s.waiting {
+			try(t)
+		}
+		s.waiting = slices.DeleteFunc(s.waiting, func(t *placement) bool { return len(t.copies) > s.standbys })
+	}
+}
+
+// keepRunning leaves standbys where they run, unless a member has more of them for one process than it
+// could take over. Unlike add, it assumes that every member can take over one task. Which members really
+// can changes whenever one joins or leaves, and moving a standby means rebuilding its state.
+func (s *standbyPlacer) keepRunning(maxTasks int) {
+	s.pass(func(t *placement) {
+		if len(t.standbys) == 0 {
+			return
+		}
+		active, least := t.copies[0], s.leastOverlap(t)
+		capacity := s.capacity(1, active)
+		m := leastLoaded(t.standbys, func(m *member) bool {
+			limit := max(s.standbys, capacity-s.standbys*len(m.Active))
+			return m.tasks() < maxTasks && t.allows(m.process, least) && active.standbysOnMember[m] < limit
+		})
+		if m != nil {
+			t.placeStandby(m)
+		}
+	})
+}
+
+// placeNearState gives standbys to members that have their state.
+func (s *standbyPlacer) placeNearState(r rules) {
+	for _, candidates := range byReadiness {
+		s.pass(func(t *placement) { s.add(t, candidates(t), r) })
+	}
+}
+
+// placeAnywhere gives standbys to any members. A search of all members is slow in a large group, so
+// one that has failed is not repeated for another task whose copies are in the same processes.
+func (s *standbyPlacer) placeAnywhere(r rules) {
+	failed := map[*process][][]*process{} // by the active task's process
+	s.pass(func(t *placement) {
+		active := t.copies[0]
+		hopeless := slices.ContainsFunc(failed[active], func(copies []*process) bool { return slices.Equal(copies, t.copies) })
+		if !hopeless && !s.add(t, s.members, r) {
+			failed[active] = append(failed[active], t.copies)
+		}
+	})
+}
+
+// add gives a standby of t to one of the candidates, and reports whether the tags and the rules allowed
+// any. It chooses the one with the lowest burden, and among those the least loaded.
+//
+// A member's burden is the number of active tasks that it would have if t's process were lost, and the
+// standbys of each task took over in equal parts. It is multiplied by s.standbys, to be a whole number.
+func (s *standbyPlacer) add(t *placement, candidates []*member, r rules) bool {
+	if len(candidates) == 0 {
+		return false
+	}
+	active, least := t.copies[0], s.leastOverlap(t)
+	var best *member
+	lowest := math.MaxInt
+	if r.usable {
+		lowest = s.capacity(1, active) - 1
+	}
+	beats := func(m *member, burden int) bool {
+		return burden < lowest || burden == lowest && (best == nil || lessLoaded(m, best))
+	}
+	for _, m := range candidates {
+		burden := s.standbys * len(m.Active)
+		if m.tasks() >= r.maxTasks || !beats(m, burden) || !t.allows(m.process, least) {
+			continue
+		}
+		burden += active.standbysOnMember[m] // only now, because most members lose without this lookup
+		if beats(m, burden) && (!r.usable || s.canTakeOver(m.process, active)) {
+			best, lowest = m, burden
+		}
+	}
+	if best == nil {
+		return false
+	}
+	t.placeStandby(best)
+	return true
+}
+
+func (t *placement) placeStandby(m *member) {
+	m.Standby = append(m.Standby, t.Task)
+	t.place(m)
+	t.copies[0].standbysOnMember[m]++
+	t.copies[0].standbysOnProcess[m.process]++
+}
+
+// capacity returns the highest burden that a number of members should have together. It is their
+// share of the active tasks once a process is lost.
+func (s *standbyPlacer) capacity(members int, lost *process) int {
+	survivors := len(s.members) - len(lost.members)
+	return s.standbys * ((members*len(s.tasks) + survivors - 1) / survivors)
+}
+
+// canTakeOver reports whether p has the capacity for one more task of a process that is lost.
+func (s *standbyPlacer) canTakeOver(p, lost *process) bool {
+	return s.standbys*p.active+lost.standbysOnProcess[p] < s.capacity(len(p.members), lost)
+}
+
+// allows reports whether p may get the next copy of t, given the result of leastOverlap.
+func (t *placement) allows(p *process, least int) bool {
+	return !slices.Contains(t.copies, p) && t.overlap(p) == least
+}
+
+// overlap counts the tag values that a process shares with the copies of a task.
+func (t *placement) overlap(p *process) (n int) {
+	for _, other := range t.copies {
+		for i, value := range p.tags {
+			if value == other.tags[i] {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// leastOverlap returns the lowest overlap with t among the processes that have no copy of t.
+func (a *assignor) leastOverlap(t *placement) int {
+	least := -1
+	for _, p := range a.processes {
+		if n := t.overlap(p); (least < 0 || n < least) && !slices.Contains(t.copies, p) {
+			if least = n; n == 0 {
+				break
+			}
+		}
+	}
+	return least
+}
