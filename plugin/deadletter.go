@@ -230,7 +230,7 @@ func (g *letterGuard) readBatches(ctx context.Context, offset int64) ([]byte, er
 // observeBatches adds the records of up to originalOffsets offsets to visible.
 func (g *letterGuard) observeBatches(ctx context.Context, call handler.Call, batches []byte, from int64) error {
 	if g.editor == nil {
-		g.editor = newEditor(ctx, call, nil)
+		g.editor = newEditor(call, nil)
 		g.inner = &letterGuard{store: g.store, filters: g.filters, hops: g.hops + 1}
 	}
 	g.editor.fn = func(ctx context.Context, call handler.Call, r *Record) error {

@@ -44,7 +44,8 @@
 //     and middleware too.
 //   - A filter may add 32 MiB to a batch. To keep batches that are too large for a Fetch function out of a
 //     topic, add a Produce function that returns nil.
-//   - One Produce request has 30 seconds in each filter, after which the function's context ends.
+//   - One Produce request has 30 seconds in each filter, after which the function's context ends. That includes its
+//     wait for memory, of which all filters together get half of memory_budget. With acks=0, it has two minutes more.
 //   - Searches by timestamp and consumer lag refer to the stored records.
 //   - Filtering has a cost (bench/README.md) only for the filter's topics.
 //

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -17,12 +16,8 @@ const (
 	// maxBatchBytes bounds the decompressed records of a filtered batch, and how much a
 	// filter may enlarge it. Clients send at most 1 MiB by default.
 	maxBatchBytes = 32 << 20
-	// reserveStep is the unit in which memory is reserved, so that few records need to.
-	reserveStep = 16 << 10
 	// headerCost is the memory of one Header in a slice that grows by doubling.
 	headerCost = 80
-	// maxPooledRecord is the largest memory for one record that an idle editor keeps.
-	maxPooledRecord = 1 << 20
 	// noTimestamp is the timestamp of a record that has none.
 	noTimestamp = -1
 	// listingTime is how long a produced batch is searched for further rejections after its first.
@@ -35,56 +30,22 @@ var errListedEnough = errors.New("the batch has been rejected")
 
 // editor calls a filter function for the records of one request, and rewrites their batches.
 type editor struct {
-	call handler.Call
-	fn   func(context.Context, handler.Call, *Record) error
+	workspace
+	fn func(context.Context, handler.Call, *Record) error
 	// produced is set if the batches come from a producer, not from the store.
 	produced bool
+	// marksGaps makes edit end a batch with a gap marker if its last record is rejected.
+	marksGaps bool
 
-	rewriter record.Rewriter
 	// record is what the function sees. It is a copy, so that comparing it with the original
 	// also finds changes made in place.
-	record  Record
-	offset  int64 // of record
-	copied  []byte
-	headers []Header
-	encoded record.Headers
-
-	// The memory is reused from batch to batch, so only the peak is reserved.
-	batchCost, recordCost, reserved int64
+	record Record
+	offset int64 // of record
 }
-
-var editors = sync.Pool{New: func() any { return new(editor) }}
 
 // newEditor returns an editor that the caller closes.
-func newEditor(ctx context.Context, call handler.Call, fn func(context.Context, handler.Call, *Record) error) *editor {
-	e := editors.Get().(*editor)
-	e.call, e.fn, e.produced, e.batchCost, e.recordCost, e.reserved = call, fn, false, 0, 0, 0
-	e.rewriter.Limit, e.rewriter.Shorten = maxBatchBytes, false
-	e.rewriter.Reserve = func(total int64) error {
-		e.batchCost = max(e.batchCost, total)
-		return e.reserve(ctx)
-	}
-	return e
-}
-
-func (e *editor) close() {
-	if e == nil || e.recordCost > maxPooledRecord || e.encoded.Bytes() > maxPooledRecord {
-		return
-	}
-	e.call, e.fn, e.record, e.rewriter.Reserve = handler.Call{}, nil, Record{}, nil
-	clear(e.headers[:cap(e.headers)])
-	e.rewriter.Trim()
-	editors.Put(e)
-}
-
-func (e *editor) reserve(ctx context.Context) error {
-	missing := e.batchCost + e.recordCost - e.reserved
-	if missing <= 0 {
-		return nil
-	}
-	missing = max(missing, reserveStep)
-	e.reserved += missing
-	return e.call.Reserve(ctx, missing)
+func newEditor(call handler.Call, fn func(context.Context, handler.Call, *Record) error) *editor {
+	return &editor{workspace: workspace{call: call}, fn: fn}
 }
 
 // badBatch is an error in a batch itself. It fails one partition, whereas the editor's
@@ -101,9 +62,16 @@ func (e filterError) Unwrap() error { return e.error }
 func (e *editor) edit(
 	ctx context.Context, topic string, partition int32, b record.Batch, rejected func(index int32, reason error),
 ) ([]byte, error) {
+	if err := e.begin(ctx, topic, b); err != nil {
+		return nil, err
+	}
+	e.rewriter.Limit, e.rewriter.Shorten = maxBatchBytes, e.marksGaps
 	index, firstRejection := int32(-1), time.Time{}
 	out, err := e.rewriter.Rewrite(ctx, b, func(r *record.Record) (record.Edit, error) {
 		index++
+		if index == 0 { // the whole batch has been decompressed
+			e.endDecoding()
+		}
 		if !firstRejection.IsZero() && time.Since(firstRejection) > listingTime {
 			return 0, errListedEnough
 		}
@@ -128,14 +96,11 @@ func (e *editor) edit(
 	if !ofFilter && (errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLong)) {
 		return nil, badBatch{err}
 	}
-	if e.rewriter.Shorten && out != nil {
+	if e.marksGaps && out != nil {
 		out = markGap(out, b)
 	}
 	return out, err
 }
-
-// useGapMarkers makes edit end a batch with a gap marker if its last record is rejected.
-func (e *editor) useGapMarkers() { e.rewriter.Shorten = true }
 
 // markGap adds a gap marker to a shortened batch that ends before the original does. It replaces
 // an empty batch.
@@ -152,11 +117,8 @@ func markGap(shortened []byte, original record.Batch) []byte {
 // load copies r into the record that the function sees.
 func (e *editor) load(ctx context.Context, b record.Batch, r *record.Record) error {
 	size := len(r.Key) + len(r.Value) + r.Headers.Bytes()
-	if cost := 2*int64(size) + headerCost*int64(r.Headers.Len()); cost > e.recordCost {
-		e.recordCost = cost
-		if err := e.reserve(ctx); err != nil {
-			return err
-		}
+	if err := e.fitRecord(ctx, 2*int64(size)+headerCost*int64(r.Headers.Len())); err != nil {
+		return err
 	}
 	if size >= cap(e.copied) { // never nil, or empty fields would become null
 		e.copied = make([]byte, 0, size+size/2+1)

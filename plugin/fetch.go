@@ -25,7 +25,7 @@ import (
 // the response are cut from the end of their partition, and the consumer fetches them again.
 func (f *filter) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) error {
 	run := fetchRun{filter: f, call: call, req: req, resp: resp}
-	defer func() { run.editor.close() }()
+	defer run.close()
 	for i := range resp.Topics {
 		if err := run.filterTopic(ctx, &resp.Topics[i]); err != nil {
 			return err
@@ -50,6 +50,12 @@ type fetchRun struct {
 	// took more than that.
 	spare int
 	asked map[partitionKey]*kmsg.FetchRequestTopicPartition
+}
+
+func (r *fetchRun) close() {
+	if r.editor != nil {
+		r.editor.close()
+	}
 }
 
 func (r *fetchRun) filterTopic(ctx context.Context, t *kmsg.FetchResponseTopic) error {
@@ -89,11 +95,9 @@ func failPartition(p *kmsg.FetchResponseTopicPartition, code int16) {
 }
 
 // prepare does the work that responses without filtered records are spared.
-func (r *fetchRun) prepare(ctx context.Context) {
-	r.editor = newEditor(ctx, r.call, r.Fetch)
-	if gapmarker.Usable(r.req.Version) {
-		r.editor.useGapMarkers()
-	}
+func (r *fetchRun) prepare() {
+	r.editor = newEditor(r.call, r.Fetch)
+	r.editor.marksGaps = gapmarker.Usable(r.req.Version)
 	r.asked = map[partitionKey]*kmsg.FetchRequestTopicPartition{}
 	for _, t := range r.req.Topics {
 		for i := range t.Partitions {
@@ -119,7 +123,7 @@ func (r *fetchRun) prepare(ctx context.Context) {
 
 func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.FetchResponseTopic, p *kmsg.FetchResponseTopicPartition) error {
 	if r.editor == nil {
-		r.prepare(ctx)
+		r.prepare()
 	}
 	stored := p.RecordBatches
 	asked, listed := r.asked[partitionKey{t.Topic, t.TopicID, p.Partition}]

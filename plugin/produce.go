@@ -15,6 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/requests/filtermem"
+	"github.com/iggykafka/gateway/internal/requests/grace"
 )
 
 const (
@@ -92,15 +94,16 @@ func report(failures map[partitionKey]*failure, resp *kmsg.ProduceResponse) {
 type produceRun struct {
 	*filter
 	call     handler.Call
-	listed   int   // rejected records
-	reserved int64 // memory for an editor, which the next topic reuses
+	listed   int  // rejected records
+	changed  bool // the request holds the copy of a changed batch
 	failures map[partitionKey]*failure
 }
 
 // filterRequest replaces the batches of filtered topics, and returns the partitions that failed.
 func (f *filter) filterRequest(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (map[partitionKey]*failure, error) {
-	// Like the handler, go on if the client has disconnected: with acks=0 that is normal.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), produceTimeout)
+	// Like the handler, go on if the client has disconnected: with acks=0 that is normal. Such a request
+	// may also use the rest of its grace period.
+	ctx, cancel := grace.WithTimeout(context.WithoutCancel(ctx), produceTimeout)
 	defer cancel()
 	run := produceRun{filter: f, call: call}
 	for i := range req.Topics {
@@ -143,22 +146,32 @@ func (r *produceRun) forget(t *kmsg.ProduceRequestTopic, p *kmsg.ProduceRequestT
 }
 
 func (r *produceRun) filterTopic(ctx context.Context, name string, t *kmsg.ProduceRequestTopic) error {
-	editor := newEditor(ctx, r.call, r.Produce)
+	editor := newEditor(r.call, r.Produce)
 	defer editor.close()
-	editor.produced, editor.reserved = true, r.reserved
+	editor.produced = true
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		r.forget(t, p)
 		failed, err := r.filterPartition(ctx, editor, name, p)
-		if err != nil {
+		if errors.Is(err, filtermem.ErrNeverFits) {
+			editor.close() // the next batch starts with empty buffers
+			failed = r.beyondBudget()
+		} else if err != nil {
 			return err
 		}
 		if failed != nil {
 			r.fail(t, p, failed)
 		}
 	}
-	r.reserved = editor.reserved
 	return nil
+}
+
+// beyondBudget returns the failure of a batch with which the request needs more than the whole memory budget.
+func (r *produceRun) beyondBudget() *failure {
+	if r.changed { // it may fit once the earlier batches have been stored
+		return &failure{code: kerr.NotEnoughReplicas.Code, message: "The filtered batches of the request together exceed the gateway's memory_budget."}
+	}
+	return &failure{code: kerr.MessageTooLarge.Code, message: "Filtering the uncompressed record batch needs more than the gateway's memory_budget."}
 }
 
 // filterPartition replaces the partition's batch with the filtered one, or returns why it fails.
@@ -198,10 +211,11 @@ func (r *produceRun) filterPartition(ctx context.Context, editor *editor, topic 
 	if err != nil || failed != nil || edited == nil {
 		return failed, err
 	}
-	if err := r.call.Reserve(ctx, int64(len(edited))); err != nil {
+	if err := editor.reserveForRequest(ctx, int64(len(edited))); err != nil {
 		return nil, err
 	}
 	p.Records = bytes.Clone(edited)
+	r.changed = true
 	return nil, nil
 }
 

@@ -22,7 +22,7 @@ import (
 // It removes rejected records from the acquired ranges too, or the member would acknowledge them
 // as gaps. The handler releases whatever the final response does not list.
 func (f *filter) shareFetch(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, resp *kmsg.ShareFetchResponse) error {
-	run := shareFetchRun{filter: f, call: call, delivery: share.DeliveryOf(ctx), editor: newEditor(ctx, call, f.Fetch)}
+	run := shareFetchRun{filter: f, call: call, delivery: share.DeliveryOf(ctx), editor: newEditor(call, f.Fetch)}
 	defer run.editor.close()
 	frame := math.MaxInt
 	if call.MaxFrame > 0 {

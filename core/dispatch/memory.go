@@ -6,6 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/requests/filtermem"
 )
 
 // This file provides the memory that handlers use for a request. All of it is charged to the
@@ -29,9 +30,20 @@ type memory struct {
 	acceptsRanges bool // the connection can send ranges, and only the dispatcher sees the response
 }
 
-var _ handler.ElasticMemory = (*memory)(nil)
+var (
+	_ handler.ElasticMemory = (*memory)(nil)
+	_ filtermem.Memory      = (*memory)(nil)
+)
 
 func (m *memory) Reserve(ctx context.Context, bytes int64) error { return m.lease.Reserve(ctx, bytes) }
+
+func (m *memory) ReserveForFilter(ctx context.Context, queue string, bytes int64) error {
+	return m.lease.ReserveForFilter(ctx, queue, bytes)
+}
+
+func (m *memory) TryReserveForFilter(queue string, bytes int64) bool {
+	return m.lease.TryReserveForFilter(queue, bytes)
+}
 
 // Return serves budget.Return.
 func (m *memory) Return(bytes int64) { m.lease.Return(bytes) }

@@ -10,8 +10,10 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/requests/filtermem"
 	"github.com/iggykafka/gateway/internal/requests/grace"
 	"github.com/iggykafka/gateway/internal/util/fair"
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 // ErrBudget means that the process-wide memory budget stayed exhausted for the
@@ -22,16 +24,18 @@ var ErrBudget = errors.New("memory budget exhausted")
 // and estimated response sizes. When it is exhausted, requests queue in arrival
 // order, and uploads ([Lease.BeginUpload]) behind them. A part is set aside for requests that are
 // read early, so that in-flight requests never wait for memory held by requests that wait for them.
-// Elastic reservations ([Lease.ReserveElastic]) may use at most half of the rest.
+// Elastic reservations ([Lease.ReserveElastic]) may use at most half of the rest, and so may record filters
+// ([Lease.ReserveForFilter]).
 type Budget struct {
 	total   int64
 	wait    time.Duration
 	onTime  int64 // total minus the part for early requests
 	sem     *fair.Semaphore
 	early   *semaphore.Weighted
-	elastic *elasticShare       // its memory is also charged to sem
-	unread  *semaphore.Weighted // the allowance of [Lease.Sending]; also charged to sem
-	partial *semaphore.Weighted // the allowance of uploads that will reserve more; also charged to sem
+	elastic *elasticShare         // its memory is also charged to sem
+	unread  *semaphore.Weighted   // the allowance of [Lease.Sending]; also charged to sem
+	partial *semaphore.Weighted   // the allowance of uploads that will reserve more; also charged to sem
+	filters *workmem.Pool[string] // also charged to sem, except for one request that exceeds it
 
 	used           atomic.Int64
 	arriving       atomic.Int64 // the part of used that uploads hold
@@ -71,10 +75,12 @@ func (b *Budget) RecordWait(waited time.Duration, refused bool) {
 func NewBudget(total, early int64, wait time.Duration) *Budget {
 	onTime := total - early
 	reserve := uploadReserve(onTime)
+	sem := fair.NewSemaphore(onTime, reserve, onTime/16)
 	return &Budget{
 		total: total, wait: wait, onTime: onTime,
-		sem: fair.NewSemaphore(onTime, reserve, onTime/16), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
+		sem: sem, early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
 		unread: semaphore.NewWeighted(onTime / 8), partial: semaphore.NewWeighted(onTime/2 - reserve),
+		filters: newFilterShare(sem, onTime),
 	}
 }
 
@@ -99,6 +105,8 @@ type Lease struct {
 	before Before
 	early  int64
 	upload *upload // nil unless the request is an upload
+	// filtered is what the request holds of the filters' share, or nil. It is not part of held.
+	filtered *workmem.Claim[string]
 }
 
 // Before is the in-flight request that precedes an early one on its connection.
@@ -139,6 +147,9 @@ func (l *Lease) releaseEarly(n int64) {
 // reservations stay held. A Produce request with acks=0 waits longer, and
 // also if ctx has ended.
 func (l *Lease) Reserve(ctx context.Context, n int64) error {
+	if l.filtered.Held() > 0 {
+		return l.ReserveForFilter(ctx, l.filtered.Key(), n)
+	}
 	b := l.budget
 	if b != nil && n > 0 {
 		gift := min(n, l.left)
@@ -180,8 +191,7 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 		l.hold(n)
 		return nil
 	case n > b.onTime-l.held: // it would wait for itself
-		b.refused.Add(1)
-		return cause.ByClient(fmt.Errorf("%w: request needs %d bytes, limit %d", ErrBudget, l.held+n, b.onTime))
+		return b.refuseTooLarge(l.held + n)
 	}
 	b.waits.Add(1)
 	began := time.Now()
@@ -197,6 +207,12 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 	}
 	b.refused.Add(1)
 	return fmt.Errorf("%w: could not reserve %d bytes within %v%s", ErrBudget, n, waited.Round(time.Millisecond), b.holders())
+}
+
+// refuseTooLarge counts and returns the error of a request that needs more bytes than the main budget has.
+func (b *Budget) refuseTooLarge(bytes int64) error {
+	b.refused.Add(1)
+	return cause.ByClient(fmt.Errorf("%w: request needs %d bytes, limit %d: %w", ErrBudget, bytes, b.onTime, filtermem.ErrNeverFits))
 }
 
 // await waits for n bytes of the main budget.
@@ -245,6 +261,7 @@ func (l *Lease) hold(n int64) {
 
 // Return frees n bytes that Reserve has charged, and that the request no longer uses.
 func (l *Lease) Return(n int64) {
+	n -= l.returnFiltered(n)
 	if early := min(n, l.early); early > 0 {
 		l.releaseEarly(early)
 		n -= early
@@ -252,11 +269,13 @@ func (l *Lease) Return(n int64) {
 	if held := min(n, l.held-l.elastic); held > 0 {
 		l.hold(-held)
 		l.budget.sem.Release(held)
+		n -= held
 	}
+	l.left = min(l.left+n, l.free) // the rest was not charged
 }
 
 // Held returns the bytes charged to the lease.
-func (l *Lease) Held() int64 { return l.held + l.early }
+func (l *Lease) Held() int64 { return l.held + l.early + l.filtered.Held() }
 
 // Sending reduces the lease to an encoded response that occupies n bytes. Only Release may
 // follow. The client decides how long a response stays in memory, so responses that are
@@ -267,9 +286,10 @@ func (l *Lease) Sending(n int64) (fits bool) {
 	if spare := l.early - max(0, n-l.free); l.early > 0 && spare > 0 {
 		l.releaseEarly(spare)
 	}
+	fits = l.leaveFilterShare(max(0, n-l.free))
 	fixed := l.held - l.elastic
 	if fixed == 0 {
-		return true
+		return fits
 	}
 	b := l.budget
 	keep := min(fixed, max(0, n-l.free-l.elastic))
@@ -279,13 +299,16 @@ func (l *Lease) Sending(n int64) (fits bool) {
 		return false
 	}
 	l.unread = keep
-	return true
+	return fits
 }
 
 // Contended reports whether the lease holds memory while other requests are waiting for the
 // budget. Elastic memory and a response that fits its allowance do not count. A request that is
 // still being read does not have to give way to uploads.
 func (l *Lease) Contended() bool {
+	if l.filtered.Held() > 0 && l.budget.filters.Contended() {
+		return true
+	}
 	if l.held <= l.elastic+l.unread {
 		return false
 	}
@@ -296,6 +319,8 @@ func (l *Lease) Contended() bool {
 func (l *Lease) Release() {
 	l.EndUpload()
 	l.releaseElastic()
+	l.returnFiltered(l.filtered.Held())
+	l.filtered = nil
 	if l.unread > 0 {
 		l.budget.unread.Release(l.unread)
 		l.unread = 0

@@ -45,7 +45,7 @@ func TestNobodyWaitsForItself(t *testing.T) {
 		began := time.Now()
 		err := l.Reserve(context.Background(), 91)
 		require.ErrorIs(t, err, ErrBudget)
-		require.EqualError(t, err, "memory budget exhausted: request needs 101 bytes, limit 100")
+		require.EqualError(t, err, "memory budget exhausted: request needs 101 bytes, limit 100: it can never fit")
 		require.Equal(t, began, time.Now())
 		require.Equal(t, Stats{Total: 100, Used: 10, Refused: 1}, b.Stats())
 		require.NoError(t, l.Reserve(context.Background(), 90))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/requests/filtermem"
 )
 
 // Reserve charges a response of size encoded bytes, whose Go values take memory bytes. Its error
@@ -31,3 +32,20 @@ func Return(call handler.Call, bytes int64) {
 		memory.Return(bytes)
 	}
 }
+
+// ForFilters returns the memory for a request's record filters.
+func ForFilters(call handler.Call) filtermem.Memory {
+	if memory, ok := call.Memory.(filtermem.Memory); ok {
+		return memory
+	}
+	return withoutShare{call}
+}
+
+// withoutShare makes ordinary reservations, for a handler.Memory that is not the dispatcher's.
+type withoutShare struct{ call handler.Call }
+
+func (m withoutShare) ReserveForFilter(ctx context.Context, _ string, bytes int64) error {
+	return m.call.Reserve(ctx, bytes)
+}
+
+func (withoutShare) TryReserveForFilter(string, int64) bool { return false }
