@@ -17,17 +17,26 @@ type Record struct {
 // not fit into a decoder's buffer; it grows as the bytes come.
 const firstScratch = 4 * readBuffer
 
+// trustedScratch is how much of a record must have come before its declared size is
+// allocated at once. Growing all the way would leave several times that size as garbage.
+const trustedScratch = 8 << 20
+
+// oversized is the error of a compressed record above the limit. It also matches ErrTooLong.
+type oversized struct{ error }
+
+func (e oversized) Unwrap() []error { return []error{e.error, ErrTooLong} }
+
 // Read calls visit for each record of the batch, in order, until it returns an
-// error, which Read returns. Compressed records above limit bytes are refused;
-// uncompressed ones are bounded by the batch.
+// error, which Read returns. Compressed records above limit bytes are refused with an error
+// that matches both ErrInvalid and ErrTooLong; uncompressed ones are bounded by the batch.
 //
 // The record is valid during the call alone. Of an uncompressed batch its fields
 // alias Bytes, and stay valid as long as those; of a compressed one they alias
 // memory that the next record overwrites.
 //
 // Beside DecoderMemory it takes memory for one record, which grows with what is
-// really there: at most twice the limit, and none where the largest record is
-// below 32 KiB. Nothing is allocated per record.
+// really there, and beyond 8 MiB to the record's size: at most twice the limit, and
+// none where the largest record is below 32 KiB. Nothing is allocated per record.
 //
 // ErrInvalid when the records do not decode; the batch need not have been
 // checked. The error of ctx, which is looked at while compressed records are
@@ -75,7 +84,11 @@ func (s *source) readRecord(r *Record, limit int32, scratch []byte) ([]byte, err
 		return scratch, err
 	}
 	if size < 0 || size > limit {
-		return scratch, fmt.Errorf("%w: a record of %d bytes, limit %d", ErrInvalid, size, limit)
+		err := fmt.Errorf("%w: a record of %d bytes, limit %d", ErrInvalid, size, limit)
+		if size > limit && s.in != nil {
+			err = oversized{err}
+		}
+		return scratch, err
 	}
 	body, scratch, err := s.take(int(size), scratch)
 	if err != nil {
@@ -104,6 +117,9 @@ func (s *source) take(n int, scratch []byte) (piece, grown []byte, err error) {
 		part := s.buf[:min(len(s.buf), n-len(scratch))]
 		if cap(scratch) == 0 {
 			scratch = make([]byte, 0, min(n, firstScratch))
+		}
+		if len(scratch) >= trustedScratch && cap(scratch) < n {
+			scratch = append(make([]byte, 0, n), scratch...)
 		}
 		scratch = append(scratch, part...)
 		s.buf = s.buf[len(part):]

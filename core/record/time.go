@@ -61,10 +61,15 @@ func MaxTimeFrom(b Batch, from int32) (offsetDelta int32, timestamp int64, ok bo
 // eachFrom calls visit with the offset deltas and timestamps of the records at an
 // offset delta or above, until it wants no more.
 func (b Batch) eachFrom(from int32, visit func(delta int32, at int64) (more bool)) error {
-	return b.walk(context.Background(), math.MaxInt32, func(_ int32, f fields) (bool, error) {
-		if from > 0 && f.offsetDelta < from {
-			return true, nil
-		}
+	return b.ReadTimes(context.Background(), func(delta int32, at int64) bool {
+		return from > 0 && delta < from || visit(delta, at)
+	})
+}
+
+// ReadTimes calls visit with each record's offset delta and timestamp, until it wants no more. Unlike
+// [Batch.Read], it needs only DecoderMemory, however large the records are. It has the same errors.
+func (b Batch) ReadTimes(ctx context.Context, visit func(offsetDelta int32, ms int64) (more bool)) error {
+	return b.walk(ctx, math.MaxInt32, func(_ int32, f fields) (bool, error) {
 		at := b.BaseTimestamp + f.timestampDelta
 		if b.LogAppendTime() {
 			at = b.MaxTimestamp

@@ -175,16 +175,25 @@ func TestAcceptedBatchFitsIntoAFetchResponse(t *testing.T) {
 	}
 }
 
-// Memory for decoders is reserved before they start, once for each size.
+// returning also notes the bytes that are returned, as negative charges.
+type returning struct{ *handlertest.Charges }
+
+func (r returning) Return(bytes int64) {
+	if bytes > 0 {
+		*r.Charges = append(*r.Charges, -bytes)
+	}
+}
+
+// Memory for decoders is reserved before they start, once for each size, and never while a smaller one is held.
 func TestDecodersAreCharged(t *testing.T) {
 	plain, gzip := recordtest.Values("v").Bytes(), recordtest.Values("v").Compressed(record.Gzip).Batch(t)
 	zstd := recordtest.Values("v").Compressed(record.Zstd).Batch(t)
 	var charged handlertest.Charges
 	req := request(9, 1, topic("plain", part(0, plain), part(1, bytes.Clone(gzip.Bytes))),
 		topic("small", part(0, bytes.Clone(gzip.Bytes))), topic("stamped", part(0, zstd.Bytes), part(1, bytes.Clone(gzip.Bytes))))
-	_, err := produce.NewHandler(produce.Params{Store: store()}).Handle(context.Background(), handler.Call{Memory: &charged}, req)
+	_, err := produce.NewHandler(produce.Params{Store: store()}).Handle(context.Background(), handler.Call{Memory: returning{&charged}}, req)
 	require.NoError(t, err)
-	require.Equal(t, handlertest.Charges{gzip.DecoderMemory(), zstd.DecoderMemory() - gzip.DecoderMemory()}, charged)
+	require.Equal(t, handlertest.Charges{gzip.DecoderMemory(), -gzip.DecoderMemory(), zstd.DecoderMemory(), -zstd.DecoderMemory()}, charged)
 
 	f := store()
 	handlertest.Spent(t, produce.NewHandler(produce.Params{Store: f}), req)

@@ -14,7 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/requests/budget"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 )
 
 // This file validates each partition of a Produce request before its batch is appended: the topic,
@@ -40,6 +42,7 @@ type checker struct {
 	now        int64 // current time in Unix milliseconds
 	errorsLeft int   // how many more invalid records the response may list
 	reserved   int64 // bytes that the request has reserved for decompression
+	copyLimit  int   // the size up to which the batches that the store will recompress can be fetched; 0 if there are none
 
 	// txnDenial, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.
@@ -72,9 +75,11 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 		e.fail(kerr.CorruptMessage, "%v", corrupt)
 		return batch, nil
 	}
-	// Batches are decompressed one at a time, so reserve only the largest decoder's memory.
+	// Batches are decompressed one at a time, so reserve only the largest decoder's memory. Requests
+	// that kept a smaller one meanwhile could all wait for each other.
 	if need := batch.DecoderMemory(); need > c.reserved {
-		if err := c.call.Reserve(ctx, need-c.reserved); err != nil {
+		budget.Return(c.call, c.reserved)
+		if err := c.call.Reserve(ctx, need); err != nil {
 			return batch, err
 		}
 		c.reserved = need
@@ -88,6 +93,9 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 	// wrongly claims LogAppendTime.
 	if !config.LogAppendTime && (maxTimestamp != batch.MaxTimestamp || batch.LogAppendTime()) {
 		batch.SetCreateTime(maxTimestamp)
+	}
+	if recompress.Needed(&batch, &config) && (c.copyLimit == 0 || c.maxFetchable() < c.copyLimit) {
+		c.copyLimit = c.maxFetchable()
 	}
 	return batch, nil
 }

@@ -39,6 +39,7 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/budget"
 	"github.com/iggykafka/gateway/internal/requests/grace"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
@@ -171,6 +172,9 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	if call.Overlap != nil {            // several requests of this connection may be in progress at once
 		// Let the connection's next request start as soon as the store has queued these batches.
 		ctx = s.order.withYield(ctx, &call, req)
+	}
+	if c.copyLimit > 0 {
+		ctx = recompress.WithFetchLimit(ctx, c.copyLimit)
 	}
 	s.append(ctx, req.Version, set.entries)
 	call.AwaitTurn() // wait for the connection's earlier requests, to record results in request order

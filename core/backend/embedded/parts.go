@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // components are the parts of an open store. They all depend on the open metadata store, so they
@@ -53,7 +54,7 @@ func (s *Store) load(ctx context.Context, m *kv.DB) error {
 	c.checkpoints = partition.NewCheckpointer(m, c.mode, wake)
 	c.topics = topics.NewTable(&partition.Deps{
 		Dir: s.dir, Meta: m, Files: c.files, Guard: c.disk, Remover: remover, Mode: c.mode, Checkpoints: c.checkpoints,
-		Now: s.opts.Now, Producers: producerDeps,
+		Now: s.opts.Now, Producers: producerDeps, Searches: timesearch.NewMemory(),
 	}, s.configs)
 	c.offsets = state.NewOffsets(m, c.topics, c.disk, s.offsetBudget, background, s.log)
 	c.admin = &topics.Admin{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 	"github.com/iggykafka/gateway/internal/transactions/producerid"
 	"github.com/iggykafka/gateway/internal/util/iolock"
@@ -44,8 +44,8 @@ type Store struct {
 	producerID   atomic.Int64    // the last one that was assigned
 	ranges       *segment.Ranges // counts the file descriptors that fetches hold for sendfile
 	offsetBudget *state.Budget   // limits the total size of committed offsets
-	recompressor recompressor    // limits how many batches are recompressed at a time
-	keyLimit     int             // maximum number of record keys that a compaction pass indexes
+	recompressor *recompress.Converter
+	keyLimit     int // maximum number of record keys that a compaction pass indexes
 	sizeLimit    sizelimit.Limit
 	limitReport  *cleaner.LimitReport
 	// producerLimit is the number of producers' keys that all partitions together keep in memory.
@@ -87,7 +87,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		dir:          volume.New(opts.FS, cfg.Dir, opts.Log, opts.Now()),
 		ranges:       segment.NewRanges(opts.Log),
 		offsetBudget: state.NewBudget(state.MaxOffsetsBytes),
-		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),
+		recompressor: recompress.New(),
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 
 		producerLimit:   producers.MaxLoaded,

@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/reader"
 	"github.com/iggykafka/gateway/core/backend/watch"
-	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/filerange"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -43,14 +43,19 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		} else if err == nil {
 			err = s.disk.Room() // fails if the disk is full
 		}
-		var batch *record.Batch
-		if err == nil {
-			batch, err = s.recompressor.inTopicCodec(ctx, p.Topic, &a.Batch)
-		}
 		if err != nil {
 			return partition.Refused(err), nil
 		}
-		return p.Append(batch, a.Guard, a.Follows)
+		config := &p.Topic.Info().Config
+		if !recompress.Needed(&a.Batch, config) {
+			return p.Append(&a.Batch, a.Guard, a.Follows)
+		}
+		converted, release, err := s.recompressor.Convert(ctx, a.Partition, a.Batch, config)
+		if err != nil {
+			return partition.Refused(err), nil
+		}
+		defer release()
+		return p.Append(&converted, a.Guard, a.Follows)
 	})
 }
 

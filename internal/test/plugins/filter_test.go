@@ -21,7 +21,6 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/plugin"
@@ -288,28 +287,6 @@ func TestGrownResponseFitsLimits(t *testing.T) {
 	all := []int64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	require.Equal(t, map[string][]int64{"grown": all, "plain": all}, offsets)
 	require.Empty(t, logs.FilterMessage("connection closed").All())
-}
-
-// Decompressed records count against the memory budget, and all of it is returned.
-func TestFilterChargesMemory(t *testing.T) {
-	t.Parallel()
-	var budget *guard.Budget
-	log, logs := captureLog()
-	addr := gatewaytest.Start(t, log, fx.Populate(&budget), gatewaytest.Config(func(c *app.Config) {
-		c.Server.MemoryBudget, c.Server.MaxFrameSize, c.Server.RequestMemory = 20<<20, 2<<20, 2<<20
-	}),
-		plugin.New("mark", plugin.Filter{Topics: []string{"t"}, Produce: appending("!"), Fetch: appending("!")}))
-	createTopics(t, addr, "t")
-	require.Zero(t, send(t, addr, []string{"t"}, batchOf(record.Zstd, strings.Repeat("x", 1<<20)))[0].Partitions[0].ErrorCode)
-	require.Len(t, consume(t, addr, "t", 1)[0].Value, 1<<20+2)
-
-	req := &kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batchOf(record.Zstd, strings.Repeat("x", 12<<20))}}},
-	}}
-	_, err := req.RequestWith(t.Context(), newClient(t, addr, kgo.MaxVersions(kversion.V2_8_0())).SeedBrokers()[0])
-	require.Error(t, err)
-	require.Equal(t, "memory_budget", closeReason(t, logs)["reason"])
-	require.Eventually(t, func() bool { return budget.Stats().Used == 0 }, timeout, time.Millisecond)
 }
 
 func TestUnreadableBatchIsNotSentUnfiltered(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // Deps are what all partitions of an open store share.
@@ -30,6 +31,7 @@ type Deps struct {
 	Checkpoints *Checkpointer
 	Now         func() time.Time
 	Producers   *producers.Deps
+	Searches    *timesearch.Memory
 }
 
 // Log is one partition. Each lock guards the fields that follow it.
@@ -93,7 +95,7 @@ func (p *Log) ID() schema.Partition {
 // Reader returns the access to the partition's batches.
 func (p *Log) Reader() reader.Reader {
 	files := reader.Files{ID: p.ID(), Dir: p.deps.Dir, Meta: p.deps.Meta, Cache: p.deps.Files}
-	return reader.Reader{Files: files, Log: p, Topic: p.Topic, Epochs: &p.epochs}
+	return reader.Reader{Files: files, Log: p, Topic: p.Topic, Epochs: &p.epochs, Searches: p.deps.Searches}
 }
 
 // Err returns backend.ErrUnknownTopic if the partition is deleted, and backend.ErrStorage if it is offline.

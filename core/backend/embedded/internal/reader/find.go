@@ -86,19 +86,36 @@ func (r Reader) findInSegment(ctx context.Context, seg segment.Segment, start, m
 		if h.MaxTime < ms || h.Last < start {
 			continue
 		}
-		b, err := r.batchAt(seg, h)
+		found, ok, err := r.findInBatch(ctx, seg, h, match)
 		if err != nil {
 			return NotFound, false, err
-		}
-		found, ok, err := match(b)
-		if err != nil {
-			return NotFound, false, r.ReadError(seg, h.pos, err)
 		}
 		if ok {
 			return found, true, nil
 		}
 	}
 	return NotFound, false, nil
+}
+
+// findInBatch reads a batch and passes it to match, once there is memory for each step.
+func (r Reader) findInBatch(ctx context.Context, seg segment.Segment, h positionedHeader, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
+	memory := r.Searches.Of(r.ID.Partition)
+	read, err := memory.ReserveRead(ctx, h.Size)
+	if err != nil {
+		return NotFound, false, err
+	}
+	defer read.Release()
+	b, err := r.batchAt(seg, h)
+	if err != nil {
+		return NotFound, false, err
+	}
+	decoder, err := memory.ReserveDecoder(ctx, b)
+	if err != nil {
+		return NotFound, false, err
+	}
+	defer decoder.Release()
+	found, ok, err := match(b)
+	return found, ok, r.ReadError(seg, h.pos, err)
 }
 
 // startPosition returns the byte position in a segment at which the search for the timestamp ms begins.

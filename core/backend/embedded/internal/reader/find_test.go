@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
@@ -16,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // timed returns batches of two records with these timestamps, and an index entry for each but the first.
@@ -254,4 +256,34 @@ func TestSearchByTimeFarFromTheLogStartOffset(t *testing.T) {
 	batches, _ := timed(t, base, 1, 2)
 	f.add(0, batches...)
 	f.requireTime(1, backend.Found{Offset: base, Timestamp: 1})
+}
+
+func TestSearchesByTimeWaitForMemory(t *testing.T) {
+	f := newFixture(t)
+	batch := recordtest.Values("a", "b").Compressed(record.Zstd).Batch(t)
+	f.add(0, batch)
+	f.startAt(1)
+	memory := f.Searches.Of(f.ID.Partition)
+	for name, reserve := range map[string]func(context.Context) (*timesearch.Claim, error){
+		"read":    func(ctx context.Context) (*timesearch.Claim, error) { return memory.ReserveRead(ctx, 1<<20) },
+		"decoder": func(ctx context.Context) (*timesearch.Claim, error) { return memory.ReserveDecoder(ctx, batch) },
+	} {
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		var others []*timesearch.Claim
+		for claim, err := reserve(ended); err == nil; claim, err = reserve(ended) {
+			others = append(others, claim)
+		}
+		others[0].TryGrow(f.ID.Partition, 1<<20) // beyond what could be left for a smaller read
+
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		_, err := f.FindTime(ctx, 0)
+		cancel()
+		require.ErrorIs(t, err, context.DeadlineExceeded, name)
+
+		for _, claim := range others {
+			claim.Release()
+		}
+		f.requireTime(0, backend.Found{Offset: 1, Timestamp: batch.MaxTimestamp})
+	}
 }

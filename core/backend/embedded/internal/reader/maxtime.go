@@ -77,7 +77,7 @@ func (r Reader) maxTimestampIn(ctx context.Context, g segment.Segment, start int
 			continue
 		}
 		if h.Base < start {
-			h.MaxTime, err = r.maxTimestampOf(g, h, start)
+			h.MaxTime, err = r.maxTimestampOf(ctx, g, h, start)
 			if err != nil {
 				return -1, err
 			}
@@ -98,14 +98,13 @@ func (r Reader) maxTimestampFromIndex(g segment.Segment, start int64) (latest in
 
 // maxTimestampOf returns the largest timestamp at or after the log start offset,
 // within the batch that contains that offset.
-func (r Reader) maxTimestampOf(g segment.Segment, h positionedHeader, start int64) (int64, error) {
-	b, err := r.batchAt(g, h)
-	if err != nil {
+func (r Reader) maxTimestampOf(ctx context.Context, g segment.Segment, h positionedHeader, start int64) (int64, error) {
+	found, ok, err := r.findInBatch(ctx, g, h, func(b record.Batch) (backend.Found, bool, error) {
+		_, timestamp, ok, err := record.MaxTimeFrom(b, offsetsBelow(b, start))
+		return backend.Found{Timestamp: timestamp}, ok, err
+	})
+	if err != nil || !ok {
 		return -1, err
 	}
-	_, timestamp, ok, err := record.MaxTimeFrom(b, offsetsBelow(b, start))
-	if err != nil || !ok {
-		return -1, r.ReadError(g, h.pos, err)
-	}
-	return timestamp, nil
+	return found.Timestamp, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // Log is what a Reader needs of a partition. The errors say that it is deleted or offline.
@@ -34,9 +35,10 @@ type Topic interface {
 // Reader reads one partition.
 type Reader struct {
 	Files
-	Log    Log
-	Topic  Topic
-	Epochs *Epochs
+	Log      Log
+	Topic    Topic
+	Epochs   *Epochs
+	Searches *timesearch.Memory
 }
 
 // Read returns whole batches from an offset on.

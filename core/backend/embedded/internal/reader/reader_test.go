@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -60,7 +61,7 @@ func newFixtureOn(t *testing.T, files vfs.FS, path string) *fixture {
 	dir := volume.New(errorfs.Wrap(files, errorfs.InjectorFunc(f.inject)), path, zap.New(core), time.Now())
 	cache := segment.NewCache(dir.FS, 100, segment.NewRanges(dir.Log))
 	t.Cleanup(func() { require.NoError(t, cache.CloseAll()) })
-	f.Reader = Reader{Files: Files{Dir: dir, Meta: meta, Cache: cache}, Log: f, Topic: f, Epochs: new(Epochs)}
+	f.Reader = Reader{Files: Files{Dir: dir, Meta: meta, Cache: cache}, Log: f, Topic: f, Epochs: new(Epochs), Searches: timesearch.NewMemory()}
 	return f
 }
 

@@ -331,3 +331,20 @@ func TestCloseInTheMiddle(t *testing.T) {
 func (f *writerFakes) appendClosed() backend.Appended {
 	return f.Append(context.Background(), []backend.Append{{Partition: f.id(0), Batch: recordtest.Values("x").Batch(f)}})[0]
 }
+
+// The first attempts to encode these batches have too little memory.
+func TestBatchesThatExpandFar(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1)
+	large := string(make([]byte, 900<<10))
+	want := []string{large, large, large + large}
+	require.NoError(t, f.append(0, recordtest.Values(want[:2]...).Compressed(record.Zstd)).Err)
+	require.NoError(t, f.append(0, recordtest.Values(want[2]).Compressed(record.Zstd)).Err)
+	require.Equal(t, want, f.values(0))
+
+	huge := recordtest.New(recordtest.Record{Value: make([]byte, format.MaxBatchBytes+1)})
+	err := f.append(0, huge.Compressed(record.Zstd)).Err
+	require.ErrorIs(t, err, backend.ErrTooLarge)
+	require.ErrorIs(t, err, record.ErrTooLong, "the record is refused before it is decompressed")
+	f.freed(0)
+}

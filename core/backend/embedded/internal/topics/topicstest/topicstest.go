@@ -31,6 +31,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // Disk is a disktest.Disk that can report its size.
@@ -91,6 +92,7 @@ func open(t *testing.T) *Store {
 	s.Syncer = durability.Syncer{Dir: s.Dir, Files: s.Files}
 	s.Mode = durability.NewFlushed(s.Syncer, meta, s.Guard, s.Tasks, wake)
 	s.Checkpoints = partition.NewCheckpointer(meta, s.Mode, wake)
+	s.Searches = timesearch.NewMemory()
 	s.Producers = &producers.Deps{Meta: meta, Budget: producers.NewBudget(producers.MaxLoaded, wake), Expiration: 24 * time.Hour}
 	s.Forget()
 	return s

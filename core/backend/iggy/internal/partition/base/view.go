@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // maxReadBytes limits how much one Read polls in search of records that are not hidden.
@@ -57,13 +58,13 @@ func (v *View) stored(ctx context.Context, from, until int64, wanted func(page) 
 
 // visible is stored, but the batches have only the records that consumers get. With exact, that is
 // also true of the records before from.
-func (v *View) visible(ctx context.Context, from, until int64, exact bool, wanted func(page) bool, visit func(Entry) bool) error {
+func (v *View) visible(ctx context.Context, from, until int64, exact bool, visit func(Entry) bool) error {
 	var failure error
 	filter := format.Filter{State: v.state, Until: v.cut}
 	if exact {
 		filter.From = from
 	}
-	err := v.stored(ctx, from, until, wanted, func(e Entry) bool {
+	err := v.stored(ctx, from, until, nil, func(e Entry) bool {
 		if e.Batch, failure = filter.Apply(ctx, e.Batch); e.Bytes == nil || e.LastOffset() < from {
 			return failure == nil
 		}
@@ -75,7 +76,7 @@ func (v *View) visible(ctx context.Context, from, until int64, exact bool, wante
 // Each visits the batches from an offset on, with the records that consumers get, until visit
 // returns false. An entry is valid during the call.
 func (v *View) Each(ctx context.Context, from int64, visit func(Entry) bool) error {
-	return v.visible(ctx, from, v.cut, true, nil, visit)
+	return v.visible(ctx, from, v.cut, true, visit)
 }
 
 // Read is that of backend.Logs, but adds no batch for a gap. It has covered the offsets before next.
@@ -89,7 +90,7 @@ func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int
 		if i < len(v.Pages) {
 			until = min(until, v.Pages[i].First)
 		}
-		err = v.visible(ctx, next, until, false, nil, func(e Entry) bool {
+		err = v.visible(ctx, next, until, false, func(e Entry) bool {
 			if full = len(out)+len(e.Bytes) > req.MaxBytes && (len(out) > 0 || !req.AtLeastOne); !full {
 				out, next = append(out, e.Bytes...), e.LastOffset()+1
 			}
@@ -103,36 +104,57 @@ func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int
 	return out, next, err
 }
 
-// FindTime returns the first record from an offset on whose timestamp is at least ms.
-func (v *View) FindTime(ctx context.Context, from, ms int64) (found backend.Found, ok bool, _ error) {
+// times visits the offsets and timestamps of the records that consumers get between two offsets, until visit returns
+// false. It may leave out those below least. Unlike visible, it builds no batch, and so needs only a decoder.
+func (v *View) times(ctx context.Context, memory timesearch.Partition, from, until, least int64, visit func(backend.Found) bool) error {
 	var failure error
-	err := v.visible(ctx, from, v.cut, true, func(p page) bool { return p.MaxTime >= ms }, func(e Entry) bool {
-		var delta int32
-		delta, found.Timestamp, ok, failure = record.FindTime(e.Batch, ms)
-		found.Offset = e.BaseOffset + int64(delta)
-		return !ok && failure == nil
+	more := true
+	err := v.stored(ctx, from, until, func(p page) bool { return p.MaxTime >= least }, func(e Entry) bool {
+		if e.MaxTimestamp < least || v.state.NextVisible(e.BaseOffset) > e.LastOffset() {
+			return true
+		}
+		decoder, err := memory.ReserveDecoder(ctx, e.Batch)
+		if err != nil {
+			failure = err
+			return false
+		}
+		defer decoder.Release()
+		hidden := v.state.Cursor(e.BaseOffset)
+		failure = e.ReadTimes(ctx, func(delta int32, ms int64) bool {
+			if offset := e.BaseOffset + int64(delta); from <= offset && offset < v.cut && !hidden.Hides(offset) {
+				more = visit(backend.Found{Offset: offset, Timestamp: ms})
+			}
+			return more
+		})
+		return more && failure == nil
 	})
-	return found, ok, cmp.Or(err, failure)
+	return cmp.Or(err, failure)
+}
+
+// FindTime returns the first record from an offset on whose timestamp is at least ms.
+func (v *View) FindTime(ctx context.Context, memory timesearch.Partition, from, ms int64) (found backend.Found, ok bool, _ error) {
+	err := v.times(ctx, memory, from, v.cut, ms, func(r backend.Found) bool {
+		found, ok = r, r.Timestamp >= ms
+		return !ok
+	})
+	return found, ok, err
 }
 
 // FindMaxTime returns the first record with the largest timestamp from an offset on. later is that of
 // the offsets after the cut, and has a negative offset if there is none.
-func (v *View) FindMaxTime(ctx context.Context, from int64, later backend.Found) (backend.Found, error) {
-	var failure error
+func (v *View) FindMaxTime(ctx context.Context, memory timesearch.Partition, from int64, later backend.Found) (backend.Found, error) {
 	best := later
 	for _, p := range slices.Backward(v.Pages[v.pageAt(from):]) { // the last page usually rules out the others
 		if best.Offset >= 0 && p.MaxTime < best.Timestamp {
 			continue
 		}
-		err := v.visible(ctx, max(from, p.First), p.Next, true, nil, func(e Entry) bool {
-			delta, ms, ok, err := record.MaxTimeFrom(e.Batch, 0)
-			if offset := e.BaseOffset + int64(delta); ok && (best.Offset < 0 || ms > best.Timestamp || ms == best.Timestamp && offset < best.Offset) {
-				best = backend.Found{Offset: offset, Timestamp: ms}
+		err := v.times(ctx, memory, max(from, p.First), p.Next, math.MinInt64, func(r backend.Found) bool {
+			if best.Offset < 0 || r.Timestamp > best.Timestamp || r.Timestamp == best.Timestamp && r.Offset < best.Offset {
+				best = r
 			}
-			failure = err
-			return err == nil
+			return true
 		})
-		if err = cmp.Or(err, failure); err != nil {
+		if err != nil {
 			return later, err
 		}
 	}

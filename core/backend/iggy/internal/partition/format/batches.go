@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // maxFetchMessages limits the messages of a poll, whatever their size.
@@ -47,18 +47,7 @@ type Batches struct {
 	refreshing refresher
 }
 
-func (*Batches) Recompress(ctx context.Context, b record.Batch, cfg *topicconfig.Config) (record.Batch, error) {
-	if !cfg.Recompress || b.Codec() == cfg.Codec || b.Control() {
-		return b, nil
-	}
-	converted, err := record.Recompress(ctx, b, cfg.Codec, int(cfg.MaxMessageBytes))
-	if errors.Is(err, record.ErrTooLong) {
-		err = fmt.Errorf("%w: with the topic's compression.type, the batch exceeds max.message.bytes (%d)", backend.ErrTooLarge, cfg.MaxMessageBytes)
-	}
-	return converted, err
-}
-
-func (f *Batches) Encode(_ context.Context, b record.Batch, _ int32) (*driver.Run, int, error) {
+func (f *Batches) Encode(_ context.Context, b record.Batch, _ message.Limits) (*driver.Run, int, error) {
 	m, err := message.WrapBatch(b.Bytes, f.Stamps)
 	if err != nil {
 		return nil, 0, err
@@ -111,26 +100,37 @@ func (f *Batches) Keys(ctx context.Context, m *message.Message, visit func(Keyed
 	if _, _, ok := message.UnwrapBatch(m); !ok {
 		f.Bounds.ObserveNative() // so that the cleaner keeps its segment
 	}
-	return eachRecord(ctx, m, math.MinInt64, func(b *record.Batch, r *record.Record) bool {
+	return eachRecord(ctx, m, func(b *record.Batch, r *record.Record) bool {
 		return visit(Keyed{Offset: b.BaseOffset + int64(r.OffsetDelta), Key: r.Key, Tombstone: r.Value == nil, Size: StoredSize(m) / int64(b.Count)})
 	})
 }
 
-func (*Batches) Times(ctx context.Context, m *message.Message, _ batchcache.View, least int64, visit func(offset, ms int64) bool) (bool, error) {
-	return eachRecord(ctx, m, least, func(b *record.Batch, r *record.Record) bool {
-		if b.LogAppendTime() {
-			return visit(b.BaseOffset+int64(r.OffsetDelta), b.MaxTimestamp)
-		}
-		return visit(b.BaseOffset+int64(r.OffsetDelta), b.BaseTimestamp+r.TimestampDelta)
+func (*Batches) Times(
+	ctx context.Context, memory timesearch.Partition, m *message.Message, _ batchcache.View, least int64, visit func(offset, ms int64) bool,
+) (bool, error) {
+	b, _, ok := message.CountedBatch(m)
+	if !ok || b.Count <= 0 || b.MaxTimestamp < least {
+		return true, nil
+	}
+	decoder, err := memory.ReserveDecoder(ctx, b)
+	if err != nil {
+		return false, err
+	}
+	defer decoder.Release()
+	more := true
+	err = b.ReadTimes(ctx, func(delta int32, ms int64) bool {
+		more = visit(b.BaseOffset+int64(delta), ms)
+		return more
 	})
+	return more && err == nil, undecodable(&b, err)
 }
 
 var errStopped = errors.New("the visitor has stopped")
 
-// eachRecord visits the records of a message that counts, unless all timestamps are below least.
-func eachRecord(ctx context.Context, m *message.Message, least int64, visit func(*record.Batch, *record.Record) bool) (more bool, err error) {
+// eachRecord visits the records of a message that counts.
+func eachRecord(ctx context.Context, m *message.Message, visit func(*record.Batch, *record.Record) bool) (more bool, err error) {
 	b, _, ok := message.CountedBatch(m)
-	if !ok || b.Count <= 0 || b.MaxTimestamp < least {
+	if !ok || b.Count <= 0 {
 		return true, nil
 	}
 	err = b.Read(ctx, math.MaxInt32, func(r *record.Record) error {

@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // MaxBatchBytes limits the messages of one batch, which have to fit in one request. It covers
@@ -38,11 +39,9 @@ type Format interface {
 
 // Encoder turns batches into messages.
 type Encoder interface {
-	// Recompress returns a producer's batch as a topic stores it: b itself, or a copy.
-	Recompress(ctx context.Context, b record.Batch, cfg *topicconfig.Config) (record.Batch, error)
 	// Encode returns the messages of a batch, which do not alias it, and how many are envelopes.
-	// Its errors are those of message.FromBatch.
-	Encode(ctx context.Context, b record.Batch, maxRecordBytes int32) (run *driver.Run, envelopes int, err error)
+	// Its errors are those of message.FromBatch. The limits apply to the record format, which sets their WriterEpoch.
+	Encode(ctx context.Context, b record.Batch, limits message.Limits) (run *driver.Run, envelopes int, err error)
 	// Place prepares the messages of a batch for a send to the end of the log, at a mark. header is
 	// the batch's header as it is now. Place returns run or its replacement, and the mark after it.
 	Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark)
@@ -85,7 +84,7 @@ type Decoder interface {
 	// Keys visits records for compaction, until visit returns false. A key is valid during the call.
 	Keys(ctx context.Context, m *message.Message, visit func(Keyed) bool) (more bool, err error)
 	// Times visits the timestamps of records, until visit returns false. It may leave out those below least.
-	Times(ctx context.Context, m *message.Message, v batchcache.View, least int64, visit func(offset, ms int64) bool) (more bool, err error)
+	Times(ctx context.Context, memory timesearch.Partition, m *message.Message, v batchcache.View, least int64, visit func(offset, ms int64) bool) (more bool, err error)
 }
 
 // Keyed is what compaction needs of a record.

@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 // Records is the Format that native clients share with Kafka clients. Every message is one record,
@@ -20,12 +20,9 @@ func markAt(offset int64) message.Mark {
 	return message.Mark{Position: message.Position(offset), Offset: offset}
 }
 
-func (*Records) Recompress(_ context.Context, b record.Batch, _ *topicconfig.Config) (record.Batch, error) {
-	return b, nil
-}
-
-func (f *Records) Encode(ctx context.Context, b record.Batch, maxRecordBytes int32) (*driver.Run, int, error) {
-	return driver.EncodeBatch(ctx, f.Layout, b, message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: MaxBatchBytes, WriterEpoch: f.Stamps})
+func (f *Records) Encode(ctx context.Context, b record.Batch, limits message.Limits) (*driver.Run, int, error) {
+	limits.WriterEpoch = f.Stamps
+	return driver.EncodeBatch(ctx, f.Layout, b, limits)
 }
 
 func (*Records) Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark) {
@@ -80,7 +77,7 @@ func (*Records) Keys(_ context.Context, m *message.Message, visit func(Keyed) bo
 	return visit(k), nil
 }
 
-func (*Records) Times(_ context.Context, m *message.Message, v batchcache.View, _ int64, visit func(offset, ms int64) bool) (bool, error) {
+func (*Records) Times(_ context.Context, _ timesearch.Partition, m *message.Message, v batchcache.View, _ int64, visit func(offset, ms int64) bool) (bool, error) {
 	ms, err := message.Timestamp(m, v.LogAppendTime)
 	return err != nil || visit(offsetOf(m), ms), nil // consumers skip an unreadable message too
 }

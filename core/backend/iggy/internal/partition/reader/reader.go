@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -31,11 +32,12 @@ type Shared struct {
 	all *batchcache.Cache
 	// The loads ahead of readers are limited in number, and reserve their bytes in the cache.
 	prefetches *semaphore.Weighted
+	searches   *timesearch.Memory
 }
 
 // NewShared returns the shared state of readers.
 func NewShared(cfg part.Config, cache *batchcache.Cache) *Shared {
-	return &Shared{Config: cfg, all: cache, prefetches: semaphore.NewWeighted(int64(max(1, cfg.Prefetches)))}
+	return &Shared{Config: cfg, all: cache, prefetches: semaphore.NewWeighted(int64(max(1, cfg.Prefetches))), searches: timesearch.NewMemory()}
 }
 
 // Bounds is what a Reader needs of a bounds.Tracker.

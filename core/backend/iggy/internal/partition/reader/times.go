@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
 const (
@@ -29,7 +30,7 @@ var NotFound = backend.Found{Offset: -1, Timestamp: -1}
 func (p *Reader) FindTime(ctx context.Context, ms int64) (backend.Found, error) {
 	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) {
 		if l.base != nil {
-			if found, ok, err := l.base.FindTime(ctx, l.baseStart, ms); ok || err != nil {
+			if found, ok, err := l.base.FindTime(ctx, l.memory, l.baseStart, ms); ok || err != nil {
 				return found, err
 			}
 		}
@@ -51,15 +52,22 @@ func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
 		if l.base == nil || err != nil {
 			return found, err
 		}
-		return l.base.FindMaxTime(ctx, l.baseStart, found)
+		return l.base.FindMaxTime(ctx, l.memory, l.baseStart, found)
 	})
 }
 
 func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Found, error)) (found backend.Found, err error) {
+	memory := p.searches.Of(p.Partition.ID)
+	// A lookup holds the response of one poll at a time.
+	response, err := memory.ReserveRead(ctx, max(bounds.ScanBytes, p.Sizes.MeanSize()))
+	if err != nil {
+		return NotFound, err
+	}
+	defer response.Release()
 	for range lookupTries {
 		// The stored skew does not cover native clients and earlier releases.
 		skew := max(p.Skew.Get(), bounds.AssumedSkew+p.Clock.ServerBehindMs())
-		l := &timeLookup{p: p, skew: skew, view: p.view()}
+		l := &timeLookup{p: p, memory: memory, skew: skew, view: p.view()}
 		l.Bounds, err = p.CurrentBounds(ctx)
 		if stored.IsHoleError(err) {
 			l.Bounds, l.unknownEnd = p.Bounds.Visible(), err
@@ -101,7 +109,8 @@ func (l *timeLookup) prepare(ctx context.Context) (err error) {
 
 // timeLookup searches for timestamps within the bounds of a log.
 type timeLookup struct {
-	p *Reader
+	p      *Reader
+	memory timesearch.Partition
 	backend.Bounds
 	// base has the offsets from baseStart up to those bounds, or is nil.
 	base      *base.View
@@ -198,7 +207,7 @@ func (l *timeLookup) scan(ctx context.Context, at, end message.Position, count i
 			if first, _, ok := l.p.Format.Offsets(m); ok && i == 0 {
 				hidden = l.view.Compacted.Cursor(first) // which is faster than to advance it
 			}
-			if more, err := l.p.Format.Times(ctx, m, l.view, l.least, visitVisible); !more {
+			if more, err := l.p.Format.Times(ctx, l.memory, m, l.view, l.least, visitVisible); !more {
 				return err
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 )
 
 // This file is the caller's half of an append. In the caller's goroutine, each batch is encoded as Iggy messages and
@@ -154,46 +154,30 @@ func (w *Writer) enqueue(ctx context.Context, b *pendingBatch, request *backend.
 	b.producerTimestamp = request.Batch.MaxTimestamp
 	b.guard, b.followsInFlight = request.Guard, request.Follows
 	config := &topic.Info.Config
-	fullBytes, err := w.applyConfigAndCopy(ctx, b, config)
-	if err != nil {
-		return err
+	storedAsItIs := b.imported != nil || message.IsFiller(&b.batch)
+	if !storedAsItIs && recompress.Needed(&b.batch, config) && w.Format.IsBatchFormat() {
+		converted, release, err := w.recompressor.Convert(ctx, w.Partition.ID, b.batch, config)
+		if err != nil {
+			return err
+		}
+		defer release() // from then on, the queue's capacity covers the batch
+		b.batch = converted
+	}
+	fullBytes := b.batch.Bytes // the readers' copy may be only the header
+	w.copyForReaders(b)        // comes first, so that the timestamp is not written into the caller's bytes
+	if config.LogAppendTime && !storedAsItIs {
+		b.batch.SetLogAppendTime(w.Now().UnixMilli()) // finalizeAppendTime replaces this time later
 	}
 	if err := w.encode(ctx, b, fullBytes, config.MaxDecompressedBytes); err != nil {
 		return err
 	}
-	err = w.reserveMemory(ctx, b, fullBytes, config.MaxDecompressedBytes)
+	err := w.reserveMemory(ctx, b, fullBytes, config.MaxDecompressedBytes)
 	if err == nil {
 		err = w.queue.push(b)
 	}
 	if err != nil {
 		w.queue.release(b)
 	}
-	return err
-}
-
-// applyConfigAndCopy applies the topic's compression and timestamp type, and gives b its own copy of the batch. That
-// copy may be only the header, so it returns the bytes with all records, for encode.
-func (w *Writer) applyConfigAndCopy(ctx context.Context, b *pendingBatch, config *topicconfig.Config) ([]byte, error) {
-	storedAsItIs := b.imported != nil || message.IsFiller(&b.batch)
-	if config.Recompress && !storedAsItIs {
-		if err := w.recompress(ctx, b, config); err != nil {
-			return nil, err
-		}
-	}
-	fullBytes := b.batch.Bytes
-	w.copyForReaders(b) // comes first, so that the timestamp is not written into the caller's bytes
-	if config.LogAppendTime && !storedAsItIs {
-		b.batch.SetLogAppendTime(w.Now().UnixMilli()) // finalizeAppendTime replaces this time later
-	}
-	return fullBytes, nil
-}
-
-func (w *Writer) recompress(ctx context.Context, b *pendingBatch, config *topicconfig.Config) (err error) {
-	if err := w.encodeSlots.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	defer w.encodeSlots.Release(1)
-	b.batch, err = w.Format.Recompress(ctx, b.batch, config)
 	return err
 }
 
@@ -206,21 +190,6 @@ func (w *Writer) copyForReaders(b *pendingBatch) {
 		kept = kept[:record.HeaderSize]
 	}
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
-}
-
-// encode turns a batch into Iggy messages, and keeps them in b.
-func (w *Writer) encode(ctx context.Context, b *pendingBatch, fullBytes []byte, maxRecordBytes int32) (err error) {
-	if err := w.encodeSlots.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	defer w.encodeSlots.Release(1)
-	fullBatch := b.batch
-	fullBatch.Bytes = fullBytes
-	b.encoded, b.envelopeCount, err = w.Format.Encode(ctx, fullBatch, maxRecordBytes)
-	if errors.Is(err, message.ErrTooLarge) {
-		return fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
-	}
-	return err
 }
 
 // reserveMemory takes the queue's capacity for an encoded batch. If it has to wait, it frees the messages first, and

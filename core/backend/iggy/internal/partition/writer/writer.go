@@ -21,8 +21,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 // This file defines a Writer and its goroutine, which takes batches from the queue and makes attempts to store them.
@@ -71,8 +73,10 @@ type Shared struct {
 	part.Config
 	Now          func() time.Time
 	buffers      batchcache.Pool
-	queuedBytes  *semaphore.Weighted // limits the memory of all queues
-	encodeSlots  *semaphore.Weighted // limits the batches that are being encoded, and so are in no queue yet
+	queuedBytes  *semaphore.Weighted    // limits the memory of all queues
+	encodeSlots  *semaphore.Weighted    // limits the batches that are being encoded, and so are in no queue yet
+	expansions   *workmem.Pool[*Writer] // limits the memory of those that are decompressed for that
+	recompressor *recompress.Converter
 	rebuildSlots *semaphore.Weighted // limits the logs that are being read to rebuild their tables
 }
 
@@ -83,6 +87,8 @@ func NewShared(cfg part.Config, now func() time.Time) *Shared {
 		Now:          now,
 		queuedBytes:  semaphore.NewWeighted(MaxQueuedBytes),
 		encodeSlots:  semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		expansions:   workmem.New[*Writer](workmem.Options{Size: maxExpansionBytes, Spare: 1}),
+		recompressor: recompress.New(),
 		rebuildSlots: semaphore.NewWeighted(MaxRebuilds),
 	}
 }

@@ -1,0 +1,77 @@
+// Package recompress converts batches to their topic's compression.type, in bounded memory.
+package recompress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/util/workmem"
+)
+
+const (
+	// memoryBytes bounds the conversions of a store, and their results. One conversion may exceed it.
+	memoryBytes = 128 << 20
+	// encoderBytes is about what an encoder of any codec holds.
+	encoderBytes = 2 << 20
+	// The size of a copy is unknown in advance. The first attempt allows for usualBytes, which clients do not exceed
+	// by default, or for growth times the batch. Each further attempt allows for growth times as much.
+	usualBytes = 1 << 20
+	growth     = 8
+)
+
+type fetchLimitKey struct{}
+
+// WithFetchLimit returns the context for an append whose batches consumers can fetch only up to a size in bytes.
+func WithFetchLimit(ctx context.Context, bytes int) context.Context {
+	return context.WithValue(ctx, fetchLimitKey{}, bytes)
+}
+
+// Converter is shared by the partitions of a store.
+type Converter struct {
+	memory *workmem.Pool[backend.Partition]
+}
+
+// New returns a Converter.
+func New() *Converter {
+	return &Converter{workmem.New[backend.Partition](workmem.Options{Size: memoryBytes, Spare: 1})}
+}
+
+// Needed reports whether a topic stores a batch in another codec.
+func Needed(b *record.Batch, cfg *topicconfig.Config) bool {
+	return cfg.Recompress && b.Codec() != cfg.Codec && !b.Control()
+}
+
+// Convert returns a copy of a batch in the topic's codec. Unless there is an error, the caller calls release when it
+// no longer needs the copy. As in Kafka, max.message.bytes also applies to the copy.
+func (c *Converter) Convert(
+	ctx context.Context, id backend.Partition, b record.Batch, cfg *topicconfig.Config,
+) (converted record.Batch, release func(), err error) {
+	limit, limitName := int(cfg.MaxMessageBytes), "max.message.bytes"
+	if fetchable, ok := ctx.Value(fetchLimitKey{}).(int); ok && fetchable < limit {
+		limit, limitName = fetchable, "what max_frame_size leaves for it in a Fetch response"
+	}
+	claim := c.memory.Claim()
+	for size := max(usualBytes, growth*len(b.Bytes)); ; size *= growth {
+		size = min(size, limit)
+		// While its buffer grows, the copy exists twice.
+		if err := claim.Grow(ctx, id, b.DecoderMemory()+encoderBytes+2*int64(size)); err != nil {
+			return record.Batch{}, nil, err
+		}
+		converted, err = record.Recompress(ctx, b, cfg.Codec, size)
+		if err == nil {
+			claim.Shrink(claim.Held() - 2*int64(cap(converted.Bytes))) // a store may copy it once
+			return converted, claim.Release, nil
+		}
+		claim.Release()
+		if !errors.Is(err, record.ErrTooLong) {
+			return record.Batch{}, nil, err
+		}
+		if size == limit {
+			return record.Batch{}, nil, fmt.Errorf("%w: with the topic's compression.type, the batch exceeds %s (%d)", backend.ErrTooLarge, limitName, limit)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+// Package timesearch bounds the memory of a store's lookups by time.
+package timesearch
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/workmem"
+)
+
+const (
+	// ReadBytes bounds the batches that lookups hold, and DecoderBytes their decoders. One lookup may exceed each.
+	ReadBytes, DecoderBytes = 128 << 20, 64 << 20
+	// readSpare is high because a read can stall. A partition then keeps only a sixteenth of the free memory.
+	readSpare = 15
+)
+
+// Memory is shared by the partitions of a store. A lookup takes memory for reading first, and does no I/O while it has a decoder.
+type Memory struct {
+	reads, decoders *workmem.Pool[backend.Partition]
+}
+
+// NewMemory returns unused memory.
+func NewMemory() *Memory {
+	return &Memory{
+		reads:    workmem.New[backend.Partition](workmem.Options{Size: ReadBytes, Spare: readSpare}),
+		decoders: workmem.New[backend.Partition](workmem.Options{Size: DecoderBytes, Spare: 1}),
+	}
+}
+
+// Of returns a partition's access to the memory.
+func (m *Memory) Of(id backend.Partition) Partition { return Partition{m, id} }
+
+// Partition reserves memory for the lookups in one partition.
+type Partition struct {
+	memory *Memory
+	id     backend.Partition
+}
+
+// Claim is reserved memory, which the caller releases.
+type Claim = workmem.Claim[backend.Partition]
+
+// ReserveRead waits until a lookup may hold some bytes of the log.
+func (p Partition) ReserveRead(ctx context.Context, bytes int64) (*Claim, error) {
+	return p.memory.reads.Take(ctx, p.id, bytes)
+}
+
+// ReserveDecoder waits until a lookup may decode a batch.
+func (p Partition) ReserveDecoder(ctx context.Context, b record.Batch) (*Claim, error) {
+	return p.memory.decoders.Take(ctx, p.id, b.DecoderMemory())
+}
