@@ -44,6 +44,7 @@ type Chunk struct {
 
 	fetch    func(context.Context, int64) Fetched // the partition from another offset
 	hide     func(record.Batch) bool
+	huge     HugeRecords
 	batches  []byte
 	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // those that begin later, in order
 	aborting map[int64]bool                                       // producers within an aborted transaction
@@ -187,12 +188,14 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 	hidden := c.hidden(b)
 	if !hidden && b.Count > 0 && b.LastOffset() >= c.Next {
 		out := Record{Codec: b.Codec(), Timestamp: b.MaxTimestamp}
-		if err := b.Read(ctx, maxDecoded, func(r *record.Record) error {
+		if err := c.huge.read(ctx, b, func(r *record.Record) error {
 			out.Offset, out.Key, out.Value, out.Headers = b.BaseOffset+int64(r.OffsetDelta), r.Key, r.Value, r.Headers
 			if !b.LogAppendTime() {
 				out.Timestamp = b.BaseTimestamp + r.TimestampDelta
 			}
-			return c.offer(&out, visit)
+			err := c.offer(&out, visit)                                  // which skips the records that it has seen
+			out.Key, out.Value, out.Headers = nil, nil, record.Headers{} // a huge record must not outlive its turn
+			return err
 		}); err != nil {
 			return err
 		}

@@ -74,7 +74,7 @@ func (m Metadata) MayHave(topic string) bool {
 	return m.Topics[topic].Name != "" || m.Unknown[topic] != nil
 }
 
-// Options say how a Cluster treats errors that may pass.
+// Options say how a Cluster treats errors that may pass, and huge records.
 type Options struct {
 	// Name is "source" or "target".
 	Name string
@@ -82,6 +82,8 @@ type Options struct {
 	Timeout time.Duration
 	// Waiting, unless nil, is called every few seconds while Retry gets errors.
 	Waiting func(error)
+	// HugeRecords may be nil.
+	HugeRecords HugeRecords
 }
 
 // Cluster is a client with the metadata that it saw last. One goroutine at a time may use it.

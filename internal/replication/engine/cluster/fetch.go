@@ -91,6 +91,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
 					results[i].Chunk.DropsOldTombstones = dropsOldTombstones(resp.Version, p.RecordBatches)
 					results[i].Chunk.hide = reads[i].Hide
+					results[i].Chunk.huge = c.HugeRecords
 					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
 						return c.fetchWithinQuota(ctx, Read{refs[i], offset, reads[i].Epoch, reads[i].Hide}, isolation)
 					}

@@ -85,12 +85,17 @@ type Pair struct {
 func New(source, target *kgo.Client, o Options) (p *Pair, err error) {
 	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
 	p = &Pair{Options: o}
-	p.Target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.OnLastingError}, cluster.ImportOptions()...)
+	side := cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.OnLastingError}
+	if o.InGateway() { // `migrate verify` holds a record of each side at once
+		side.HugeRecords = cluster.NewHugeRecords()
+	}
+	p.Target, err = cluster.New(target, side, cluster.ImportOptions()...)
 	if err != nil {
 		return nil, err
 	}
 	if source != nil {
-		p.Source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.OnLastingError})
+		side.Name = "source"
+		p.Source, err = cluster.New(source, side)
 		if err != nil {
 			p.Target.Close()
 			return nil, err
