@@ -57,6 +57,8 @@ type conn struct {
 	known      atomic.Bool       // like begun, but set by the first goroutine to notice
 	opening    *security.Opening // nil if no handshake permit was used
 	displaced  atomic.Bool
+	// abandonedSince is the start of the first throttle in which the client had gone, in nanoseconds since opened.
+	abandonedSince atomic.Int64
 
 	watch watch
 	ended chan error // the result of the old leader's request
@@ -65,6 +67,7 @@ type conn struct {
 	from    netip.Addr // the address used for limits; changes only under the server's mu
 	// Guarded by the server's mu.
 	address *address
+	user    string // empty until the client is identified
 	silent  *place // in the listener's silent lists; nil after the first request
 }
 
@@ -307,32 +310,6 @@ func (c *conn) writeRecords(pieces [][]byte) error {
 		}
 	}
 	return w.Flush()
-}
-
-// mute delays a throttled client's next request by d (KIP-219). A shutdown ends the
-// delay, as does a disconnect with no request pending. It reports whether d is
-// positive.
-func (c *conn) mute(d time.Duration) bool {
-	if d > 0 {
-		c.mutedUntil.Store(int64(c.age() + d))
-	}
-	return d > 0
-}
-
-// mutedFor is how long the connection stays muted; it is not positive if the connection may be read.
-func (c *conn) mutedFor() time.Duration { return time.Duration(c.mutedUntil.Load()) - c.age() }
-
-// unmuted waits until the connection may be read.
-func (c *conn) unmuted() {
-	left := c.mutedFor()
-	if left <= 0 {
-		return
-	}
-	select {
-	case <-time.After(left):
-	case <-c.ctx.Done():
-	case <-c.s.drain.Done():
-	}
 }
 
 // read reads the next request.

@@ -297,8 +297,8 @@ func (l *listener) reportRefusal(client net.Addr, why error) {
 	s.metrics.refused.WithLabelValues(why.Error()).Inc()
 	l.tellAudit(kafkaHost(client), why)
 	s.toldFull.Do(func() {
-		s.log.Warn("refusing connections: "+why.Error()+" reached",
-			zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", s.connections()))
+		fields := []zap.Field{zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", s.connections())}
+		s.log.Warn("refusing connections: "+why.Error()+" reached", append(fields, l.holders(why)...)...)
 	})
 }
 

@@ -141,7 +141,12 @@ func (c *conn) comesIn() {
 	if c.known.Swap(true) {
 		return
 	}
+	user := c.caller.Principal
+	if c.caller.Session != nil {
+		user = c.caller.Session.Principal()
+	}
 	c.s.mu.Lock()
+	c.user = user.String()
 	c.s.places.spoke(c)
 	c.s.mu.Unlock()
 	c.s.with.observer.Admitted(c.listener.cfg.Name, c.from)
