@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,7 +37,7 @@ func (o *Observer) AddUsage(ctx context.Context, snapshot *Snapshot) error {
 		return nil
 	}
 	storage := o.target.Storage(ctx, toMeasure)
-	commits := lowestCommits(snapshot.Groups)
+	commits := lowestCommits(snapshot)
 	for _, topic := range snapshot.Topics {
 		for _, partition := range topic.Partitions {
 			selectedAndNotFailed := topic.Usage.Present()
@@ -110,10 +111,29 @@ func highestUnreadAge(
 	return age
 }
 
+// unknownCommit stands for the offsets of a group that cannot be read. Such a group counts as one that reads every
+// partition from its start.
+const unknownCommit = -1
+
+// mayMissCommits reports whether a group cannot be read, or the groups cannot all be listed.
+func mayMissCommits(snapshot *Snapshot) bool {
+	listing := snapshot.GroupListing
+	return !listing.Known() || listing.Value.OffsetsTopicErr != nil || slices.ContainsFunc(snapshot.Groups, func(g *Group) bool { return !g.Known() })
+}
+
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
-func lowestCommits(groups []*Group) map[cluster.Partition]int64 {
+func lowestCommits(snapshot *Snapshot) map[cluster.Partition]int64 {
 	lowest := map[cluster.Partition]int64{}
-	for _, group := range groups {
+	// Only promote goes ahead without a group. The other operations report it, and look again.
+	if snapshot.TargetOnly && mayMissCommits(snapshot) {
+		for _, topic := range snapshot.Topics {
+			for _, partition := range topic.Partitions {
+				lowest[partition.Name] = unknownCommit
+			}
+		}
+		return lowest
+	}
+	for _, group := range snapshot.Groups {
 		for _, offset := range group.Offsets {
 			committedOnTarget := offset.Target.At >= 0
 			lowestSoFar, exists := lowest[offset.Partition]
@@ -166,9 +186,19 @@ func (o *Observer) measurePartition(
 	}
 	firstUnread := cluster.Read{Ref: partition.TargetRef(), Offset: max(lowestCommits[partition.Name], firstShared)}
 	return o.target.ScanFew(ctx, firstUnread, target.End, func(r *cluster.Record) bool {
-		// The record was not copied before it was produced, nor before the copy began.
-		earliestCopiedAt := time.UnixMilli(max(r.Timestamp, partition.Stored().BeganAtMs))
-		usage.UnreadAge = max(usage.UnreadAge, snapshot.BeganAt.Sub(earliestCopiedAt))
+		age := unreadAge(snapshot.BeganAt, partition, r.Timestamp, lowestCommits[partition.Name])
+		usage.UnreadAge = max(usage.UnreadAge, age)
 		return false // one record is enough
 	})
+}
+
+// unreadAge returns a partition's UnreadAge, from the timestamp of the first record after its lowest commit. That record
+// was not copied before it was produced, nor before the copy began.
+func unreadAge(now time.Time, partition *Partition, timestamp, commit int64) time.Duration {
+	beganAt := partition.Stored().BeganAtMs
+	// A timestamp in the future says nothing about the later records, at any of which an unknown group may be.
+	if commit == unknownCommit && timestamp > now.UnixMilli() {
+		timestamp = beganAt
+	}
+	return now.Sub(time.UnixMilli(max(timestamp, beganAt)))
 }
