@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -181,11 +182,12 @@ func (p *Pair) ReadSource(ctx context.Context) (source cluster.Metadata, err err
 // ReadStateAndCheckSides reads the state, and checks that the two sides belong together. It needs only the target to
 // respond.
 func (p *Pair) ReadStateAndCheckSides(ctx context.Context, source, target cluster.Metadata) error {
-	if sameCluster(source, target) {
-		return fmt.Errorf("the source and the target are the same cluster, %s", source.ID)
-	}
 	if err := p.ReadState(ctx, target); err != nil {
 		return err
+	}
+	if sameCluster(source, target, p.RunsScope()) {
+		return fmt.Errorf("the source and the target are the same cluster, %s; "+
+			"if the source is a restored backup, select only topics that the target has deleted", source.ID)
 	}
 	if s := p.State(); s.Started() && s.Claim.SourceClusterID != source.ID {
 		return fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
@@ -222,17 +224,18 @@ func (p *Pair) StoredTopic(target cluster.Topic) *state.Topic {
 	return nil
 }
 
-// sameCluster also compares topic IDs, because a new cluster may have been given the old one's ID.
-func sameCluster(a, b cluster.Metadata) bool {
+// sameCluster also compares topic IDs, because a new cluster may have been given the old one's ID. A restored backup
+// even shares topics with its original, so only the selected ones count, unless no topic at all tells the two apart.
+func sameCluster(a, b cluster.Metadata, scope Scope) bool {
 	if a.ID != b.ID {
 		return false
 	}
 	for name, t := range a.Topics {
-		if other, exists := b.Topics[name]; exists && !t.Internal {
-			return t.ID == other.ID
+		if other, exists := b.Topics[name]; exists && t.ID == other.ID && scope.CoversTopic(t) {
+			return true
 		}
 	}
-	return len(a.Topics) == 0 && len(b.Topics) == 0
+	return maps.EqualFunc(a.Topics, b.Topics, func(t, other cluster.Topic) bool { return t.ID == other.ID })
 }
 
 // ErrNotStarted is returned by operations that need an earlier run.
