@@ -35,7 +35,7 @@ type State struct {
 	// epoch, and after a new instance of the producer has taken over the transactional ID.
 	Previous transaction.Producer
 	// NextProducerID is the producer ID to switch to when the prepared transaction
-	// completes, because the current one has run out of epochs. Otherwise it is -1.
+	// completes, because the current one has run out of epochs, or was fenced by a restore. Otherwise it is -1.
 	NextProducerID int64
 	Timeout        time.Duration
 	// Started is when the latest transaction of any of the ID's producers began, or zero.
