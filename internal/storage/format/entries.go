@@ -12,6 +12,7 @@ const (
 	KindGroupConfigs     = "group-configs"
 	KindOffsetsRetention = "offsets-retention"
 	KindQuota            = "quota"
+	KindRestore          = "restore"
 	KindSCRAM            = "scram"
 	KindSharePartition   = "share-partition"
 	KindTransaction      = "transaction"
@@ -21,12 +22,17 @@ const (
 // value is random bytes, so it cannot have a marker.
 const SCRAMSecret = "fakes"
 
+// RestoreID names the entry of KindRestore. Its value is a random text, which every restore that
+// fences clients replaces.
+const RestoreID = "id"
+
 var entryFormats = map[string]Format{
 	KindACL: ACL, KindQuota: Quota, KindSCRAM: Credential, KindTransaction: Transaction,
 	KindBrokerConfigs: Configs, KindClientMetrics: Configs, KindGroupConfigs: Configs,
 	KindSharePartition: SharePartition, KindCoordinatorEpoch: Transaction,
 	KindOffsetsRetention: {"start of offset retention", 1, textPrefix},
 	KindGateway:          {"registration of a gateway", 1, textPrefix},
+	KindRestore:          {"restore ID", 1, textPrefix},
 }
 
 // CheckEntry checks a value of backend.Entries and names the entry in its error.

@@ -59,6 +59,8 @@ type Writer interface {
 	// Append makes Check, and appends one batch if the log still ends at at.End. Otherwise it returns
 	// backend.ErrOffsetOutOfRange.
 	Append(ctx context.Context, at Extent, records []catalog.Record) error
+	// RestoreID identifies the last restore from a backup that has fenced clients. It is empty if there was none.
+	RestoreID(ctx context.Context) ([]byte, error)
 }
 
 var retries = backoff.Policy{First: 2 * time.Millisecond, Max: 250 * time.Millisecond}
@@ -74,6 +76,8 @@ type Store struct {
 	closed atomic.Bool
 
 	current atomic.Pointer[replayed]
+	// restoreID caches the result of Writer.RestoreID, which cannot change while the gateway runs.
+	restoreID atomic.Pointer[[]byte]
 	// writing admits one Update, so that a gateway does not compete with itself.
 	writing *semaphore.Weighted
 	// original is the result of Writer.Create. It is guarded by writing.
@@ -208,7 +212,11 @@ func (s *Store) Update(ctx context.Context, change Change) error {
 var errCreated = fmt.Errorf("%w: the topic has just been created", backend.ErrUnavailable)
 
 func (s *Store) attempt(ctx context.Context, change Change) error {
-	draft, at, err := s.draft(ctx)
+	restoreID, err := s.loadRestoreID(ctx)
+	if err != nil {
+		return err
+	}
+	draft, at, err := s.draft(ctx, restoreID)
 	if err != nil {
 		return err
 	}
@@ -229,7 +237,7 @@ func (s *Store) attempt(ctx context.Context, change Change) error {
 		return err
 	}
 	defer s.reading.Release(1)
-	records = append(records, draft.Mark(at.ID))
+	records = append(records, draft.Mark(historyID(at.ID, restoreID)))
 	if err := s.writer.Append(ctx, at, records); err != nil {
 		return err
 	}
@@ -238,9 +246,32 @@ func (s *Store) attempt(ctx context.Context, change Change) error {
 	return nil
 }
 
+func (s *Store) loadRestoreID(ctx context.Context) ([]byte, error) {
+	if s.writer == nil {
+		return nil, nil
+	}
+	if cached := s.restoreID.Load(); cached != nil {
+		return *cached, nil
+	}
+	id, err := s.writer.RestoreID(ctx)
+	if err == nil {
+		s.restoreID.Store(&id)
+	}
+	return id, err
+}
+
+// historyID returns the UUID for a topic's marks. A restore keeps the topic's own UUID, but loses its last records, or
+// even the whole topic. So each restore makes it count as a new copy.
+func historyID(topic uuid.UUID, restoreID []byte) uuid.UUID {
+	if len(restoreID) == 0 {
+		return topic
+	}
+	return uuid.NewSHA1(topic, restoreID)
+}
+
 // draft returns a private copy of the catalog at the end of the log, in which the IDs that may be in
 // use elsewhere are skipped.
-func (s *Store) draft(ctx context.Context) (*catalog.Catalog, Extent, error) {
+func (s *Store) draft(ctx context.Context, restoreID []byte) (*catalog.Catalog, Extent, error) {
 	if err := s.reading.Acquire(ctx, 1); err != nil {
 		return nil, Extent{}, err
 	}
@@ -254,25 +285,31 @@ func (s *Store) draft(ctx context.Context) (*catalog.Catalog, Extent, error) {
 		return nil, at, err
 	}
 	draft := state.catalog.Clone()
-	if own := draft.MarkedBy(at.ID) || at.ID == s.original && at.End == 0; !own || draft.HighestID() < s.highest {
-		draft.Apply(at.End, catalog.SkipTo(s.highest+margin(draft, at)))
+	history := historyID(at.ID, restoreID)
+	if own := draft.MarkedBy(history) || history == s.original && at.End == 0; !own || draft.HighestID() < s.highest {
+		draft.Apply(at.End, catalog.SkipTo(s.highest+margin(draft, at, history)))
 	}
 	return draft, at, nil
 }
 
 // margin returns the number of IDs to skip in a log that may lack its last records.
-func margin(c *catalog.Catalog, at Extent) int {
-	if at.End > 0 && !c.Marked() && !at.OnReplica { // it comes straight from another registry
+func margin(c *catalog.Catalog, at Extent, history uuid.UUID) int {
+	restored := history != at.ID
+	if at.End > 0 && !c.Marked() && !at.OnReplica && !restored { // it comes straight from another registry
 		return catalog.CopyMargin
 	}
-	return catalog.ReplicaMargin(at.ID)
+	return catalog.ReplicaMargin(history)
 }
 
 // Claim skips IDs if the topic is a copy that has become writable. The first write would do so too,
 // but a replica of this topic needs the skip before it lacks that write.
 func (s *Store) Claim(ctx context.Context) error {
 	state, at, err := s.catchUp(ctx)
-	if err != nil || at.End == 0 || state.catalog.MarkedBy(at.ID) || s.writer == nil || s.writer.Check(at.Topic) != nil {
+	if err != nil || at.End == 0 || s.writer == nil || s.writer.Check(at.Topic) != nil {
+		return err
+	}
+	restoreID, err := s.loadRestoreID(ctx)
+	if err != nil || state.catalog.MarkedBy(historyID(at.ID, restoreID)) {
 		return err
 	}
 	return s.Update(ctx, func(c *catalog.Catalog) ([]catalog.Record, error) {

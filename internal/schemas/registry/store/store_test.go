@@ -54,6 +54,8 @@ func (f *fakeTopic) Create(context.Context) (uuid.UUID, error) {
 	return f.id, nil
 }
 
+func (*fakeTopic) RestoreID(context.Context) ([]byte, error) { return nil, nil }
+
 func (*fakeTopic) Check(backend.Topic) error { return nil }
 
 func (f *fakeTopic) Append(_ context.Context, at store.Extent, records []catalog.Record) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 const (
@@ -152,6 +153,16 @@ func (t Topic) Append(ctx context.Context, at Extent, records []catalog.Record) 
 		return err
 	}
 	return storage.ConditionalAppenderOf(t.Backend)(ctx, storage.ConditionalAppend{Partition: backend.Partition{Topic: at.ID}, Batch: batch, End: at.End})
+}
+
+// RestoreID implements Writer.
+func (t Topic) RestoreID(ctx context.Context) ([]byte, error) {
+	stored, err := t.Backend.Entries(ctx, format.KindRestore)
+	if err != nil {
+		return nil, fmt.Errorf("find out whether the store has been restored: %w", err)
+	}
+	id := stored[format.RestoreID]
+	return id, format.CheckEntry(format.KindRestore, format.RestoreID, id)
 }
 
 // batchOf limits each record, so that a schema can be copied to any topic with the same limit. The
