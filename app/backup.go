@@ -16,7 +16,6 @@ import (
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/backend/chosen"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/internal/storage/archive"
 )
 
@@ -27,23 +26,8 @@ func backupCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 			"Run the command on the gateway's machine, as its user or as root. FILE is replaced only\n" +
 			"by a complete backup. With -, the archive goes to standard output.",
 		Example: "  kafka-gateway storage backup backup.tar --config gateway.yaml\n" +
-			"  docker exec gateway kafka-gateway storage backup - > backup.tar",
+			"  docker exec gateway kafka-gateway storage backup - > /mnt/backups/backup.tar",
 	}, func(p program, l loaded, args []string) error { return p.backUp(p.interruptible(ctx), l, args[0]) })
-}
-
-func restoreCommand(ctx context.Context, flags *configFlags) *cobra.Command {
-	var dryRun bool
-	c := flags.command(&cobra.Command{
-		Use: "restore FILE", Short: "Create a store from a backup; --dry-run only checks the archive", Args: archiveArgument,
-		Long: "Create an embedded store in storage.dir from an archive of storage backup. With -, the\n" +
-			"archive comes from standard input. The command never changes an existing store, and can\n" +
-			"be repeated if it was interrupted.",
-		Example: "  kafka-gateway storage restore backup.tar --dry-run\n  kafka-gateway storage restore backup.tar --storage.dir restored",
-	}, func(p program, l loaded, args []string) error {
-		return p.restore(p.interruptible(ctx), l, args[0], dryRun)
-	})
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check that the archive is complete and unchanged")
-	return c
 }
 
 func archiveArgument(c *cobra.Command, args []string) error {
@@ -66,6 +50,13 @@ func (l loaded) requireBackups(action string) error {
 }
 
 func (p program) backUp(ctx context.Context, l loaded, file string) error {
+	if file == "-" && sameFile(p.out, p.err) { // as under nohup, where a message would become part of the archive
+		p.err = io.Discard
+	}
+	progress := terminal.StartProgress(p.err, "backing up")
+	defer progress.Stop()
+	stall := backup.StartStallNotice(progress.Above(p.err))
+	defer stall.Stop()
 	if err := cmp.Or(l.requireBackups("backup"), l.checkStoreExists()); err != nil {
 		return err
 	}
@@ -73,9 +64,8 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 		return errors.New("standard output is a terminal: name a FILE, or redirect the output; with docker exec and kubectl exec, leave out -t")
 	}
 	p.onHangup(func() {}) // a terminal that closes then interrupts the backup, which removes its file
-	progress := terminal.StartProgress(p.err, "backing up")
 	var size int64
-	request := backup.Request{Dir: l.Storage.Dir, Progress: func(written, total int64) {
+	request := backup.Request{Dir: l.Storage.Dir, Stall: stall, Progress: func(written, total int64) {
 		size = written
 		progress.Note(humanize.IBytes(uint64(written)) + " of " + humanize.IBytes(uint64(total)))
 	}}
@@ -88,6 +78,7 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 	} else {
 		saved, err = request.ToFile(ctx, file)
 	}
+	stall.Stop()
 	progress.Stop()
 	if err != nil {
 		return err
@@ -96,49 +87,14 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 	return nil
 }
 
-func (p program) restore(ctx context.Context, l loaded, file string, dryRun bool) error {
-	from := p.in
-	if file != "-" {
-		if info, err := os.Stat(file); err == nil && info.IsDir() {
-			return fmt.Errorf("%s is a directory, and not an archive: to restore a copy of a store, copy it back with cp -a", file)
-		}
-		opened, err := os.Open(file)
-		if err != nil {
-			return err
-		}
-		defer opened.Close()
-		from = opened
+// sameFile reports whether two streams are known to be one file or pipe.
+func sameFile(a, b io.Writer) bool {
+	stat := func(w io.Writer) os.FileInfo {
+		file, _ := w.(*os.File)
+		info, _ := file.Stat()
+		return info
 	}
-	if terminal.Is(from) {
-		return errors.New("standard input is a terminal: name a FILE, or redirect the input; with docker and kubectl, use -i without -t")
-	}
-	progress := terminal.StartProgress(p.err, "reading the archive")
-	defer progress.Stop()
-	from = backup.Input(ctx, from, func(read int64) { progress.Note(humanize.IBytes(uint64(read))) })
-	if dryRun {
-		return checkArchive(from, progress.Above(p.out))
-	}
-	if err := l.requireBackups("restore"); err != nil {
-		return err
-	}
-	restored, err := embedded.Restore(from, l.Storage.Config, embedded.Options{})
-	if err != nil {
-		return fmt.Errorf("the restore has failed: %w", err)
-	}
-	fmt.Fprintf(progress.Above(p.out), "Restored into %s: %s.\n", l.Storage.Dir, describeBackup(restored))
-	return nil
-}
-
-func checkArchive(from io.Reader, out io.Writer) error {
-	r, err := archive.NewReader(from)
-	if err == nil {
-		err = r.CopyTo(archive.Discard{})
-	}
-	if err != nil {
-		return fmt.Errorf("the check has failed: %w", err)
-	}
-	fmt.Fprintf(out, "The archive is complete: %s.\n", describeBackup(r.Manifest))
-	return nil
+	return os.SameFile(stat(a), stat(b))
 }
 
 func describeBackup(m archive.Manifest) string {

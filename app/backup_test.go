@@ -2,6 +2,7 @@ package app
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -17,6 +18,7 @@ func TestBackupAndRestoreSayWhatToDoInstead(t *testing.T) {
 		"while the gateway is stopped":     {"backup", "-", "--storage.dir", s.dir},
 		"name the archive's FILE":          {"backup"},
 		"only on the embedded store":       {"restore", "-", "--storage.backend=iggy"},
+		"--strict needs --dry-run":         {"restore", "-", "--strict"},
 		"copy it back":                     {"restore", s.dir},
 		"this is not an archive":           {"restore", "-", "--dry-run"},
 	} {
@@ -33,4 +35,11 @@ func TestBackupsGetTheDescriptorsThatNothingElseNeeds(t *testing.T) {
 	require.Equal(t, 877, d.forBackups(1000))
 	require.Equal(t, 16, d.forBackups(100))
 	require.Greater(t, DefaultConfig().wantedDescriptors().forBackups(20_000), 5000)
+}
+
+func TestRestoreDescribesTheBackupsAge(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	require.Contains(t, describeAge(now.Add(-90*time.Minute), now), "The backup is 1h30m0s old.")
+	require.Contains(t, describeAge(now.Add(time.Minute), now), "warning: the clock is 1m0s behind")
 }

@@ -1,5 +1,5 @@
 // Package backup is the client side of "storage backup". It asks a running gateway for an archive, checks
-// that as it arrives, and stores it.
+// that as it arrives, and stores it. It also reads archives for "storage restore".
 package backup
 
 import (
@@ -27,10 +27,13 @@ type Request struct {
 	Dir string
 	// Progress is told how many bytes have been written, and about how many there are.
 	Progress func(written, total int64)
+	// Stall, unless nil, is told what the backup waits for.
+	Stall *StallNotice
 }
 
 // ToStream writes the archive to a stream, such as standard output. It syncs one that is a file.
 func (r Request) ToStream(ctx context.Context, to io.Writer) (none archive.Manifest, _ error) {
+	r.Stall.await(forStore)
 	conn, err := r.dial()
 	if err != nil {
 		return none, err
@@ -94,7 +97,7 @@ func copyArchive(from io.Reader, to *output) (none archive.Manifest, _ error) {
 	if err := to.expect(r.Manifest.Size); err != nil {
 		return none, err
 	}
-	if err := r.CopyTo(archive.Discard{}); err != nil {
+	if err := r.CopyTo(to); err != nil {
 		return none, err
 	}
 	return r.Manifest, to.sync()

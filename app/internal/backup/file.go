@@ -14,6 +14,7 @@ import (
 
 // ToFile writes the archive to a file with mode 0600, which gets its name only when it is complete and synced.
 func (r Request) ToFile(ctx context.Context, path string) (none archive.Manifest, _ error) {
+	r.Stall.await(forTarget)
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return none, fmt.Errorf("%s exists and is not a regular file: name a file, or - for standard output", path)
 	}

@@ -11,12 +11,13 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/iggykafka/gateway/app/internal/resources"
+	"github.com/iggykafka/gateway/internal/storage/archive"
+	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 )
 
 const (
-	// keepFree is the space that an archive must leave on the store's file system. The size limit deletes
-	// live records to keep up to half of that free.
-	keepFree = 2 << 30
+	// keepFree is the space that an archive must leave if it is known to be on the store's file system.
+	keepFree = sizelimit.MaxReserve
 	// stepSize is the number of bytes between two checks of that space.
 	stepSize = 4 << 20
 )
@@ -25,8 +26,10 @@ const (
 type output struct {
 	ctx      context.Context
 	to       io.Writer
-	file     *os.File // to, if that is a regular file
-	shared   string   // a directory of the store on the file's file system, if there is one
+	file     *os.File   // to, if that is a regular file
+	shared   string     // a directory of the store on the file's file system, if there is one
+	pipe     *pipeGuard // nil if to is a regular file
+	stall    *StallNotice
 	progress func(written, total int64)
 
 	written, total int64
@@ -35,10 +38,11 @@ type output struct {
 }
 
 func newOutput(ctx context.Context, r Request, to io.Writer) *output {
-	o := &output{ctx: ctx, to: to, progress: r.Progress}
+	o := &output{ctx: ctx, to: to, stall: r.Stall, progress: r.Progress}
 	file, _ := to.(*os.File)
 	info, err := file.Stat()
 	if err != nil || !info.Mode().IsRegular() {
+		o.pipe = newPipeGuard(storeDir(r.Dir))
 		return o
 	}
 	o.file = file
@@ -60,7 +64,9 @@ func (o *output) Write(b []byte) (n int, _ error) {
 	if o.err != nil {
 		return 0, o.err
 	}
+	o.stall.await(forTarget)
 	n, o.err = interruptibly(o.ctx, o.to.Write, b)
+	o.stall.await(forStore)
 	o.written += int64(n)
 	o.progress(o.written, o.total)
 	if o.err == nil && o.written-o.stepped >= stepSize {
@@ -70,7 +76,22 @@ func (o *output) Write(b []byte) (n int, _ error) {
 	return n, o.err
 }
 
+// AddKey implements archive.Sink.
+func (*output) AddKey(_, _ []byte) error { return nil }
+
+// AddSegment implements archive.Sink. Write gets the bytes, so it only notes that the segment has arrived.
+func (o *output) AddSegment(s archive.Segment, content io.Reader) error {
+	_, err := io.Copy(io.Discard, content)
+	if o.pipe != nil {
+		o.pipe.copied(s.Name)
+	}
+	return err
+}
+
 func (o *output) checkSpace() error {
+	if o.pipe != nil {
+		return o.pipe.check(o.ctx, o.written)
+	}
 	if o.shared == "" {
 		return nil
 	}
@@ -89,5 +110,6 @@ func (o *output) sync() error {
 	if o.err != nil || o.file == nil {
 		return o.err
 	}
+	o.stall.await(forTarget)
 	return o.file.Sync()
 }

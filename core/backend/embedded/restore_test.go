@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
@@ -164,4 +166,116 @@ func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
 		}
 	}
 	require.NotZero(t, unfinished)
+}
+
+func TestRestoreFencesOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	ctx, live := t.Context(), newBox(t, nil, embedded.DefaultConfig())
+	p := newTopic(live, "t")
+	require.NoError(t, commitAt(live, p, 5))
+	for _, group := range []string{"g", "without offsets"} {
+		require.NoError(t, live.store.SaveGroup(ctx, group, []byte("members")))
+	}
+	for _, kind := range []string{format.KindTransaction, format.KindOffsetsRetention, format.KindRestore, format.KindACL} {
+		require.NoError(t, live.store.ChangeEntries(ctx, kind, map[string][]byte{format.RestoreID: []byte("\x01saved")}))
+	}
+	saved, err := backUpWhile(live, 0, func() {})
+	require.NoError(t, err)
+
+	entry := func(b *box, kind string) string {
+		stored, err := b.store.Entries(ctx, kind)
+		require.NoError(t, err)
+		return string(stored[format.RestoreID])
+	}
+	check := func(b *box, transaction, members string) (restoreID string) {
+		groups := map[string]string{}
+		require.NoError(t, b.store.EachGroup(ctx, func(group string, state []byte) error {
+			groups[group] = string(state)
+			return nil
+		}))
+		require.Equal(t, map[string]string{"g": members, "without offsets": "members"}, groups)
+		require.EqualValues(t, 5, committed(b, p))
+		require.Equal(t, transaction, entry(b, format.KindTransaction))
+		require.Equal(t, "\x01saved", entry(b, format.KindACL))
+		require.Empty(t, entry(b, format.KindOffsetsRetention))
+		return entry(b, format.KindRestore)
+	}
+	ids := []string{"\x01saved"}
+	require.Equal(t, ids[0], check(restoreArchive(t, saved, false), "\x01saved", "members"))
+	for range 2 {
+		files, cfg := vfs.NewMem(), configAt("/data")
+		_, err := embedded.RestoreFenced(bytes.NewReader(saved), cfg, embedded.Options{FS: files}, func(state []byte, _ time.Time) []byte { return bytes.ToUpper(state) })
+		require.NoError(t, err)
+		id := check(newBox(t, files, cfg), "\x01SAVED", "")
+		require.NotContains(t, ids, id)
+		ids = append(ids, id)
+	}
+}
+
+func TestRestoreIsNoPowerFailure(t *testing.T) {
+	t.Parallel()
+	live := newBox(t, nil, embedded.DefaultConfig())
+	require.NoError(t, commitAt(live, newTopic(live, "t"), 5))
+	saved, err := backUpWhile(live, 0, func() {})
+	require.NoError(t, err)
+	restored := restoreArchive(t, saved, false) // which verifies it
+
+	crashed := copyOf(t, restored, contents(t, restored.fs, "/data"))
+	report, err := embedded.Verify(t.Context(), crashed.cfg, embedded.Options{FS: crashed.fs})
+	require.NoError(t, err)
+	require.Len(t, report.Problems, 1, "a later power failure is one")
+	require.Contains(t, report.Problems[0].Description, "has committed 5")
+}
+
+// compressingDisk reports the usage of a volume of a size, on which segments shrink by a ratio.
+type compressingDisk struct {
+	vfs.FS
+	size, ratio uint64
+	free        uint64 // at the last measurement
+}
+
+func (d *compressingDisk) GetDiskUsage(topics string) (vfs.DiskUsage, error) {
+	d.free = d.size
+	dirs, err := d.List(topics)
+	for _, dir := range dirs {
+		names, _ := d.List(d.PathJoin(topics, dir))
+		for _, name := range names {
+			if info, err := d.Stat(d.PathJoin(topics, dir, name)); err == nil {
+				d.free -= min(uint64(info.Size())/d.ratio, d.free)
+			}
+		}
+	}
+	return vfs.DiskUsage{TotalBytes: d.size, AvailBytes: d.free}, err
+}
+
+func TestRestoreTriesAnArchiveThatMayBeCompressed(t *testing.T) {
+	t.Parallel()
+	live := newBox(t, nil, embedded.DefaultConfig())
+	topicWithSegments(live, "t", 5)
+	saved, err := backUpWhile(live, 0, func() {})
+	require.NoError(t, err)
+	size := uint64(len(saved))
+	for name, disk := range map[string]*compressingDisk{
+		"compressed": {FS: vfs.NewMem(), size: size / 2, ratio: 4}, "it fits without the reserve": {FS: vfs.NewMem(), size: size + size/20, ratio: 1},
+	} {
+		require.NoError(t, restoreInto(disk, "/data", saved), name)
+		require.EqualValues(t, 5, verifiedRecords(t, disk.FS, "/data"))
+	}
+	plain := &compressingDisk{FS: vfs.NewMem(), size: 2 << 20, ratio: 1}
+	require.ErrorContains(t, restoreInto(plain, "/data", saved), "only 2.0 MiB is free")
+	require.GreaterOrEqual(t, plain.free, plain.size/8)
+	require.Empty(t, contents(t, plain, "/data"))
+}
+
+func TestNewStoreWarnsOfOneInItsFolder(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, restoreInto(nil, filepath.Join(dir, "data"), smallArchive(t, time.Now())))
+	core, logs := observer.New(zap.WarnLevel)
+	b := &box{TB: t, cfg: embedded.DefaultConfig(), opts: embedded.Options{Log: zap.New(core)}}
+	for _, b.cfg.Dir = range []string{dir, dir, t.TempDir()} {
+		b.open()
+		b.close()
+		require.Equal(t, 1, logs.FilterMessageSnippet("already has one").Len())
+	}
 }

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	manifestName = "kafka-gateway-backup.json"
+	// ManifestName is the name of the first member.
+	ManifestName = "kafka-gateway-backup.json"
 	endName      = "END"
 	// A member of keys ends with the pair that takes it beyond chunkSize.
 	chunkSize = 1 << 20
@@ -53,6 +54,8 @@ type Manifest struct {
 	Segments int       `json:"segments"`
 	// Size is an estimate of the archive's size in bytes.
 	Size int64 `json:"size"`
+	// Trailing counts the bytes of text and zeros that Reader.CopyTo has ignored after the archive's end.
+	Trailing int64 `json:"-"`
 }
 
 // Segment describes the file of a segment.

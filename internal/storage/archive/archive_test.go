@@ -117,14 +117,28 @@ func TestEveryTruncationAndChangedByteIsRefused(t *testing.T) {
 		changed := bytes.Clone(whole)
 		changed[i] ^= 1
 		want := ErrCorrupt
-		if i < len(manifestName) {
+		if i < len(ManifestName) {
 			want = ErrForeign
 		}
 		_, err = read(changed)
 		require.ErrorIs(t, err, want, "byte %d", i)
 	}
-	_, err := read(append(whole, whole...))
-	require.ErrorContains(t, err, "other data follows")
+}
+
+func TestOnlyTextAndZerosMayFollow(t *testing.T) {
+	whole, zeros := string(sample(t)), string(make([]byte, 2*maxTrailingText))
+	for _, tail := range []string{"", "Saved 24 KiB.\n", "\x1b[Kgröße\r\n" + zeros} {
+		r, err := NewReader(strings.NewReader(whole + tail))
+		require.NoError(t, err)
+		require.NoError(t, r.CopyTo(Discard{}))
+		require.EqualValues(t, len(tail), r.Manifest.Trailing)
+	}
+	for i, tail := range []string{whole, whole[:blockSize], "Saved.\n" + whole, zeros + whole, "\x01", "\xff", strings.Repeat("x", maxTrailingText+1)} {
+		_, err := read([]byte(whole + tail))
+		require.ErrorContains(t, err, "other data follows", i)
+	}
+	_, err := read([]byte(strings.Replace(whole, "records", "Records", 1) + "Saved.\n"))
+	require.ErrorContains(t, err, "checksum")
 }
 
 func TestUnexpectedMembersReachNoSink(t *testing.T) {
@@ -190,7 +204,8 @@ func FuzzReader(f *testing.F) {
 			}
 		}
 		if _, err := read(raw); err == nil {
-			require.Equal(t, whole, raw)
+			require.True(t, bytes.HasPrefix(raw, whole))
+			require.NotContains(t, string(raw[len(whole):]), ManifestName)
 		}
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/zeebo/xxh3"
 
@@ -23,6 +25,12 @@ var (
 	ErrCorrupt   = errors.New("the archive is corrupt")
 )
 
+// ErrUnpacked is wrapped in a sentence that begins with the name of a directory that has the file ManifestName.
+var ErrUnpacked = errors.New("is a backup that was unpacked with tar, and not a store: run kafka-gateway storage restore on the archive itself, into a new directory")
+
+// maxTrailingText is the most text that may follow an archive.
+const maxTrailingText = 1 << 20
+
 // These are the largest members that are read into memory. That grows with the bytes that arrive, and
 // not with the size that a header claims.
 const (
@@ -34,6 +42,9 @@ var (
 	keysName    = regexp.MustCompile(`^keys/[0-9]+$`)
 	segmentName = regexp.MustCompile(`^topics/[0-9a-f-]{36}/[0-9]+-[0-9]{20}(\.[0-9]+)?\.log$`)
 )
+
+// IsSegment reports whether a path in a store's directory, with slashes, is that of a segment.
+func IsSegment(name string) bool { return segmentName.MatchString(name) }
 
 // Sink receives an archive's content, which is unchecked until Reader.CopyTo has succeeded. The arguments
 // are valid only during a call.
@@ -72,8 +83,8 @@ func NewReader(from io.Reader) (*Reader, error) {
 
 func (r *Reader) readManifest() error {
 	// A tar file begins with the name of its first member.
-	start, err := r.in.Peek(len(manifestName))
-	if !bytes.HasPrefix([]byte(manifestName), start) {
+	start, err := r.in.Peek(len(ManifestName))
+	if !bytes.HasPrefix([]byte(ManifestName), start) {
 		return ErrForeign
 	}
 	if err != nil {
@@ -106,7 +117,7 @@ func (r *Reader) CopyTo(sink Sink) error {
 			return r.checkEnd()
 		case keysName.MatchString(member.Name) && member.Size <= maxChunk:
 			err = r.copyKeys(sink)
-		case segmentName.MatchString(member.Name):
+		case IsSegment(member.Name):
 			err = sink.AddSegment(Segment{Name: member.Name, Size: member.Size, Written: member.ModTime}, r.tar)
 		default:
 			err = unexpected(member)
@@ -156,24 +167,51 @@ func cutField(b []byte) (field, rest []byte, ok bool) {
 	return b[:length], b[length:], true
 }
 
-// checkEnd compares all that follows END's header: a block with the checksum, and tar's two empty blocks.
+// checkEnd compares what follows END's header: a block with the checksum, and tar's two empty blocks.
 func (r *Reader) checkEnd() error {
 	const size = 3 * blockSize
 	want := make([]byte, size)
 	copy(want, formatChecksum(r.sum.Sum64()))
-	got, err := io.ReadAll(io.LimitReader(r.in, size+1))
+	got, err := io.ReadAll(io.LimitReader(r.in, size))
 	switch {
 	case err != nil:
 		return explain(err)
 	case len(got) < size:
 		return ErrTruncated
-	case len(got) > size:
-		return fmt.Errorf("%w: other data follows its end", ErrCorrupt)
 	case !bytes.Equal(got, want):
 		return fmt.Errorf("%w: its checksum does not match", ErrCorrupt)
 	}
+	return r.skipTrailing()
+}
+
+// skipTrailing accepts text and zeros after the end, as standard error and the padding of dd leave them. Anything
+// else may be a later backup, in whose place this one must not be restored.
+func (r *Reader) skipTrailing() error {
+	var text []byte
+	for len(text) <= maxTrailingText {
+		c, err := r.in.ReadByte()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return explain(err)
+		}
+		r.Manifest.Trailing++
+		if c != 0 {
+			text = append(text, c)
+		}
+	}
+	switch {
+	case bytes.Contains(text, []byte(ManifestName)):
+		return fmt.Errorf("%w: other data follows its end, with a second archive: write backups with >, and not with >>", ErrCorrupt)
+	case len(text) > maxTrailingText, !utf8.Valid(text), bytes.ContainsFunc(text, isBinary):
+		return fmt.Errorf("%w: other data follows its end", ErrCorrupt)
+	}
 	return nil
 }
+
+// isBinary reports whether a character has no place in messages, which may have a terminal's escape sequences.
+func isBinary(c rune) bool { return unicode.IsControl(c) && !unicode.IsSpace(c) && c != '\x1b' }
 
 func unexpected(member *tar.Header) error {
 	return fmt.Errorf("%w: it has the unexpected member %.100q", ErrCorrupt, member.Name)

@@ -34,7 +34,7 @@ func NewWriter(to io.Writer, m Manifest) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return w, w.writeMember(manifestName, text)
+	return w, w.writeMember(ManifestName, text)
 }
 
 // AddKey adds a key of the metadata.

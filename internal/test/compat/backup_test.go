@@ -42,11 +42,11 @@ func backUpFeatures(t *testing.T, p program, fixture string) string {
 	return dir
 }
 
-func restoreBackup(t *testing.T, p program, fixture string) (dir string) {
+func restoreBackup(t *testing.T, p program, fixture string, flags ...string) (dir string) {
 	saved := t.TempDir()
 	unzip(t, filepath.Join(fixture, dataFile), saved)
 	dir = t.TempDir()
-	p.run(t, "storage", "restore", filepath.Join(saved, backupFile), "--storage.dir="+dir)
+	p.run(t, append([]string{"storage", "restore", filepath.Join(saved, backupFile), "--storage.dir=" + dir}, flags...)...)
 	return dir
 }
 

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/internal/storage/archive"
@@ -17,7 +15,7 @@ import (
 // it are those of an unfinished restore, and any others belong to a store, even if that has lost its metadata.
 
 // Restore creates a store from an archive, in a directory that is not locked yet.
-func Restore(opener kv.Opener, from *archive.Reader) error {
+func Restore(opener kv.Opener, from *archive.Reader, keys *Rewriter) error {
 	dir := opener.Dir
 	if err := checkNoStore(dir); err != nil { // before the lock, which would create files
 		return err
@@ -31,7 +29,7 @@ func Restore(opener kv.Opener, from *archive.Reader) error {
 	if err := checkNoStore(dir); err != nil {
 		return err
 	}
-	if err := fill(opener, from); err != nil {
+	if err := fill(opener, from, keys); err != nil {
 		err = errors.Join(err, removeUnfinished(dir))
 		if wasVacant {
 			dir.Vacate()
@@ -55,13 +53,14 @@ func checkNoStore(dir *volume.Dir) error {
 	return nil
 }
 
-func fill(opener kv.Opener, from *archive.Reader) error {
+func fill(opener kv.Opener, from *archive.Reader, keys *Rewriter) error {
 	dir := opener.Dir
 	meta := dir.Join(volume.RestoreDir)
 	if err := removeUnfinished(dir); err != nil {
 		return err
 	}
-	if err := checkSpace(dir, from.Manifest.Size); err != nil {
+	space := newSpaceGuard(dir, from.Manifest.Size)
+	if err := space.check(); err != nil {
 		return err
 	}
 	if err := dir.FS.MkdirAll(meta, volume.DirMode); err != nil {
@@ -70,23 +69,13 @@ func fill(opener kv.Opener, from *archive.Reader) error {
 	if err := dir.FS.SyncDir(dir.Path); err != nil {
 		return err
 	}
-	if err := unpack(dir, from); err != nil {
+	if err := unpack(dir, from, keys, space); err != nil {
 		return err
 	}
 	if _, err := opener.Check(meta); err != nil {
 		return fmt.Errorf("the archive's metadata cannot be used: %w", err)
 	}
 	return dir.FS.Rename(meta, dir.Join(volume.MetaDir))
-}
-
-// checkSpace refuses an archive that would only fill the volume, which a running gateway may share. If the
-// free space is unknown, the writes find out.
-func checkSpace(dir *volume.Dir, size int64) error {
-	usage, err := dir.FS.GetDiskUsage(dir.Join(volume.TopicsDir))
-	if err != nil || usage.TotalBytes == 0 || usage.AvailBytes >= uint64(size) {
-		return nil
-	}
-	return fmt.Errorf("the archive has %s, but only %s is free in %s", humanize.IBytes(uint64(size)), humanize.IBytes(usage.AvailBytes), dir.Name)
 }
 
 // removeUnfinished removes what a restore has written, unless that has become a store.

@@ -19,6 +19,8 @@ const writeSize = 256 << 10
 // unpacker is the archive.Sink that writes a store's files.
 type unpacker struct {
 	dir       *volume.Dir
+	keys      *Rewriter
+	space     spaceGuard
 	meta      *kv.DB
 	batch     *kv.Batch
 	buffer    []byte
@@ -27,12 +29,12 @@ type unpacker struct {
 }
 
 // unpack durably writes an archive's segments, and its metadata into volume.RestoreDir.
-func unpack(dir *volume.Dir, from *archive.Reader) error {
+func unpack(dir *volume.Dir, from *archive.Reader, keys *Rewriter, space spaceGuard) error {
 	meta, err := kv.Open(dir.Join(volume.RestoreDir), dir.FS, kv.WriteUnsynced, dir.Log, dir.Space.DeleteBallastFile)
 	if err != nil {
 		return err
 	}
-	u := &unpacker{dir: dir, meta: meta, batch: meta.Batch(), buffer: make([]byte, writeSize), topicDirs: map[string]bool{}}
+	u := &unpacker{dir: dir, keys: keys, space: space, meta: meta, batch: meta.Batch(), buffer: make([]byte, writeSize), topicDirs: map[string]bool{}}
 	u.syncs.SetLimit(volume.ConcurrentSyncs)
 	err = from.CopyTo(u)
 	if err == nil {
@@ -42,9 +44,12 @@ func unpack(dir *volume.Dir, from *archive.Reader) error {
 }
 
 func (u *unpacker) AddKey(key, value []byte) error {
-	u.batch.Set(key, value)
+	u.keys.add(u.batch, key, value)
 	if u.batch.Len() < writeSize {
 		return nil
+	}
+	if err := u.space.check(); err != nil {
+		return err
 	}
 	err := u.batch.Commit(kv.Buffered)
 	u.batch = u.meta.Batch()
@@ -64,7 +69,7 @@ func (u *unpacker) AddSegment(s archive.Segment, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(file, content, u.buffer)
+	_, err = io.CopyBuffer(guardedWriter{file, u.space}, content, u.buffer)
 	if err == nil {
 		err = files.SetModTime(path, s.Written) // the size limit takes the age of records from it
 	}
@@ -84,6 +89,7 @@ func (u *unpacker) finish() error {
 	for topic := range u.topicDirs {
 		u.syncs.Go(func() error { return u.dir.FS.SyncTopicDir(topic) })
 	}
+	u.keys.finish(u.batch)
 	if err := u.batch.Commit(kv.Buffered); err != nil {
 		return err
 	}
@@ -93,5 +99,6 @@ func (u *unpacker) finish() error {
 	}
 	// An archive has no shared log, so any witness of one is left from a store that the directory once had.
 	process.Witnesses = false
+	process.Restored = true
 	return u.meta.Set(schema.PlainKey(schema.KeyLastProcess), process.Encode(), kv.Durable)
 }

@@ -65,6 +65,11 @@ func (o Opener) initialize(m *DB) error {
 	} else if v != nil {
 		return nil
 	}
+	// A volume that was filled at the container's usual mount point has its store one level down.
+	if o.Dir.FS.Exists(o.Dir.Join("data", volume.MetaDir)) {
+		o.Dir.Log.Warn("creating an empty store, although a folder in storage.dir already has one; to serve that, set storage.dir to the folder",
+			zap.String("folder", o.Dir.Join("data")))
+	}
 	// The directories themselves must survive a power failure.
 	err := o.Dir.FS.SyncDir(o.Dir.Join(".."))
 	if errors.Is(err, fs.ErrPermission) { // a sync needs the permission to read, which the store otherwise does not

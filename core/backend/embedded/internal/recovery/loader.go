@@ -84,7 +84,7 @@ func (l *Loader) LoadAll(ctx context.Context) error {
 	} else if err != nil {
 		return l.Dir.Unreadable(err)
 	}
-	if !last.Clean && !last.InBoot(l.BootID()) {
+	if !last.Clean && !last.Restored && !last.InBoot(l.BootID()) {
 		if err := l.reportCommitsBeyondEnds(); err != nil {
 			return l.Dir.Unreadable(err)
 		}

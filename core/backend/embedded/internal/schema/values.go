@@ -251,6 +251,8 @@ type Process struct {
 	// Witnesses says that those of the shared log can be believed. A clean shutdown drops this field,
 	// and so do releases that delete the log's files without their witnesses.
 	Witnesses bool `json:"witnesses,omitempty"`
+	// Restored says that the store comes from a backup of that process, which has all of its writes. A start drops this field.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // InBoot reports whether the process ran in the given boot of the operating system.

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/osfs"
+	"github.com/iggykafka/gateway/internal/storage/archive"
 	"github.com/iggykafka/gateway/internal/util/oserr"
 )
 
@@ -15,6 +16,9 @@ import (
 // Acquire creates the data directory, locks it and syncs what it has. If the store must exist, it writes
 // nothing to an empty mount point. After an error, it holds nothing.
 func (d *Dir) Acquire() error {
+	if !d.Restoring && d.FS.Exists(d.Join(archive.ManifestName)) && !d.FS.Exists(d.Join(MetaDir)) {
+		return fmt.Errorf("storage.dir %s %w", d.Name, archive.ErrUnpacked)
+	}
 	if err := d.MayCreate(); err != nil && d.Vacant() {
 		return err
 	}

@@ -1,0 +1,58 @@
+package backup
+
+import (
+	"crypto/rand"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
+	"github.com/iggykafka/gateway/internal/storage/format"
+)
+
+// Rewriter makes a restore's changes to the archive's metadata.
+//
+// It adds no gap to the offsets. That would help consumers that store their own, but would hide the loss from Kafka
+// Streams and Spark, and a second restore would use the same offsets again.
+type Rewriter struct {
+	fence func(saved []byte, now time.Time) []byte
+	now   time.Time
+	// hasOffsets holds the groups with committed offsets, whose keys sort before those of the groups' states.
+	hasOffsets map[string]bool
+}
+
+// NewRewriter takes the function that fences a transactional ID. If that is nil, no client is fenced.
+func NewRewriter(fence func(saved []byte, now time.Time) []byte, now time.Time) *Rewriter {
+	return &Rewriter{fence: fence, now: now, hasOffsets: map[string]bool{}}
+}
+
+// add adds what becomes of a key to a batch. The keys must come in order.
+func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
+	switch key[0] {
+	case schema.KeyEntry:
+		kind, _, _ := schema.SplitEntry(key)
+		if kind == format.KindOffsetsRetention {
+			return // without it, the retention of offsets counts from the next start
+		}
+		if kind == format.KindTransaction && r.fence != nil {
+			value = r.fence(value, r.now)
+		}
+	case schema.KeyOffset:
+		if group, _, ok := schema.SplitOffset(key); ok {
+			r.hasOffsets[group] = true
+		}
+	case schema.KeyGroup:
+		// A member that its group does not know rejoins, and fetches the committed offsets. A group without any, such
+		// as a share group, would cease to exist with its state, and GROUP_ID_NOT_FOUND is fatal to its members.
+		if r.fence != nil && r.hasOffsets[string(key[1:])] {
+			return
+		}
+	}
+	to.Set(key, value)
+}
+
+// finish adds the keys that do not come from the archive.
+func (r *Rewriter) finish(to *kv.Batch) {
+	if r.fence != nil {
+		to.Set(schema.EntryKey(format.KindRestore, format.RestoreID), []byte(rand.Text()))
+	}
+}

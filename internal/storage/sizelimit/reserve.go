@@ -1,0 +1,8 @@
+package sizelimit
+
+// MaxReserve is the Reserve of a large volume.
+const MaxReserve = 2 * maxHeadroom
+
+// Reserve returns the space that a backup or a restore should leave free on a volume of a size. It is twice the
+// headroom for which a store on that volume may delete live records.
+func Reserve(total int64) int64 { return min(2*(total/slackDivisor), MaxReserve) }
