@@ -123,7 +123,7 @@ func TestManualFromInstallationToRestore(t *testing.T) {
 
 	t.Log("Restore the backup.")
 	restore := steps(t, "tasks/back-up.md", "Restore")
-	for _, step := range []int{1, 2, 4} {
+	for _, step := range []int{1, 2, 3} {
 		first.follow(restore[step])
 	}
 	first.serves(1000)

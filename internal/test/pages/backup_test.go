@@ -31,6 +31,8 @@ func backupSection(t *testing.T, page, title string) pagetest.Page {
 
 func checkBackups(t *testing.T, binary string) {
 	const first, later = "seq 3 | kafka-gateway produce orders", "seq 4 6 | kafka-gateway produce orders"
+	const job = "mountpoint() { :; }; . ./nightly-backup\n"
+	const backUp = "kafka-gateway storage backup backup.tar --storage.dir volume/data"
 	start := func(t *testing.T) (terminal, *processtest.Process) {
 		s := shortTerminal(t, binary)
 		gateway := s.serveStore("volume/data")
@@ -64,13 +66,51 @@ func checkBackups(t *testing.T, binary string) {
 		section := backupSection(t, "back-up", "Back up every night")
 		section.Save(t, s.dir, "nightly-backup")
 		check := section.Blocks()[1]
-		const job = "mountpoint() { :; }; . ./nightly-backup\n"
 		require.Error(t, s.shell("sh -e nightly-backup").Run(), "nothing is mounted")
 		s.run(job + check + "touch -t 202001010000 succeeded")
 		gateway.Kill()
 		require.Error(t, s.shell(job).Run())
 		require.Error(t, s.shell(check).Run())
 		s.run("kafka-gateway storage restore kafka-*.tar --dry-run")
+	})
+	t.Run("nightly with damage", func(t *testing.T) {
+		s, _ := start(t)
+		backupSection(t, "back-up", "Back up every night").Save(t, s.dir, "nightly-backup")
+		s.run(job + "rm succeeded; printf damage | dd of=$(echo volume/data/topics/*-*/*.log) bs=1 seek=62 conv=notrunc")
+		require.Error(t, s.shell(job).Run())
+		s.run(`test ! -e succeeded; kafka-gateway storage restore kafka-*.tar --dry-run --strict
+			kafka-gateway storage restore damaged.tar --dry-run 2> warning; grep 'damaged records in 1 segment' warning`)
+	})
+	t.Run("large store", func(t *testing.T) {
+		s, gateway := start(t)
+		s.run(backUp)
+		gateway.Terminate()
+		s.run(onThisMachine + backupSection(t, "back-up", "Restore a large store").Blocks()[0])
+		s.run("test ! -e volume/data; kafka-gateway storage verify --storage.dir old/data | grep '3 intact records'")
+	})
+	t.Run("messages", func(t *testing.T) {
+		s, _ := start(t)
+		s.run(`kafka-gateway storage backup - --storage.dir volume/data > backup.tar 2>&1
+			kafka-gateway storage restore backup.tar --dry-run 2> said; test ! -s said
+			echo Saved. >> backup.tar
+			kafka-gateway storage restore backup.tar --storage.dir clone 2> said; grep 'ignored 7 B' said; grep -e --fence-clients said
+			kafka-gateway storage restore backup.tar --storage.dir fenced --fence-clients 2> said; grep 'revoked ACLs' said
+			mkdir data; tar -xf backup.tar -C data
+			for command in verify 'repair --execute' 'restore data'; do kafka-gateway storage $command 2>&1 | grep 'unpacked with tar'; done`)
+	})
+	t.Run("one topic", func(t *testing.T) {
+		s, _ := start(t)
+		s.run(`kafka-gateway topics create kept; kafka-gateway topics trim orders --before 1
+			kafka-gateway groups reset billing --topic orders --to-offset 2 --execute
+			` + backUp + "; kafka-gateway topics delete orders")
+		temporary := s
+		temporary.addr = porttest.Address(t)
+		steps := backupSection(t, "back-up", "Restore one deleted topic").At(s.addr).Blocks()
+		restore, serve, _ := strings.Cut(steps[0], "\n")
+		s.run(restore)
+		temporary.serveStore("temporary", strings.Fields(serve)[1:]...)
+		s.run(strings.ReplaceAll(steps[1], "127.0.0.1:19092", temporary.addr))
+		s.run(later + `; test "$(kafka-gateway consume orders -o 2:end)" = "$(seq 3 6)"; kafka-gateway groups describe billing | grep -E 'orders +0 +2 '`)
 	})
 	t.Run("replica", func(t *testing.T) {
 		primary, _ := start(t)
