@@ -13,6 +13,7 @@
 #   codec       consumers of the record format with and without iggy.fetch_compression=none
 #   partitions  memory, open files, CPU time and disk with up to 10,000 partitions
 #   backup      storage backup and storage restore, also on the volume; requires 20 GB in TMPDIR
+#   validated   200 producers of validated topics, and a bystander
 #
 # Without a PART, all run, which takes about an hour on two cores. ROUNDS is 5 by default.
 # BASELINE may name another kafka-gateway program, which then also runs on Iggy in the batch format.
@@ -20,7 +21,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production volume network failover footprint codec partitions backup)
+all=(defaults production volume network failover footprint codec partitions backup validated)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -230,6 +231,10 @@ backup() {
 	mkdir "$mounted"
 	start disk 'is mounted' "$bench" disk "$mounted"
 	TMPDIR=$mounted "${run[@]}" -partitions 12 -bytes 500000000 -fsync -to "$work" -rounds 1
+}
+
+validated() {
+	"$bench" validated -gateway "$gateway" -baseline "${BASELINE:-}"
 }
 
 ulimit -n 20000

@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func zeros() recordtest.Batch {
 	return recordtest.New(recordtest.Record{Value: make([]byte, 3*usualBytes)})
