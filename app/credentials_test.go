@@ -69,13 +69,13 @@ func TestCredentialsNeverRestoreOldSecrets(t *testing.T) {
 		output, err := run(createCredentials + "echo changed >" + changed + "; rm admin.password ca.crt one.test/tls.crt;" +
 			createCredentials + "grep -x changed " + changed + "; test ! -e admin.password")
 		require.NoError(t, err, output)
-		require.Contains(t, output, "keeping "+changed)
+		require.Contains(t, output, "keeping ./"+changed)
 
-		output, err = run(addGateway)
-		require.Error(t, err)
-		require.Contains(t, output, "two.test could get outdated credentials")
-		output, err = run("sh credentials.sh one.test iggy.test two.test")
-		require.Error(t, err, output)
+		for _, add := range []string{addGateway, "sh credentials.sh one.test iggy.test two.test\n", "sh credentials.sh two.test\n"} {
+			output, err = run("rm -rf two.test;" + add + "test -s two.test/tls.crt; test ! -e two.test/" + file)
+			require.NoError(t, err, output)
+			require.Contains(t, output, "not creating two.test/"+file)
+		}
 		output, err = run("cp " + changed + " .;" + addGateway + "grep -x changed two.test/" + file)
 		require.NoError(t, err, output)
 		require.NotContains(t, output, "keeping")

@@ -85,31 +85,30 @@ if [ ! -s users ]; then
 	mv users.new users
 fi
 
-# A host's copy differs once a password or the secret has been changed. Either file may be the outdated
-# one, so neither replaces the other, and a new host gets none until they agree.
-for file in users gateways.secret; do
-	changed=
-	for host in "$shared" "$@"; do # the shared name has a directory if it was once a single gateway's
-		if [ -e "$host/$file" ] && [ "$(cat "$host/$file")" != "$(cat $file)" ]; then
-			changed=$host/$file
-		fi
-	done
-	[ -n "$changed" ] || continue
-	echo "$0: keeping $changed and every other host's copy, although ./$file differs" >&2
-	for host; do
-		if [ ! -e "$host/$file" ]; then
-			echo "$0: $host could get outdated credentials; copy the file that your gateways use to ./$file and each HOST/$file, and run this again" >&2
-			exit 1
-		fi
-	done
-done
-
 server=extendedKeyUsage=serverAuth
 [ -z "$iggy" ] || certificate "$iggy" "$server subjectAltName=DNS:$iggy"
 for host; do
 	certificate "$host" "$server subjectAltName=DNS:$host,DNS:$shared$more"
 	cp ca.crt "$host"
-	for file in users gateways.secret; do
-		[ -e "$host/$file" ] || cp $file "$host"
+done
+
+# A host's copy differs once a password or the secret has been changed. Either file may be the outdated
+# one, so neither replaces the other, and a new host gets none. The hosts of earlier runs count too.
+set +f
+for file in users gateways.secret; do
+	changed=
+	for copy in ./*/"$file"; do
+		if [ -f "$copy" ] && [ "$(cat "$copy")" != "$(cat $file)" ]; then
+			changed=$copy
+		fi
+	done
+	[ -z "$changed" ] || echo "$0: keeping $changed, although ./$file differs; copy the current file over the outdated one" >&2
+	for host; do
+		[ ! -e "$host/$file" ] || continue
+		if [ -z "$changed" ]; then
+			cp $file "$host"
+		else
+			echo "$0: not creating $host/$file, which could be outdated; if $host is a gateway, copy that file from a running one" >&2
+		fi
 	done
 done
