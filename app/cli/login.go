@@ -124,23 +124,38 @@ func (c Connection) applyToken(s *connectionSettings) (err error) {
 	return nil
 }
 
-// readTokenFile is readSecretFile for --token-file. It rejects what often surrounds a token, and
-// cannot be part of one (RFC 6750, section 2.1).
+// readTokenFile is readSecretFile for --token-file. Text around the token only causes a hint, because
+// a plugin or another broker may accept tokens of any form.
 func readTokenFile(name string) (token, hint string, err error) {
 	const flag = "--token-file"
 	content, err := readFile(name)
+	if err != nil {
+		return "", "", fmt.Errorf("%s: %w", flag, err)
+	}
+	token, hint, err = parseSecret(flag, name, content)
+	mistake := tokenMistake(content)
+	switch {
+	case mistake == "":
+		return token, hint, err
+	case err != nil:
+		return "", "", fmt.Errorf("%s: %s has %s", flag, name, mistake)
+	}
+	return token, fmt.Sprintf("%s %s has %s", flag, name, mistake), nil
+}
+
+// tokenMistake describes what a file seems to have besides a token, and the remedy. It returns "" if
+// it finds nothing.
+func tokenMistake(content []byte) string {
 	text := strings.ToLower(strings.TrimSpace(string(content)))
 	switch {
-	case err != nil:
-		return "", "", fmt.Errorf("%s: %w", flag, err)
 	case strings.HasPrefix(text, "{"):
-		return "", "", fmt.Errorf("%s: %s has JSON, such as the provider's whole response; save only the token, as with jq -r .access_token", flag, name)
+		return "JSON, such as the provider's whole response; save only the token, as with jq -r .access_token"
 	case strings.HasPrefix(text, `"`), strings.HasPrefix(text, "'"):
-		return "", "", fmt.Errorf("%s: %s has the token in quotes; remove them, as jq -r does", flag, name)
+		return "the token in quotes; remove them, as jq -r does"
 	case strings.HasPrefix(text, "bearer "), strings.HasPrefix(text, "authorization:"):
-		return "", "", fmt.Errorf(`%s: %s has "Bearer" before the token; save only the token`, flag, name)
+		return `"Bearer" before the token; save only the token`
 	}
-	return parseSecret(flag, name, content)
+	return ""
 }
 
 // readSecretFile reads a file that holds one secret, and removes the line ending that editors add. It

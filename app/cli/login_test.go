@@ -7,7 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/server"
 )
 
 func TestPropertiesWithFlags(t *testing.T) {
@@ -75,6 +78,13 @@ func TestMechanismOfPropertiesWithFlags(t *testing.T) {
 func TestTokenFileWithMoreThanTheToken(t *testing.T) {
 	t.Parallel()
 	g := guarded{folder: t.TempDir()}
+	keys := g.write(t, "jwks", `{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"a","x":"`+strings.Repeat("A", 43)+`"}]}`)
+	var address string
+	gatewaytest.Start(t, gatewaytest.Listener("tokens", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &address),
+		gatewaytest.Config(func(c *app.Config) {
+			oauth := &c.SASL.OAuthBearer
+			oauth.JWKS, oauth.Issuer, oauth.Audience = keys, "login", []string{"kafka"}
+		}))
 	for content, want := range map[string]string{
 		`{"access_token":"s3cret"}`:              "whole response",
 		"{\n  \"access_token\": \"s3cret\"\n}\n": "whole response",
@@ -82,8 +92,19 @@ func TestTokenFileWithMoreThanTheToken(t *testing.T) {
 		"Bearer s3cret":                          `"Bearer" before`,
 		"Authorization: bearer s3cret":           `"Bearer" before`,
 	} {
-		_, _, err := cli.Connection{TokenFile: g.write(t, "token", content)}.Settle()
+		_, err := execute(t, "topics", "list", "-b", address, "--token-file", g.write(t, "token", content))
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "s3cret")
 	}
+}
+
+func TestTokenOfAnyFormIsSent(t *testing.T) {
+	t.Parallel()
+	const content = `{"user":"alice"}`
+	g := guarded{folder: t.TempDir()}
+	_, login, err := cli.Connection{TokenFile: g.write(t, "token", content)}.Settle()
+	require.NoError(t, err)
+	_, message, err := login.Authenticate(t.Context(), "")
+	require.NoError(t, err)
+	require.Contains(t, string(message), "auth=Bearer "+content+"\x01")
 }
