@@ -86,6 +86,12 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 
 	isNew, memberChange := m == nil, ""
 	p, matched := s.profileOf(m, h)
+	// A process that joins in a member's place may have other permissions, so it must not inherit the
+	// topics that the member has matched. Dropping them would move the member's partitions away and
+	// back. The client retries instead, and the partitions wait for it.
+	if r.Epoch == coordinator.JoinEpoch && !matched && len(p.subscription.matched) > 0 {
+		return refuse(coordinator.CoordinatorLoadInProgress, "The regular expression cannot be matched while the topics cannot be read.")
+	}
 	if isNew || p != m.profile {
 		if code := s.reserveForProfile(m, &p, r.Catalog); code != coordinator.None {
 			return responseOf(s.RefuseGrowth(code)) // the group has reached a size limit

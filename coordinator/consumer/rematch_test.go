@@ -12,6 +12,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+const patternSession = 24 * time.Hour
+
 // patternClient is a static member whose pattern matches every topic that it may see.
 type patternClient struct {
 	id      string
@@ -40,7 +42,7 @@ func (g *patternGroup) add(denied ...string) *patternClient {
 // beat sends a heartbeat, and checks that the client gets only topics that it has matched itself.
 // catalog is nil if the topics cannot be read.
 func (g *patternGroup) beat(c *patternClient, catalog *coordinator.Catalog) {
-	h := Heartbeat{SessionTimeout: 24 * time.Hour, Request: coordinator.ConsumerHeartbeatRequest{
+	h := Heartbeat{SessionTimeout: patternSession, Request: coordinator.ConsumerHeartbeatRequest{
 		MemberID: c.id, InstanceID: &c.id, Epoch: c.epoch, Pattern: new(".*"), Catalog: catalog,
 		RebalanceTimeout: time.Hour, Owned: append([]coordinator.TopicPartitions{}, c.owned...),
 	}}
@@ -55,6 +57,9 @@ func (g *patternGroup) beat(c *patternClient, catalog *coordinator.Catalog) {
 	}
 	response, _ := g.g.Heartbeat(g.now, h)
 	g.settle()
+	if c.epoch == coordinator.JoinEpoch && catalog == nil && response.Code == coordinator.CoordinatorLoadInProgress {
+		return
+	}
 	require.Equal(g.t, coordinator.None, response.Code, response.Message)
 	for _, tp := range c.owned {
 		for _, index := range tp.Partitions {
@@ -78,7 +83,7 @@ func (g *patternGroup) beat(c *patternClient, catalog *coordinator.Catalog) {
 func (g *patternGroup) leave(c *patternClient, epoch int32) {
 	c.epoch, c.owned = epoch, nil
 	g.beat(c, g.catalog)
-	c.epoch = coordinator.JoinEpoch
+	c.epoch, c.matched = coordinator.JoinEpoch, nil // its next process has matched nothing
 }
 
 func (g *patternGroup) rounds(clients []*patternClient) {
@@ -218,4 +223,39 @@ func TestOneMatchMakesTheOthersCheckTheirACLs(t *testing.T) {
 	g.beat(g.add(), g.catalog)
 	g.beat(first, g.catalog)
 	require.Len(t, first.owned, 1)
+}
+
+func TestReplacementInheritsNoMatches(t *testing.T) {
+	t.Parallel()
+	g := newPatternGroup(t)
+	g.setTopic("public", 4)
+	g.setTopic("secret", 2)
+	stays, replaced := g.add(), g.add()
+	g.rounds(g.clients)
+	before := stays.owned
+
+	g.leave(replaced, coordinator.StaticLeaveEpoch)
+	replaced.denied = []string{"secret"}
+	g.beat(replaced, nil)
+	require.Empty(t, replaced.owned)
+	g.beat(stays, nil)
+	require.Equal(t, before, stays.owned)
+
+	g.rounds(g.clients)
+	require.Equal(t, 4, g.consumed("public"))
+	require.Equal(t, 2, g.consumed("secret"))
+}
+
+func TestNewTopicWaitsOnlyForAnAbsentMembersSession(t *testing.T) {
+	t.Parallel()
+	g := newPatternGroup(t)
+	g.rounds([]*patternClient{g.add(), g.add()})
+	g.leave(g.clients[1], coordinator.StaticLeaveEpoch)
+	g.setTopic("t", 4)
+	for _, want := range []int{2, 4} {
+		g.now = g.now.Add(patternSession * 2 / 3)
+		g.rounds(g.clients[:1])
+		require.Equal(t, want, g.consumed("t"))
+	}
+	require.Equal(t, coordinator.Stable, g.g.consumer.State())
 }
