@@ -71,26 +71,34 @@ func (s *standbyPlacer) placeNearState(r rules) {
 }
 
 // placeAnywhere gives standbys to any members. A search of all members is slow in a large group, so
-// one that has failed is not repeated for another task whose copies are in the same processes.
+// it leaves out those that are full. A search that has failed is not repeated for another task whose
+// copies are in the same processes.
 func (s *standbyPlacer) placeAnywhere(r rules) {
+	full := func(m *member) bool { return m.tasks() >= r.maxTasks }
+	candidates := slices.DeleteFunc(slices.Clone(s.members), full)
 	failed := map[*process][][]*process{} // by the active task's process
 	s.pass(func(t *placement) {
 		active := t.copies[0]
-		hopeless := slices.ContainsFunc(failed[active], func(copies []*process) bool { return slices.Equal(copies, t.copies) })
-		if !hopeless && !s.add(t, s.members, r) {
+		if slices.ContainsFunc(failed[active], func(copies []*process) bool { return slices.Equal(copies, t.copies) }) {
+			return
+		}
+		switch m := s.add(t, candidates, r); {
+		case m == nil:
 			failed[active] = append(failed[active], t.copies)
+		case full(m):
+			candidates = slices.DeleteFunc(candidates, full)
 		}
 	})
 }
 
-// add gives a standby of t to one of the candidates, and reports whether the tags and the rules allowed
-// any. It chooses the one with the lowest burden, and among those the least loaded.
+// add gives a standby of t to one of the candidates, and returns it, or nil if the tags and the rules
+// allow none. It chooses the one with the lowest burden, and among those the least loaded.
 //
 // A member's burden is the number of active tasks that it would have if t's process were lost, and the
 // standbys of each task took over in equal parts. It is multiplied by s.standbys, to be a whole number.
-func (s *standbyPlacer) add(t *placement, candidates []*member, r rules) bool {
+func (s *standbyPlacer) add(t *placement, candidates []*member, r rules) *member {
 	if len(candidates) == 0 {
-		return false
+		return nil
 	}
 	active, least := t.copies[0], s.leastOverlap(t)
 	var best *member
@@ -111,11 +119,10 @@ func (s *standbyPlacer) add(t *placement, candidates []*member, r rules) bool {
 			best, lowest = m, burden
 		}
 	}
-	if best == nil {
-		return false
+	if best != nil {
+		t.placeStandby(best)
 	}
-	t.placeStandby(best)
-	return true
+	return best
 }
 
 func (t *placement) placeStandby(m *member) {

@@ -133,12 +133,21 @@ func Assign(members []Member, subtopologies []Subtopology, standbys int) []Assig
 
 func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 	a := &assignor{subtopologies: len(subtopologies)}
-	byTask := map[Task]*placement{}
+	bySubtopology := make([][]placement, len(subtopologies))
 	for i, s := range subtopologies {
+		bySubtopology[i] = make([]placement, s.Tasks)
 		for partition := range s.Tasks {
-			t := &placement{Task: Task{i, partition}, stateful: s.Stateful}
-			a.tasks, byTask[t.Task] = append(a.tasks, t), t
+			t := &bySubtopology[i][partition]
+			t.Task, t.stateful = Task{i, partition}, s.Stateful
+			a.tasks = append(a.tasks, t)
 		}
+	}
+	// find returns nil for a task that the topology does not have.
+	find := func(t Task) *placement {
+		if t.Subtopology < 0 || t.Subtopology >= len(subtopologies) || t.Partition < 0 || t.Partition >= subtopologies[t.Subtopology].Tasks {
+			return nil
+		}
+		return &bySubtopology[t.Subtopology][t.Partition]
 	}
 	byID := map[string]*process{}
 	for _, in := range members {
@@ -150,17 +159,17 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 		m := &member{process: p}
 		a.members, p.members = append(a.members, m), append(p.members, m)
 		for _, task := range in.Previous.Active {
-			if t := byTask[task]; t != nil {
+			if t := find(task); t != nil {
 				t.previous = m
 			}
 		}
 		for _, task := range in.Previous.Standby {
-			if t := byTask[task]; t != nil {
+			if t := find(task); t != nil {
 				t.standbys = append(t.standbys, m)
 			}
 		}
 		for _, task := range in.Stored {
-			if t := byTask[task]; t != nil {
+			if t := find(task); t != nil {
 				t.stored = append(t.stored, m)
 			}
 		}
