@@ -18,18 +18,30 @@ type rules struct {
 	usable   bool // the member and its process must have the capacity to take the task over
 }
 
+// relaxed returns the rules to try next. Tags can force the members of a small zone far above a fair
+// share. The limit rises in small steps, so that they keep their standbys and still fill up evenly.
+func (r rules) relaxed() rules {
+	if r.usable {
+		return rules{maxTasks: r.maxTasks}
+	}
+	return rules{maxTasks: r.maxTasks + 1 + r.maxTasks/16}
+}
+
 // assignStandby gives each stateful task the given number of standby tasks. It makes several passes,
-// and gives up a rule only for the tasks that an earlier pass could not place.
+// and gives up a rule only for the tasks that an earlier pass could not place. There must be more
+// processes than standbys.
 func (a *assignor) assignStandby(standbys int) {
+	if standbys <= 0 {
+		return
+	}
 	stateful := slices.DeleteFunc(slices.Clone(a.tasks), func(t *placement) bool { return !t.stateful })
 	fairShare := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
 	s := standbyPlacer{assignor: a, standbys: standbys, waiting: stateful}
 	s.keepRunning(fairShare)
-	for _, r := range []rules{{maxTasks: fairShare, usable: true}, {maxTasks: fairShare}} {
+	for r := (rules{maxTasks: fairShare, usable: true}); len(s.waiting) > 0; r = r.relaxed() {
 		s.placeNearState(r)
 		s.placeAnywhere(r)
 	}
-	s.placeAnywhere(rules{maxTasks: len(a.tasks)}) // no effective limit
 }
 
 // pass calls try for each standby that is missing. The tasks take turns, so that the last ones still
@@ -71,22 +83,36 @@ func (s *standbyPlacer) placeNearState(r rules) {
 }
 
 // placeAnywhere gives standbys to any members. A search of all members is slow in a large group, so
-// it leaves out those that are full. A search that has failed is not repeated for another task whose
-// copies are in the same processes.
+// it leaves out those that are full or in the wrong zone. A search that has failed is not repeated for
+// another task whose copies are in the same processes.
 func (s *standbyPlacer) placeAnywhere(r rules) {
 	full := func(m *member) bool { return m.tasks() >= r.maxTasks }
-	candidates := slices.DeleteFunc(slices.Clone(s.members), full)
+	byZone := make([][]*member, len(s.zones))
+	for _, m := range s.members {
+		if i := m.process.zone.index; !full(m) {
+			byZone[i] = append(byZone[i], m)
+		}
+	}
 	failed := map[*process][][]*process{} // by the active task's process
+	var candidates []*member
 	s.pass(func(t *placement) {
-		active := t.copies[0]
-		if slices.ContainsFunc(failed[active], func(copies []*process) bool { return slices.Equal(copies, t.copies) }) {
+		active, least := t.copies[0], s.leastOverlap(t)
+		candidates = candidates[:0]
+		for i, members := range byZone {
+			if len(members) > 0 && t.overlap(s.zones[i]) == least {
+				candidates = append(candidates, members...)
+			}
+		}
+		sameCopies := func(copies []*process) bool { return slices.Equal(copies, t.copies) }
+		if len(candidates) == 0 || slices.ContainsFunc(failed[active], sameCopies) {
 			return
 		}
 		switch m := s.add(t, candidates, r); {
 		case m == nil:
 			failed[active] = append(failed[active], t.copies)
 		case full(m):
-			candidates = slices.DeleteFunc(candidates, full)
+			i := m.process.zone.index
+			byZone[i] = slices.DeleteFunc(byZone[i], full)
 		}
 	})
 }
@@ -146,14 +172,14 @@ func (s *standbyPlacer) canTakeOver(p, lost *process) bool {
 
 // allows reports whether p may get the next copy of t, given the result of leastOverlap.
 func (t *placement) allows(p *process, least int) bool {
-	return !slices.Contains(t.copies, p) && t.overlap(p) == least
+	return !slices.Contains(t.copies, p) && t.overlap(p.zone) == least
 }
 
-// overlap counts the tag values that a process shares with the copies of a task.
-func (t *placement) overlap(p *process) (n int) {
+// overlap counts the tag values that a zone shares with the copies of a task.
+func (t *placement) overlap(z *zone) (n int) {
 	for _, other := range t.copies {
-		for i, value := range p.tags {
-			if value == other.tags[i] {
+		for i, value := range z.tags {
+			if value == other.zone.tags[i] {
 				n++
 			}
 		}
@@ -163,12 +189,14 @@ func (t *placement) overlap(p *process) (n int) {
 
 // leastOverlap returns the lowest overlap with t among the processes that have no copy of t.
 func (a *assignor) leastOverlap(t *placement) int {
-	least := -1
-	for _, p := range a.processes {
-		if n := t.overlap(p); (least < 0 || n < least) && !slices.Contains(t.copies, p) {
-			if least = n; n == 0 {
-				break
-			}
+	lacksCopy := func(p *process) bool { return !slices.Contains(t.copies, p) }
+	least := math.MaxInt
+	for _, z := range a.zones {
+		if n := t.overlap(z); n < least && slices.ContainsFunc(z.processes, lacksCopy) {
+			least = n
+		}
+		if least == 0 {
+			break
 		}
 	}
 	return least

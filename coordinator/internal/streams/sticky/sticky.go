@@ -51,13 +51,20 @@ type Member struct {
 // process is one instance of the application.
 type process struct {
 	members []*member
-	tags    []string
+	zone    *zone
 	tasks   int // the number of active and standby tasks of all its members
 	active  int // the number of active tasks alone
 
 	// These count the standbys of this process's active tasks, by where they run.
 	standbysOnMember  map[*member]int
 	standbysOnProcess map[*process]int
+}
+
+// zone holds the processes whose client tags are all equal.
+type zone struct {
+	index     int // the position in assignor.zones
+	tags      []string
+	processes []*process
 }
 
 type member struct {
@@ -111,6 +118,7 @@ type assignor struct {
 	subtopologies int
 	members       []*member
 	processes     []*process
+	zones         []*zone
 	tasks         []*placement // sorted by Compare
 }
 
@@ -153,8 +161,9 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 	for _, in := range members {
 		p := byID[in.Process]
 		if p == nil {
-			p = &process{tags: in.Tags, standbysOnMember: map[*member]int{}, standbysOnProcess: map[*process]int{}}
+			p = &process{zone: a.zoneOf(in.Tags), standbysOnMember: map[*member]int{}, standbysOnProcess: map[*process]int{}}
 			a.processes, byID[in.Process] = append(a.processes, p), p
+			p.zone.processes = append(p.zone.processes, p)
 		}
 		m := &member{process: p}
 		a.members, p.members = append(a.members, m), append(p.members, m)
@@ -175,6 +184,18 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 		}
 	}
 	return a
+}
+
+// zoneOf returns the zone with the given tags, and adds it if it is new.
+func (a *assignor) zoneOf(tags []string) *zone {
+	for _, z := range a.zones {
+		if slices.Equal(z.tags, tags) {
+			return z
+		}
+	}
+	z := &zone{index: len(a.zones), tags: tags}
+	a.zones = append(a.zones, z)
+	return z
 }
 
 // assignActive gives each task to its previous member if possible, otherwise to a member that has

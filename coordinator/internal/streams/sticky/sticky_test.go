@@ -194,3 +194,34 @@ func TestFewTasksSpreadOverProcesses(t *testing.T) {
 	result := Assign([]Member{{Process: "a"}, {Process: "a"}, {Process: "b"}, {Process: "b"}}, []Subtopology{{Tasks: 2}}, 1)
 	require.Equal(t, []Assignment{{Active: []Task{{0, 0}}}, {}, {Active: []Task{{0, 1}}}, {}}, result)
 }
+
+// With three zones and two standbys, each zone has a copy of every task. The members of a small zone
+// then exceed a fair share. They must still keep their standbys, and divide them evenly.
+func TestSmallZoneKeepsItsStandbys(t *testing.T) {
+	t.Parallel()
+	const tasks, small = 600, 6
+	members := make([]Member, 30)
+	for i := range members {
+		members[i] = Member{Process: fmt.Sprint(i), Tags: []string{fmt.Sprint(i % 2)}}
+		if i < small {
+			members[i].Tags = []string{"small"}
+		}
+	}
+	// rebalance returns how many standbys the small zone must build.
+	rebalance := func(members []Member) (built int) {
+		for i, a := range Assign(members, []Subtopology{{Tasks: tasks, Stateful: true}}, 2) {
+			had := slices.Concat(members[i].Previous.Active, members[i].Previous.Standby)
+			for _, task := range a.Standby {
+				if i < small && !slices.Contains(had, task) {
+					built++
+				}
+			}
+			require.LessOrEqual(t, len(a.Active)+len(a.Standby), tasks/small*11/10)
+			members[i].Previous = a
+		}
+		return built
+	}
+	rebalance(members)
+	require.Zero(t, rebalance(members), "nothing has changed")
+	require.Less(t, rebalance(members[:29]), tasks/30, "another zone has lost a member")
+}
