@@ -77,7 +77,7 @@ func (p program) restore(ctx context.Context, l loaded, file string, flags resto
 		return fmt.Errorf("the restore has failed: %w", err)
 	}
 	fmt.Fprintf(p.out, "Restored into %s: %s.\n", l.Storage.Dir, describeBackup(restored))
-	p.warnOfTrailing(restored)
+	p.warnOfIgnored(restored)
 	fmt.Fprintln(p.err, describeAge(restored.Moment, time.Now()))
 	fmt.Fprintln(p.err, nextSteps)
 	return nil
@@ -98,7 +98,7 @@ func describeAge(moment, now time.Time) string {
 		return fmt.Sprintf("kafka-gateway: warning: the clock is %v behind the backup's moment: set it before you start the gateway, or consumers can miss the restore",
 			moment.Sub(now).Round(time.Millisecond))
 	}
-	return fmt.Sprintf("The backup is %v old. Records whose retention has ended since are deleted soon after the start.", now.Sub(moment).Round(time.Second))
+	return fmt.Sprintf("The backup is %v old. Records that have expired since then are deleted soon after the gateway starts.", now.Sub(moment).Round(time.Second))
 }
 
 func openArchive(file string) (*os.File, error) {
@@ -123,7 +123,7 @@ func (p program) checkArchive(from io.Reader, strict bool) error {
 		return fmt.Errorf("the check has failed: %w", err)
 	}
 	fmt.Fprintf(p.out, "The archive is complete: %s.\n", describeBackup(r.Manifest))
-	p.warnOfTrailing(r.Manifest)
+	p.warnOfIgnored(r.Manifest)
 	damage := batches.Damage()
 	if damage == nil || strict {
 		return damage
@@ -132,8 +132,8 @@ func (p program) checkArchive(from io.Reader, strict bool) error {
 	return nil
 }
 
-func (p program) warnOfTrailing(m archive.Manifest) {
-	if m.Trailing > 0 {
-		fmt.Fprintf(p.err, "kafka-gateway: warning: ignored %s of text or zeros after the archive's end\n", humanize.IBytes(uint64(m.Trailing)))
+func (p program) warnOfIgnored(m archive.Manifest) {
+	if m.Ignored > 0 {
+		fmt.Fprintf(p.err, "kafka-gateway: warning: ignored %s of text or zeros outside the archive\n", humanize.IBytes(uint64(m.Ignored)))
 	}
 }

@@ -54,8 +54,8 @@ type Manifest struct {
 	Segments int       `json:"segments"`
 	// Size is an estimate of the archive's size in bytes.
 	Size int64 `json:"size"`
-	// Trailing counts the bytes of text and zeros that Reader.CopyTo has ignored after the archive's end.
-	Trailing int64 `json:"-"`
+	// Ignored counts the bytes of text and zeros that the Reader has skipped before and after the archive.
+	Ignored int64 `json:"-"`
 }
 
 // Segment describes the file of a segment.

@@ -131,7 +131,7 @@ func TestOnlyTextAndZerosMayFollow(t *testing.T) {
 		r, err := NewReader(strings.NewReader(whole + tail))
 		require.NoError(t, err)
 		require.NoError(t, r.CopyTo(Discard{}))
-		require.EqualValues(t, len(tail), r.Manifest.Trailing)
+		require.EqualValues(t, len(tail), r.Manifest.Ignored)
 	}
 	for i, tail := range []string{whole, whole[:blockSize], "Saved.\n" + whole, zeros + whole, "\x01", "\xff", strings.Repeat("x", maxTrailingText+1)} {
 		_, err := read([]byte(whole + tail))
@@ -139,6 +139,22 @@ func TestOnlyTextAndZerosMayFollow(t *testing.T) {
 	}
 	_, err := read([]byte(strings.Replace(whole, "records", "Records", 1) + "Saved.\n"))
 	require.ErrorContains(t, err, "checksum")
+}
+
+func TestOnlyLinesOfTextMayPrecede(t *testing.T) {
+	whole := string(sample(t))
+	for _, head := range []string{"nohup: ignoring input\n", "\n", "kafka-gateway: größe\r\nanother line\n"} {
+		r, err := NewReader(strings.NewReader(head + whole + "\n"))
+		require.NoError(t, err)
+		require.NoError(t, r.CopyTo(Discard{}))
+		require.EqualValues(t, len(head)+1, r.Manifest.Ignored)
+		_, err = read([]byte(head + strings.Replace(whole, "records", "Records", 1)))
+		require.ErrorContains(t, err, "checksum")
+	}
+	for i, head := range []string{"./", "member\x00\n", "\xff\n", strings.Repeat("\n", maxLeadingText)} {
+		_, err := read([]byte(head + whole))
+		require.ErrorIs(t, err, ErrForeign, i)
+	}
 }
 
 func TestUnexpectedMembersReachNoSink(t *testing.T) {
@@ -187,6 +203,7 @@ func TestSocketIsNeverAbstract(t *testing.T) {
 func FuzzReader(f *testing.F) {
 	whole := sample(f)
 	f.Add(whole, aSegment, []byte("records"))
+	f.Add([]byte("nohup\n"+string(whole)+"Saved.\n"), endName, []byte{})
 	f.Add(whole[:2000], "keys/1", []byte("\x01a\xff\xff\xff\xff\x7f"))
 	f.Fuzz(func(t *testing.T, raw []byte, name string, content []byte) {
 		// Mutations rarely get past tar's checksums, so the second archive has valid ones.
@@ -204,8 +221,10 @@ func FuzzReader(f *testing.F) {
 			}
 		}
 		if _, err := read(raw); err == nil {
-			require.True(t, bytes.HasPrefix(raw, whole))
-			require.NotContains(t, string(raw[len(whole):]), ManifestName)
+			before, after, found := bytes.Cut(raw, whole)
+			require.True(t, found)
+			require.NotContains(t, string(before), "\x00")
+			require.NotContains(t, string(after), ManifestName)
 		}
 	})
 }

@@ -28,8 +28,11 @@ var (
 // ErrUnpacked is wrapped in a sentence that begins with the name of a directory that has the file ManifestName.
 var ErrUnpacked = errors.New("is a backup that was unpacked with tar, and not a store: run kafka-gateway storage restore on the archive itself, into a new directory")
 
-// maxTrailingText is the most text that may follow an archive.
-const maxTrailingText = 1 << 20
+// These limit the text that may precede and follow an archive.
+const (
+	maxLeadingText  = 4 << 10
+	maxTrailingText = 1 << 20
+)
 
 // These are the largest members that are read into memory. That grows with the bytes that arrive, and
 // not with the size that a header claims.
@@ -85,7 +88,7 @@ func (r *Reader) readManifest() error {
 	// A tar file begins with the name of its first member.
 	start, err := r.in.Peek(len(ManifestName))
 	if !bytes.HasPrefix([]byte(ManifestName), start) {
-		return ErrForeign
+		err = r.skipLeading()
 	}
 	if err != nil {
 		return err
@@ -105,6 +108,18 @@ func (r *Reader) readManifest() error {
 		return fmt.Errorf("%w: its manifest is invalid", ErrCorrupt)
 	}
 	return nil
+}
+
+// skipLeading skips lines of text before the archive. With 2>&1, nohup writes one before the backup even starts.
+func (r *Reader) skipLeading() error {
+	start, _ := r.in.Peek(maxLeadingText) // the input may be shorter
+	text, _, found := bytes.Cut(start, []byte("\n"+ManifestName+"\x00"))
+	if !found || !isText(text) {
+		return ErrForeign
+	}
+	skipped, err := r.in.Discard(len(text) + 1)
+	r.Manifest.Ignored = int64(skipped)
+	return err
 }
 
 // CopyTo reads the rest of the archive. It succeeds only if the archive is complete and intact.
@@ -196,7 +211,7 @@ func (r *Reader) skipTrailing() error {
 		if err != nil {
 			return explain(err)
 		}
-		r.Manifest.Trailing++
+		r.Manifest.Ignored++
 		if c != 0 {
 			text = append(text, c)
 		}
@@ -204,11 +219,13 @@ func (r *Reader) skipTrailing() error {
 	switch {
 	case bytes.Contains(text, []byte(ManifestName)):
 		return fmt.Errorf("%w: other data follows its end, with a second archive: write backups with >, and not with >>", ErrCorrupt)
-	case len(text) > maxTrailingText, !utf8.Valid(text), bytes.ContainsFunc(text, isBinary):
+	case len(text) > maxTrailingText, !isText(text):
 		return fmt.Errorf("%w: other data follows its end", ErrCorrupt)
 	}
 	return nil
 }
+
+func isText(b []byte) bool { return utf8.Valid(b) && !bytes.ContainsFunc(b, isBinary) }
 
 // isBinary reports whether a character has no place in messages, which may have a terminal's escape sequences.
 func isBinary(c rune) bool { return unicode.IsControl(c) && !unicode.IsSpace(c) && c != '\x1b' }
