@@ -19,14 +19,15 @@ import (
 
 const maxWithheld = 10_000
 
-// batchKey identifies the batch of an idempotent producer as a partition does. It needs both sequences,
-// because a producer that has given up on a batch may reuse the first one for other records.
+// batchKey identifies the batch of an idempotent producer. Unlike a partition, it includes the CRC,
+// because a producer that has given up on a batch may reuse its sequences for other records.
 type batchKey struct {
 	partitionKey
 	producerID    int64
 	epoch         int16
 	firstSequence int32
 	lastSequence  int32
+	crc           uint32
 }
 
 type withheld = lru.Cache[batchKey, kmsg.ProduceResponseTopicPartition]
@@ -70,7 +71,7 @@ func batchesOf(req *kmsg.ProduceRequest) map[partitionKey]batchKey {
 		for _, p := range t.Partitions {
 			b, _, _ := record.Parse(p.Records) // an invalid batch is neither stored nor out of order
 			key := partitionKey{topicKey{t.Topic, t.TopicID}, p.Partition}
-			batches[key] = batchKey{key, b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.LastSequence()}
+			batches[key] = batchKey{key, b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.LastSequence(), b.CRC}
 		}
 	}
 	return batches

@@ -96,20 +96,25 @@ func TestAStoredBatchIsAcknowledgedHoweverLateItsRetry(t *testing.T) {
 	require.Len(t, g.stored(t, p), 10)
 }
 
-// After a permanent error, a producer may reuse the failed batch's first sequence for other records.
+// After a permanent error, a producer may reuse the failed batch's sequences for other records.
 func TestAWithheldSuccessDoesNotAcknowledgeAnotherBatch(t *testing.T) {
 	t.Parallel()
 	g := start(t)
 	p, conn := g.create(t, "orders"), g.dial(t, "producer")
 	producer := call[*kmsg.InitProducerIDResponse](t, conn, kmsg.NewPtrInitProducerIDRequest())
-	write := func(values ...string) int16 {
-		batch := recordtest.Values(values...).From(producer.ProducerID, producer.ProducerEpoch, 0)
+	write := func(sequence int32, values ...string) int16 {
+		batch := recordtest.Values(values...).From(producer.ProducerID, producer.ProducerEpoch, sequence)
 		return call[*kmsg.ProduceResponse](t, conn, produceRequest(13, batch, p)).Topics[0].Partitions[0].ErrorCode
 	}
 	g.Add(t, fault{API: "Produce", Error: "INVALID_RECORD", After: true, Times: 1})
-	require.Equal(t, kerr.InvalidRecord.Code, write("a"))
-	require.Equal(t, kerr.OutOfOrderSequenceNumber.Code, write("b", "c"))
+	require.Equal(t, kerr.InvalidRecord.Code, write(0, "a"))
+	require.Equal(t, kerr.OutOfOrderSequenceNumber.Code, write(0, "b", "c"))
 	require.Len(t, g.stored(t, p), 1)
+	for i := range int32(5) { // so that the partition forgets the first batch
+		require.Zero(t, write(1+i, "later"))
+	}
+	require.Equal(t, kerr.OutOfOrderSequenceNumber.Code, write(0, "b"))
+	require.Zero(t, write(0, "a"))
 }
 
 // produceFive sends five batches to each topic as an idempotent producer, and retries until all are acknowledged.
