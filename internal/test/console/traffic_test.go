@@ -93,6 +93,14 @@ func TestAnUnknownShareOfTrafficIsNamed(t *testing.T) {
 	})
 }
 
+func TestRateAndPeakAreApartBeforeTheFirstChart(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	g.create(t, "orders", 1)
+	// On a slow machine, the gateway may already have the samples for a chart.
+	require.Regexp(t, `(<br>|</svg>)<span>peak`, g.page(t, "topic?name=orders"))
+}
+
 func TestTrafficIsSummedOverGateways(t *testing.T) {
 	t.Parallel()
 	node := nodesOf(t, iggytest.StandIn(t).Address())
