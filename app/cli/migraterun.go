@@ -133,6 +133,7 @@ func parseByteRate(text string) (int64, error) {
 func (o *migrateOptions) copying(run migrate.RunOptions, operation func(*migrate.Migration, context.Context, migrate.RunOptions) (*migrate.Summary, error)) migrateAction {
 	return func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
 		run.Found = func(f migrate.Finding) { d.at(f.Severity).say("%s: %s: %s", f.Severity, f.Subject, f.Message) }
+		run.Resolved = func(message string) { d.say("%s", message) }
 		stop := showProgress(d, run.Progress)
 		summary, err := operation(m, ctx, run)
 		stop()

@@ -75,6 +75,7 @@ type RunOptions struct {
 	Interval    time.Duration
 	Progress    *Progress
 	Found       func(Finding)
+	Resolved    func(message string)
 
 	Observe  time.Duration
 	Wait     bool
@@ -82,7 +83,10 @@ type RunOptions struct {
 }
 
 func (o RunOptions) run() act.Options {
-	return act.Options{Following: o.Follow, Rate: o.Rate, CompareRate: o.CompareRate, Interval: o.Interval, Progress: o.Progress, OnFinding: o.Found}
+	return act.Options{
+		Following: o.Follow, Rate: o.Rate, CompareRate: o.CompareRate, Interval: o.Interval,
+		Progress: o.Progress, OnFinding: o.Found, OnResolved: o.Resolved,
+	}
 }
 
 // Plan calls [plan.Make].

@@ -191,6 +191,28 @@ func TestFirstCopyComparesKeysOnlyBeforeKafka31(t *testing.T) {
 	}
 }
 
+func TestRunReportsEqualKeys(t *testing.T) {
+	t.Parallel()
+	var messages []string
+	run := func(m *migrate.Migration) (*migrate.Summary, error) {
+		return m.Run(t.Context(), migrate.RunOptions{Resolved: func(message string) { messages = append(messages, message) }})
+	}
+	stale := missedTombstone(t, migrate.Translated, start(t))
+	_, err := with(stale, stale.target.Client, run)
+	require.ErrorIs(t, err, migrate.ErrIncomplete)
+	require.Empty(t, messages)
+
+	source := start(t, append(compactingAfterFirstFetch(), whileOn(always(), "value 4", hide))...)
+	p := newPair(t, source, startTarget(t))
+	p.source.Create(t, "orders", 1, "cleanup.policy=compact")
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 1, 3)...)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 4, 2)...) // the second fetch begins with a gap
+	p.source.Client = p.source.NewClient(t, kgo.MaxVersions(kversion.V2_8_0()))
+	_, err = with(p, p.target.Client, run)
+	require.NoError(t, err)
+	require.Equal(t, []string{"orders/0: the keys of both sides have been compared, and are equal"}, messages)
+}
+
 func TestTargetLosesRecordsBeforeFinish(t *testing.T) {
 	t.Parallel()
 	var on atomic.Bool

@@ -37,6 +37,8 @@ type Options struct {
 	Progress *monitor.Progress
 	// OnFinding, unless nil, is called with each new finding, so that the caller can print it at once.
 	OnFinding func(assess.Finding)
+	// OnResolved, unless nil, is called with a message when the run has settled a doubt that verdicts warn of.
+	OnResolved func(message string)
 }
 
 // settingsInterval returns the time between comparisons of configs, ACLs and quotas.

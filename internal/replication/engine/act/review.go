@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
 	"github.com/iggykafka/gateway/internal/replication/engine/assess"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
@@ -78,6 +79,13 @@ func (r *Run) reviewRecords(ctx context.Context, snapshot *observe.Snapshot) err
 		}
 	}
 	return nil
+}
+
+// reportEqualKeys follows up on the warning that a partition's keys have yet to be compared.
+func (r *Run) reportEqualKeys(partition cluster.Partition) {
+	if r.OnResolved != nil {
+		r.OnResolved(partition.String() + ": the keys of both sides have been compared, and are equal")
+	}
 }
 
 // reviewCommitsAndMirrors copies the commits, and deletes the mirrors' records that the source has deleted. It raises

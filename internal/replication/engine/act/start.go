@@ -116,7 +116,7 @@ func (r *Run) buildComparisons() error {
 	copyRate := cmp.Or(r.Rate, math.MaxInt64) // zero is no limit
 	auditRate := cmp.Or(r.CompareRate, min(defaultAuditRate, copyRate/2))
 	auditReader := observe.Comparer{Source: auditSource.RateLimited(auditRate), Target: auditTarget.RateLimited(auditRate)}
-	r.keyComparer = keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, r.pair.StateLog, r.Following)
+	r.keyComparer = keys.New(observe.Comparer{Source: keySource, Target: keyTarget}, r.pair.StateLog, r.Following, r.reportEqualKeys)
 	r.auditor = audit.New(auditReader.AdvancePass)
 	return nil
 }

@@ -23,6 +23,8 @@ type Comparer struct {
 	sides     observe.Comparer // the clients of the source and the target
 	stateLog  *state.Log       // the state topic
 	following bool             // the run goes on until it is stopped, instead of ending once it has caught up
+	// onEqual is called for each partition whose keys have been found equal, once that is stored.
+	onEqual func(cluster.Partition)
 	// results receives each comparison that has ended, and the goroutine closes it after the last. It is nil if no
 	// goroutine is running.
 	results chan comparison
@@ -37,8 +39,8 @@ type comparison struct {
 }
 
 // New returns a Comparer. sides must have clients that nothing else uses.
-func New(sides observe.Comparer, stateLog *state.Log, following bool) *Comparer {
-	return &Comparer{sides: sides, stateLog: stateLog, following: following}
+func New(sides observe.Comparer, stateLog *state.Log, following bool, onEqual func(cluster.Partition)) *Comparer {
+	return &Comparer{sides: sides, stateLog: stateLog, following: following, onEqual: onEqual}
 }
 
 // Review starts the comparisons that are due, unless earlier ones are still running, and stores the results of those
@@ -135,7 +137,13 @@ func (c *Comparer) store(ctx context.Context, result comparison) error {
 		return err
 	}
 	actions := job.Handle(partition.KeysCompared{DifferentCount: leftoverCount + result.difference.MissingOrChangedCount})
-	return c.stateLog.Append(ctx, actions.Entries...)
+	if err := c.stateLog.Append(ctx, actions.Entries...); err != nil {
+		return err
+	}
+	if !job.Stored.KeysUnknown() && !job.Stored.HasStaleKeys {
+		c.onEqual(job.Name())
+	}
+	return nil
 }
 
 // Wait discards the remaining results, and returns when the goroutine has ended. The caller must first cancel the
