@@ -20,7 +20,7 @@ import (
 
 // Module provides the coordinator.Promotion, and wraps the handlers of the coordinators' APIs.
 // It does neither if the gateway is the only active one. With any number of gateways, it notes a
-// switch to a coordinator that does not persist groups, warns about group protocols that the
+// switch to a coordinator that does not persist groups, logs the group protocols that the
 // coordinator lacks, and provides the host.Downtime.
 var Module = fx.Module("coordinators", fx.Provide(provide, measureDowntime), fx.Invoke(resetRetention),
 	fx.Invoke(fx.Annotate(logMissingProtocols, fx.ParamTags(`optional:"true"`))))
