@@ -75,13 +75,13 @@ func newTable(handlers []handler.Handler, replacements *replacement.Set, middlew
 		}
 		given = append(given, entry{Handler: h, spec: h.Spec()})
 	}
-	served := probs.collect("handler", given)
+	served := probs.collect(given, "handler", "; to replace the handler of an API, use handler.Replace")
 	for _, r := range replacements.Build(handlers...) {
 		if e, ok := probs.replace(served, r); ok {
 			replacing = append(replacing, e)
 		}
 	}
-	maps.Copy(served, probs.collect("replacement", replacing))
+	maps.Copy(served, probs.collect(replacing, "replacement", ""))
 	if err := probs.err(); err != nil {
 		return nil, err
 	}
@@ -195,8 +195,8 @@ func wrapperName(r replacement.Replacement, original handler.Handler) string {
 }
 
 // collect validates entries and returns them by API key. kind is what error messages call them:
-// "handler" or "replacement".
-func (probs *problems) collect(kind string, entries []entry) map[int16]entry {
+// "handler" or "replacement". advice ends the message about an API that has more than one.
+func (probs *problems) collect(entries []entry, kind, advice string) map[int16]entry {
 	byKey := make(map[int16]entry, len(entries))
 	origins := make(map[int16][]string, len(entries))
 	for _, e := range entries {
@@ -207,7 +207,7 @@ func (probs *problems) collect(kind string, entries []entry) map[int16]entry {
 	for key, names := range origins {
 		if len(names) > 1 {
 			slices.Sort(names)
-			probs.add(key, "more than one %s: %s", kind, strings.Join(names, " and "))
+			probs.add(key, "more than one %s: %s%s", kind, strings.Join(names, " and "), advice)
 		}
 	}
 	return byKey
