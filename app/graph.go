@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
-	"go.uber.org/fx/fxevent"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
@@ -40,7 +39,7 @@ func Options(c Config, log *zap.Logger) fx.Option {
 // build creates the fx application of a gateway from the loaded configuration l, without starting
 // it. If the modules cannot be wired together, the error names the plugins involved.
 func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
-	app, err := wiring.New(fxEvents(log), l.options(log), modules...)
+	app, err := wiring.New(log, fxEvents(log), l.options(log), modules...)
 	if err != nil {
 		return nil, l.cause(err) // removes fx's wrapping, and adds where each key in the message was set
 	}
@@ -61,7 +60,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 		c.Mirror.ExemptPlugins = append(slices.Clip(c.Mirror.ExemptPlugins), faultplugin.Name)
 	}
 	return fx.Options(
-		fx.WithLogger(func() fxevent.Logger { return fxEvents(log) }),
+		wiring.Logger(log, fxEvents(log)),
 		fx.Supply(
 			log,
 			c.Server, c.Admin, c.Metrics, c.Tracing, c.Telemetry, c.Groups, c.Transactions, chosen.Choice(c.Storage.Backend), c.Storage.Config, c.Iggy,

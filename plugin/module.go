@@ -56,6 +56,9 @@ const ShareGroups Capability = 2
 //   - An fx.Option, such as pluginconfig.Section.
 //   - [Concurrent] or [ShareGroups].
 //
+// A filter or middleware inside fx.Provide has no effect, and neither has a handler outside a
+// handler.Out. The gateway logs a warning at startup if it never calls such a constructor.
+//
 // Constructors and decorators also run when a gateway is only inspected, so they may run
 // more than once. They should leave connections and goroutines to the hooks of an fx.Lifecycle.
 func New(name string, parts ...any) fx.Option {

@@ -86,10 +86,11 @@ func (g *Gateway) start() {
 	t, s := g.t, &g.setup
 	t.Helper()
 	var bound listeners
-	parts := s.graph(zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)))
-	built, err := wiring.New(fxevent.NopLogger, parts.base, parts.list, fx.Options(parts.added...), fx.Populate(&bound))
+	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
+	parts := s.graph(log)
+	built, err := wiring.New(log, fxevent.NopLogger, parts.base, parts.list, fx.Options(parts.added...), fx.Populate(&bound))
 	if err != nil {
-		t.Fatalf("gatewaytest: the gateway does not fit together: %v", err)
+		t.Fatalf("gatewaytest: cannot build the gateway: %v", err)
 	}
 	if s.adminURL != nil && bound.Admin == nil {
 		t.Fatalf("gatewaytest: the gateway is composed without gateway.Admin()")

@@ -79,7 +79,7 @@ func TestOptionsInsideOptionsAreRefused(t *testing.T) {
 	require.PanicsWithValue(t, f, func() {
 		gatewaytest.Start(f, fx.Options(gatewaytest.Config(func(*app.Config) {})))
 	})
-	require.Equal(t, "gatewaytest: the gateway does not fit together: %v", f.fatal)
+	require.Equal(t, "gatewaytest: cannot build the gateway: %v", f.fatal)
 }
 
 // Each listener points its clients to itself.

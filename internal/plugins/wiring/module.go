@@ -1,5 +1,6 @@
 // Package wiring builds fx applications, and explains why one cannot be built. Its errors
-// name the plugins and modules involved, and have no stack traces.
+// name the plugins and modules involved, and have no stack traces. It also warns of parts
+// that have no effect.
 package wiring
 
 import (
@@ -9,18 +10,59 @@ import (
 
 	"go.uber.org/fx"
 	"go.uber.org/fx/fxevent"
+	"go.uber.org/zap"
 )
 
-// New returns an application made of base and modules. It sends fx's events to events,
+// New returns an application made of base and modules. It passes log and events to [Logger],
 // unless one of the modules sets another logger.
-func New(events fxevent.Logger, base fx.Option, modules ...fx.Option) (*fx.App, error) {
+func New(log *zap.Logger, events fxevent.Logger, base fx.Option, modules ...fx.Option) (*fx.App, error) {
 	r := &recorder{next: events}
-	app := fx.New(base, fx.Logger(r), fx.WithLogger(func() fxevent.Logger { return r }), fx.Options(modules...))
+	app := fx.New(base, fx.Logger(r), Logger(log, r), fx.Options(modules...))
 	r.built = true
 	if err := app.Err(); err != nil {
 		return nil, r.graph.explain(err)
 	}
 	return app, nil
+}
+
+// Logger sends fx's events to events. When the application starts, it warns in log of each filter,
+// middleware and handler that is provided but not used.
+func Logger(log *zap.Logger, events fxevent.Logger) fx.Option {
+	return fx.WithLogger(func(p loggerParams) fxevent.Logger {
+		r := &usageRecorder{next: events}
+		if p.Lifecycle != nil {
+			p.Lifecycle.Append(fx.StartHook(func() { r.usage.warn(log) }))
+		}
+		return r
+	})
+}
+
+type loggerParams struct {
+	fx.In
+	// After an invalid option, fx provides nothing, but still creates its logger.
+	Lifecycle fx.Lifecycle `optional:"true"`
+}
+
+// usageRecorder notes which constructors are provided, and which are called.
+type usageRecorder struct {
+	next  fxevent.Logger
+	usage usage
+}
+
+func (r *usageRecorder) LogEvent(event fxevent.Event) {
+	r.next.LogEvent(event)
+	switch e := event.(type) {
+	case *fxevent.Provided:
+		r.usage.provided(function{name: e.ConstructorName, module: e.ModuleName, outputs: e.OutputTypeNames})
+	case *fxevent.Supplied:
+		r.usage.provided(function{name: "fx.Supply(" + e.TypeName + ")", module: e.ModuleName, outputs: []string{e.TypeName}})
+	case *fxevent.Run:
+		name := e.Name
+		if e.Kind == "supply" { // fx calls it "stub(TYPE)"
+			name = "fx.Supply" + strings.TrimPrefix(name, "stub")
+		}
+		r.usage.called(name, e.ModuleName)
+	}
 }
 
 // pluginPrefix starts the names of the fx modules that are plugins.

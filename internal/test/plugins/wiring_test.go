@@ -44,7 +44,7 @@ func startupError(t *testing.T, modules ...fx.Option) string {
 		gatewaytest.Start(f, modules...)
 	}()
 	<-done
-	message := strings.TrimPrefix(f.message, "gatewaytest: the gateway does not fit together: ")
+	message := strings.TrimPrefix(f.message, "gatewaytest: cannot build the gateway: ")
 	return strings.TrimPrefix(message, "the modules do not fit together: ")
 }
 
