@@ -6,21 +6,21 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/plugin"
 )
 
 func main() { app.Main(gateway.Plugins(), audit) }
 
-var audit = fx.Module("audit", fx.Provide(func(log *zap.Logger) handler.Replacement {
+var audit = plugin.New("audit", func(log *zap.Logger) handler.Replacement {
 	return handler.Replace(kmsg.DescribeGroups, func(original handler.Handler) handler.Handler {
 		return audited{original, log}
 	})
-}))
+})
 
 // audited logs each request before the original handler handles it.
 type audited struct {

@@ -10,21 +10,21 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/authorizer"
 )
 
 func main() { app.Main(gateway.Plugins(), module) }
 
-var module = fx.Module("teams", fx.Provide(func() authorizer.Out {
+var module = plugin.New("teams", func() authorizer.Out {
 	return authorizer.Out{Candidate: authorizer.Candidate{
 		Name: "teams", Make: func() (security.Authorizer, error) { return teams{"orders", "billing"}, nil },
 	}}
-}))
+})
 
 // teams lists the users who have any permissions.
 type teams []string

@@ -8,20 +8,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/plugin"
 )
 
 func main() { app.Main(gateway.Plugins(), tokens) }
 
-var tokens = fx.Module("describedelegationtoken", fx.Provide(func() handler.Out {
+var tokens = plugin.New("tokens", func() handler.Out {
 	schema := guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
-	return handler.Out{Handler: handler.New(1, 3, schema, handler.CloseConnection, describe)}
-}))
+	malformed := handler.InvalidRequest(func(r *kmsg.DescribeDelegationTokenResponse, code int16) { r.ErrorCode = code })
+	return handler.Out{Handler: handler.New(1, 3, schema, malformed, describe)}
+})
 
 func describe(context.Context, handler.Call, *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {
 	return &kmsg.DescribeDelegationTokenResponse{ErrorCode: kerr.DelegationTokenAuthDisabled.Code}, nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -14,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 	"github.com/iggykafka/gateway/plugin"
 )
 
@@ -39,6 +41,41 @@ func TestReplacementAsAPart(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "staging", resp.ClusterID)
 	require.Len(t, resp.Brokers, 1)
+}
+
+var unbatch = plugin.New("unbatch", handler.Replace(kmsg.FindCoordinator, func(original handler.Handler) handler.Handler {
+	return unbatched{original}
+}))
+
+type unbatched struct{ handler.Handler }
+
+func (u unbatched) Spec() handler.Spec {
+	spec := u.Handler.Spec()
+	spec.Max = 3
+	spec.BadRequest = handler.InvalidRequest(func(r *kmsg.FindCoordinatorResponse, code int16) { r.ErrorCode = code })
+	return spec
+}
+
+// bodiless is a request that cannot be decoded.
+type bodiless struct{ kmsg.Request }
+
+func (bodiless) AppendTo(dst []byte) []byte { return dst }
+
+func TestReplacementChangesVersionsAndPolicy(t *testing.T) {
+	t.Parallel()
+	addr := gatewaytest.Start(t, unbatch)
+	req := &kmsg.FindCoordinatorRequest{CoordinatorKey: "billing"}
+	found, err := req.RequestWith(t.Context(), newClient(t, addr).SeedBrokers()[0])
+	require.NoError(t, err)
+	require.Zero(t, found.ErrorCode)
+	require.EqualValues(t, 3, found.Version)
+
+	conn, err := rawclient.Dial(addr, "test")
+	require.NoError(t, err)
+	defer conn.Close()
+	refused, err := conn.Call(bodiless{&kmsg.FindCoordinatorRequest{Version: 3}})
+	require.NoError(t, err)
+	require.Equal(t, kerr.InvalidRequest.Code, refused.(*kmsg.FindCoordinatorResponse).ErrorCode)
 }
 
 const greetKey = 21000
