@@ -6,15 +6,13 @@
 //
 // # Connections
 //
-// A connection has one request in flight at a time, and responses are sent in
+// A connection handles its requests one after another, except for those under
+// "Overlapping requests", and always sends the responses in
 // request order. One goroutine reads a request, handles it and writes the
 // response. If that is slow, a second goroutine reads at most one frame ahead,
 // so that a disconnect cancels the call's context. It takes over the connection
 // once the response is written. An idle connection therefore costs one
 // goroutine and a small buffer.
-//
-// A request may also yield while it waits, as Produce does. The next one begins then, so
-// that up to handler.MaxOverlap are in progress.
 //
 // # Errors
 //
@@ -28,8 +26,9 @@
 // request yields: it keeps its goroutine, and a new one reads the next request. An append that completes at
 // once does not yield.
 //
-//   - At most five requests are in progress. An idempotent producer sends no more. With storage.sync and no
-//     plugin around Produce, up to 256 small ones are; requests.MaxSharedSyncOverlap has the reason.
+//   - Up to five Produce requests (handler.MaxOverlap) are in progress, because an idempotent producer sends no
+//     more. With storage.sync and no plugin around Produce, that limit rises to 256 for small requests;
+//     requests.MaxSharedSyncOverlap has the reason.
 //   - Any other API waits until their responses are sent. It sees their effects, and a SASL re-authentication
 //     overlaps nothing.
 //   - A request that begins before its turn uses the eighth of memory_budget that is reserved for reading

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
-// docs/tasks/failures.md shows the rest of this file.
+// docs/tasks/failures.md links to this file, and quotes its first test.
 
 func newClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),
@@ -53,7 +53,8 @@ func consume(t *testing.T, client *kgo.Client) {
 }
 
 func TestRetriedSend(t *testing.T) {
-	faults, client := withFaults(t)
+	var faults gatewaytest.Faults
+	client := newClient(t, gatewaytest.Start(t, gatewaytest.InjectFaults(&faults)))
 	rule := faults.Add(t, gatewaytest.Fault{API: "Produce", Topic: "orders", Error: "NOT_ENOUGH_REPLICAS", Times: 2})
 	require.EqualValues(t, 0, produce(t, client))
 	require.Equal(t, 2, rule.Fired())
