@@ -6,10 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 )
@@ -33,21 +31,20 @@ func keyTable(keys []config.Key) string {
 }
 
 func TestGeneratedReferenceOfCommands(t *testing.T) {
-	rows := [][]string{{"Command", "Purpose"}}
-	var visit func(*cobra.Command)
-	visit = func(c *cobra.Command) {
-		if c.HasSubCommands() && c.Name() != "completion" {
-			for _, sub := range c.Commands() {
-				if sub.IsAvailableCommand() {
-					visit(sub)
-				}
-			}
-			return
+	rows := [][]string{{"Command", "Purpose", "Subcommands"}}
+	root := program{}.commands(t.Context())
+	for _, c := range root.Commands() {
+		if !c.IsAvailableCommand() {
+			continue
 		}
-		usage := command.Name(c) + strings.TrimPrefix(c.Use, c.Name())
-		rows = append(rows, []string{"`" + usage + "`", c.Short})
+		var subcommands []string
+		for _, sub := range c.Commands() {
+			if sub.IsAvailableCommand() {
+				subcommands = append(subcommands, "`"+sub.Name()+"`")
+			}
+		}
+		rows = append(rows, []string{"`" + c.Name() + "`", c.Short, strings.Join(subcommands, ", ")})
 	}
-	visit(program{}.commands(t.Context()))
 	generatedtest.Part(t, referencePage, "commands", generatedtest.Table(rows))
 }
 
