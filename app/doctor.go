@@ -99,7 +99,8 @@ for a bug report. The file has the server's address, but no secrets and no recor
 		default:
 			addresses = strings.Split(fromVariable, ",")
 		}
-		if bootstrap = nil; remote || !configured {
+		bootstrap = nil
+		if remote || !configured {
 			bootstrap = addresses
 		}
 		// Collect the settings that must be equal on all gateways that use the same Iggy streams,
@@ -109,7 +110,8 @@ for a bug report. The file has the server's address, but no secrets and no recor
 		// the error here: examine builds the gateway and reports it.
 		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) })
 		setup := l.setup(bootstrap)
-		if setup.Connection = connection; setup.Local {
+		setup.Connection = connection
+		if setup.Local {
 			// Connect to the local gateway at those addresses, or at its listener if there are none.
 			setup.Bootstrap = addresses
 		}

@@ -81,7 +81,8 @@ func (d descriptors) forBackups(limit int) int {
 func (l loaded) fittedToFileLimit() Config {
 	c := l.Config
 	d := c.wantedDescriptors().fitTo(l.limits.OpenFiles)
-	if c.Server.MaxConnections = d.connections; d.segments > 0 {
+	c.Server.MaxConnections = d.connections
+	if d.segments > 0 {
 		c.Storage.OpenFiles = d.segments
 	}
 	return c

@@ -225,7 +225,8 @@ func (c *preparedConn) fetch(req *kmsg.FetchRequest, positions map[int32]*positi
 				return fmt.Errorf("a Fetch response has partition %d, which was not requested", p.Partition)
 			}
 			if err := cmp.Or(kerr.ErrorForCode(p.ErrorCode), at.advance(p.RecordBatches)); err != nil {
-				if failure = fmt.Errorf("fetch from partition %d: %w", p.Partition, err); !kerr.IsRetriable(err) {
+				failure = fmt.Errorf("fetch from partition %d: %w", p.Partition, err)
+				if !kerr.IsRetriable(err) {
 					return failure
 				}
 			}

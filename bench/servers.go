@@ -120,8 +120,11 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 	prefix := "IGGY_SYSTEM_"
 	if bytes.Contains(version, []byte(" 0.8.")) {
 		system = append(system, "PARTITION_MESSAGES_REQUIRED_TO_SAVE=1")
-	} else if system = append(system, "SHARDING_PIN_CORES=false"); !bytes.Contains(version, []byte("0.9.0-edge")) {
-		prefix = "IGGY_"
+	} else {
+		system = append(system, "SHARDING_PIN_CORES=false")
+		if !bytes.Contains(version, []byte("0.9.0-edge")) {
+			prefix = "IGGY_"
+		}
 	}
 	s.cmd.Env = []string{
 		"IGGY_ROOT_USERNAME=iggy", "IGGY_ROOT_PASSWORD=iggy", "IGGY_TCP_ADDRESS=" + s.addr,

@@ -44,7 +44,8 @@ type share struct {
 func spread(n int64, partitions int) []int64 {
 	records := make([]int64, partitions)
 	for p := range records {
-		if records[p] = n / int64(partitions); int64(p) < n%int64(partitions) {
+		records[p] = n / int64(partitions)
+		if int64(p) < n%int64(partitions) {
 			records[p]++
 		}
 	}

@@ -60,7 +60,8 @@ func (r *run) settle(group, topic string, members ...*member) {
 		}
 		observed := r.Observer.Describe(r, group, topic)
 		slices.SortFunc(observed.Members, slices.Compare)
-		if why = fmt.Sprintf("the observer saw %+v", observed); observed.State == "Stable" && slices.EqualFunc(observed.Members, owned, slices.Equal) {
+		why = fmt.Sprintf("the observer saw %+v", observed)
+		if observed.State == "Stable" && slices.EqualFunc(observed.Members, owned, slices.Equal) {
 			return
 		}
 	}

@@ -160,7 +160,8 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		}
 		// An inner filter's gap markers stay with their batch, which may end before the fetch offset.
 		markers := gapmarker.Leading(after)
-		if after = after[len(markers):]; edited != nil {
+		after = after[len(markers):]
+		if edited != nil {
 			edited = append(edited, markers...)
 		}
 		if !listed && len(out.records) == 0 {

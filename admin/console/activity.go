@@ -98,7 +98,8 @@ func (op overviewPages) openTransactions(ctx context.Context) *openTransactions 
 	open, oldest := new(openTransactions), op.now().Add(-longTransaction)
 	for _, d := range all {
 		if d.State.Open() && viewer.May(ctx, describe, transactionalID(d)) {
-			if open.Count++; !d.Started.IsZero() && d.Started.Before(oldest) {
+			open.Count++
+			if !d.Started.IsZero() && d.Started.Before(oldest) {
 				open.Long, oldest = &d, d.Started
 			}
 		}

@@ -125,7 +125,8 @@ func sortedPage[Row any](rows []Row, c columns[Row], s sorting, p pager, expensi
 		}
 	}
 	c.sort(rows, s)
-	if rows = rows[p.From:p.To]; expensive {
+	rows = rows[p.From:p.To]
+	if expensive {
 		return rows, nil
 	}
 	return rows, load(rows)

@@ -68,7 +68,8 @@ func (t *transactions) collectStates(out chan<- prometheus.Metric, all []transac
 	}
 	open, oldest := 0, time.Duration(0)
 	for i := range all {
-		if counts[all[i].State]++; all[i].State.Open() {
+		counts[all[i].State]++
+		if all[i].State.Open() {
 			open, oldest = open+1, max(oldest, time.Since(all[i].Started))
 		}
 	}

@@ -33,7 +33,8 @@ func (a *advertisedTracker) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Du
 	}
 	switch isBootstrap := broker.NodeID < 0; {
 	case err == nil:
-		if a.reached[address] = true; isBootstrap {
+		a.reached[address] = true
+		if isBootstrap {
 			a.bootstrap = address
 		}
 	case !isBootstrap && !a.reached[address] && !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed):

@@ -112,7 +112,8 @@ func (cons *consumer) run(c *cobra.Command, topics []string) error {
 	if c.Context().Err() != nil || oserr.Is(err, syscall.EPIPE) { // Ctrl-C and "| head" are normal ways to stop
 		err = nil
 	}
-	if err = errors.Join(err, decoder.err()); cons.group == "" {
+	err = errors.Join(err, decoder.err())
+	if cons.group == "" {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), cons.timeout)

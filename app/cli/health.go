@@ -65,7 +65,8 @@ func (o *options) watchHealth(ctx context.Context, out io.Writer, watch bool, in
 				return err
 			}
 		}
-		if last, outcome = report, errUnhealthy; report.Healthy {
+		last, outcome = report, errUnhealthy
+		if report.Healthy {
 			outcome = nil
 		}
 		if !watch || backoff.Sleep(ctx, interval) != nil {

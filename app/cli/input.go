@@ -173,7 +173,8 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 				return err
 			}
 		}
-		if r.line = line; errors.Is(lines.Err(), bufio.ErrTooLong) {
+		r.line = line
+		if errors.Is(lines.Err(), bufio.ErrTooLong) {
 			return errInputTooLong
 		}
 		return cmp.Or(lines.Err(), io.EOF)

@@ -20,7 +20,8 @@ func jsonReader(in io.Reader) readRecord {
 	return func(r *inputRecord) error {
 		objects := stream()
 		err := objects.skipToObject()
-		if r.line = objects.line; err != nil {
+		r.line = objects.line
+		if err != nil {
 			return err
 		}
 		text, err := objects.object()

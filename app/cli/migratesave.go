@@ -77,7 +77,8 @@ func (f *topicFiles) write(p cluster.Partition, r *cluster.Record) (err error) {
 // close syncs the open file, because it is about to be the only copy of its records.
 func (f *topicFiles) close() error {
 	file := f.file
-	if f.file = nil; file == nil {
+	f.file = nil
+	if file == nil {
 		return nil
 	}
 	return errors.Join(f.buffer.Flush(), file.Sync(), file.Close())

@@ -45,7 +45,8 @@ type position struct {
 // Set implements pflag.Value.
 func (p *position) Set(text string) error {
 	word, err := parse.Enum(text, "earliest", "latest", "max-timestamp")
-	if *p = (position{word: word}); err == nil {
+	*p = position{word: word}
+	if err == nil {
 		return nil
 	}
 	return p.timeFlag.Set(text)

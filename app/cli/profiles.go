@@ -144,7 +144,8 @@ func profilesList(o *options, store profile.Store) *cobra.Command {
 			rows, failures := profileRows{}, errors.Join(listErr, err)
 			for _, name := range names {
 				p, err := store.Get(name)
-				if failures = errors.Join(failures, err); err == nil {
+				failures = errors.Join(failures, err)
+				if err == nil {
 					rows = append(rows, profileRow{name, name == current, p})
 				}
 			}

@@ -83,7 +83,8 @@ func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, name str
 		d.warn(r, name+" is printed undecoded", err.Error())
 		return nil, err.Error(), ""
 	case decoded != nil:
-		if *data = decoded.JSON; decoded.Incomplete != nil {
+		*data = decoded.JSON
+		if decoded.Incomplete != nil {
 			warning = decoded.Incomplete.Error()
 			d.warn(r, name+" is not printed in full", warning)
 		}

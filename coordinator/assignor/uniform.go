@@ -193,7 +193,8 @@ func (b *balancer) take(c *candidate, i int) int {
 	s := &c.owned[i]
 	last := len(s.partitions) - 1
 	partition := s.partitions[last]
-	if s.partitions = s.partitions[:last]; last == 0 {
+	s.partitions = s.partitions[:last]
+	if last == 0 {
 		c.owned = slices.Delete(c.owned, i, i+1)
 	}
 	b.swap(c, b.firstWithLoad(c.load))

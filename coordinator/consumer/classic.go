@@ -257,7 +257,8 @@ func (s *state) removeAll(now time.Time, identities []coordinator.Identity) []co
 			who.MemberID = static.ID
 		}
 		m, refusal := s.FindSender(who.MemberID, who.InstanceID)
-		if codes[i] = refusal.Code; m != nil {
+		codes[i] = refusal.Code
+		if m != nil {
 			s.remove(m)
 		}
 	}

@@ -55,7 +55,8 @@ func numbered[K comparable](numbers map[K]int, key K, next *int) (int, bool) {
 		return number, false
 	}
 	number := *next
-	if *next++; numbers != nil {
+	*next++
+	if numbers != nil {
 		numbers[key] = number
 	}
 	return number, true

@@ -112,7 +112,8 @@ func putRecord(out []byte, r *Record, body int) {
 	out[at] = 0 // attributes
 	at = putVarint(out, at+1, r.TimestampDelta)
 	at = putVarint(out, at, int64(r.OffsetDelta))
-	if at = putVarint(out, at, fieldLength(r.Key)); len(r.Key) > 0 {
+	at = putVarint(out, at, fieldLength(r.Key))
+	if len(r.Key) > 0 {
 		at += copy(out[at:], r.Key)
 	}
 	at = putVarint(out, at, fieldLength(r.Value))

@@ -66,7 +66,8 @@ func (s *socket) readAhead(b *bulk, size int) {
 
 // readNoMore disables read-ahead. Buffered bytes are still read first.
 func (s *socket) readNoMore() {
-	if s.ahead.on = false; s.ahead.buffer != nil && s.ahead.at == len(s.ahead.buffer.B) {
+	s.ahead.on = false
+	if s.ahead.buffer != nil && s.ahead.at == len(s.ahead.buffer.B) {
 		s.giveBack()
 	}
 }

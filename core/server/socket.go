@@ -149,7 +149,8 @@ func (s *socket) Write(p []byte) (n int, err error) {
 		b := s.held.B
 		room := min(cap(b)-len(b), len(p)-n)
 		s.held.B = append(b, p[n:n+room]...)
-		if n += room; len(s.held.B) == cap(s.held.B) {
+		n += room
+		if len(s.held.B) == cap(s.held.B) {
 			s.flush()
 		}
 	}
@@ -166,7 +167,8 @@ func (s *socket) write(p []byte) (n int, err error) {
 		var more int
 		more, err = s.Conn.Write(p[n:])
 		s.writeBy = s.writing.extend(s.writeBy, more)
-		if n += more; err == nil {
+		n += more
+		if err == nil {
 			return n, nil
 		}
 		if !s.goesOn(err) {

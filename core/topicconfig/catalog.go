@@ -144,7 +144,8 @@ func (c *Catalog) ValidateAll(overrides map[string]string) error {
 // Resolve returns the effective values for a topic with the given overrides.
 // An override that Validate refuses counts as not given.
 func (c *Catalog) Resolve(overrides map[string]string) Config {
-	if c = c.current(); len(overrides) == 0 {
+	c = c.current()
+	if len(overrides) == 0 {
 		return c.plain
 	}
 	return c.resolve(overrides)

@@ -39,7 +39,8 @@ func KeepFormat(before, after map[string]string) (map[string]string, error) {
 func WithFormat(overrides map[string]string, format string) map[string]string {
 	with := make(map[string]string, len(overrides)+1)
 	maps.Copy(with, overrides)
-	if with[Format] = format; format == "" {
+	with[Format] = format
+	if format == "" {
 		delete(with, Format)
 	}
 	return with

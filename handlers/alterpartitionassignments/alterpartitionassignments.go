@@ -77,7 +77,8 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 	// First pass: validate each partition, and collect the moves and the cancellations.
 	resp.Topics = results(req, func(topic string, p *partition) topicadmin.Fault {
 		id, fault := m.check(ctx, topics, topic, p)
-		if ids = append(ids, id); fault.OK() && p.Replicas == nil {
+		ids = append(ids, id)
+		if fault.OK() && p.Replicas == nil {
 			cancelled[id] = true
 			delete(leaders, id) // the last entry for a partition decides
 		} else if fault.OK() {

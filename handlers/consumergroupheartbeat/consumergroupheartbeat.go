@@ -71,7 +71,8 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	r.Match = func(pattern string) ([]string, error) {
 		// invalid is the error for a pattern that is malformed or too complex.
 		names, invalid, err := h.patterns.match(ctx, call, pattern, r.Catalog)
-		if fatal = err; err != nil {
+		fatal = err
+		if err != nil {
 			return nil, err
 		}
 		return describable(ctx, call, names), invalid

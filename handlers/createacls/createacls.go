@@ -66,7 +66,8 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 		r := &resp.Results[i]
 		// errcode.Refusal converts an error to a Kafka error code and message. The code is 0 for
 		// nil.
-		if r.ErrorCode, r.ErrorMessage = errcode.Refusal(err); err == nil {
+		r.ErrorCode, r.ErrorMessage = errcode.Refusal(err)
+		if err == nil {
 			r.ErrorMessage = new(string) // Kafka sends an empty message, not null
 		}
 	}

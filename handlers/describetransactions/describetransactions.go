@@ -80,8 +80,11 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		s := &resp.TransactionStates[i]
 		if first := found[id]; first != nil {
 			*s = *first
-		} else if *s = d.describeID(ctx, call, id); s.ErrorCode == 0 {
-			found[id] = s
+		} else {
+			*s = d.describeID(ctx, call, id)
+			if s.ErrorCode == 0 {
+				found[id] = s
+			}
 		}
 		if size += encodedSize(s); size > int64(call.MaxFrame) {
 			break

@@ -253,7 +253,8 @@ func (c *cache) evictFor(s *slot, size sessionSize) bool {
 	}
 	slices.SortFunc(candidates, func(a, b *slot) int { return cmp.Compare(a.counted.partitions, b.counted.partitions) })
 	for i, other := range candidates {
-		if slots, bytes = slots-1, bytes-other.counted.bytes; fits() {
+		slots, bytes = slots-1, bytes-other.counted.bytes
+		if fits() {
 			for _, victim := range candidates[:i+1] {
 				c.evictions++
 				c.remove(victim)

@@ -221,7 +221,8 @@ func (fs *fetchState) markGap(ctx context.Context, s *space, e *entry, records [
 	if gap := gapmarker.For(ctx, fs.req.Version, records, e.requested.FetchOffset); gap != nil {
 		// The marker is left out if it exceeds a size limit, unless it is the response's first
 		// batch.
-		if records, e.aborted = gap, nil; !s.noRecords && len(gap) > min(e.limit(), s.left) {
+		records, e.aborted = gap, nil
+		if !s.noRecords && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}
 	}

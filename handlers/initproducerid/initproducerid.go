@@ -77,7 +77,8 @@ func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitPr
 	p.txns = cmp.Or(p.txns, p.fallback(ctx).Coordinator)
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	producer, code := p.assign(ctx, call, req)
-	if resp.ProducerID, resp.ProducerEpoch = producer.ID, producer.Epoch; code != 0 {
+	resp.ProducerID, resp.ProducerEpoch = producer.ID, producer.Epoch
+	if code != 0 {
 		refuse(resp, code)
 	}
 	return resp, nil

@@ -162,7 +162,8 @@ func (l lister) searchPartition(
 ) kmsg.ListOffsetsResponseTopicPartition {
 	out := noOffset(p.Partition)
 	epoch, err := l.leaders.Epoch(id) // fails unless this gateway leads the partition
-	if out.ErrorCode = errcode.ForPartition(err); err != nil {
+	out.ErrorCode = errcode.ForPartition(err)
+	if err != nil {
 		return out
 	}
 	// The client's leader epoch, if it sent one, must be the current one.

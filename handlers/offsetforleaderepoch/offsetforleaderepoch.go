@@ -89,7 +89,8 @@ func (f finder) findEpochEnd(ctx context.Context, topics *topicadmin.Finder, top
 		return out
 	}
 	current, err := f.leaders.Epoch(id) // fails unless this gateway leads the partition
-	if out.ErrorCode = errcode.ForPartition(err); err != nil {
+	out.ErrorCode = errcode.ForPartition(err)
+	if err != nil {
 		return out
 	}
 	// The client's current leader epoch, if it sent one, must match the partition's.
@@ -99,7 +100,8 @@ func (f finder) findEpochEnd(ctx context.Context, topics *topicadmin.Finder, top
 		return out
 	}
 	end, err := f.epochs.EpochEnd(ctx, id, p.LeaderEpoch)
-	if out.ErrorCode = errcode.ForPartition(err); err == nil {
+	out.ErrorCode = errcode.ForPartition(err)
+	if err == nil {
 		out.LeaderEpoch, out.EndOffset = end.Epoch, end.Offset
 	}
 	return out

@@ -117,7 +117,8 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 		e.code = kerr.UnknownTopicOrPartition.Code
 	case c.leaders.Several(): // with several active gateways, another one may be the leader
 		epoch, err := c.leaders.Epoch(e.partition())
-		if e.code, e.appended.Err = errcode.ForPartition(err), err; err == nil {
+		e.code, e.appended.Err = errcode.ForPartition(err), err
+		if err == nil {
 			e.term = leaderTermOf(epoch) // saved to detect a later change of leader
 		}
 	}

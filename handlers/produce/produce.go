@@ -101,8 +101,9 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 	h := handler.New(3, 13, guard.SchemaOf(new(kmsg.ProduceRequest)), handler.CloseConnection, s.produce,
 		handler.AdvertiseFrom(0), handler.ChargesQuota(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
+	self = &serial{h}
 	// Overlapping lets a connection's next request start before the previous one is complete.
-	if self = (&serial{h}); concurrency.Appends {
+	if concurrency.Appends {
 		self = handler.Overlapping(h)
 	}
 	return self

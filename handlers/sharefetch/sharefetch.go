@@ -116,8 +116,9 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 			shareapi.FailFetch(out.partition(p), err)
 			continue
 		}
+		wanted = append(wanted, p)
 		// The first response of a session lists every partition, even those without records.
-		if wanted = append(wanted, p); req.ShareSessionEpoch == share.OpenEpoch {
+		if req.ShareSessionEpoch == share.OpenEpoch {
 			out.partition(p) // adds an empty entry
 		}
 	}

@@ -65,7 +65,8 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 				resp, body, err := f.send(req.Clone(ctx), f.urls[server])
 				results <- attempt{server, resp, body, err}
 			}()
-			if started++; req.Method == http.MethodGet || req.Method == http.MethodPost {
+			started++
+			if req.Method == http.MethodGet || req.Method == http.MethodPost {
 				hedge = time.After(hedgeAfter)
 			}
 		}

@@ -80,7 +80,8 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) {
 		return Validator{}, fmt.Errorf("%v is not a version of subject %s", id, strings.Join(subjects, " or "))
 	}
-	if id.context = c.context; err == nil {
+	id.context = c.context
+	if err == nil {
 		c, err = r.cache.get(ctx, from, id)
 		if errors.Is(err, errNoSuchSchema) { // another server has just listed it
 			err = errors.New(err.Error())

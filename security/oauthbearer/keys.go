@@ -237,7 +237,8 @@ func (k *Keys) loadLocked(ctx context.Context) (err error) {
 		return k.parseErr
 	}
 	keys, err := parseSet(raw)
-	if k.parseErr = nil; err != nil {
+	k.parseErr = nil
+	if err != nil {
 		k.parseErr = fmt.Errorf("%s %w", k.location, err)
 		return k.parseErr
 	}

@@ -56,7 +56,8 @@ func (f files) read() (r rawFiles, err error) {
 	if f.certificate.value != "" {
 		r.certificate, errs[0] = f.certificate.read()
 	}
-	if r.key = r.certificate; f.key.value != "" {
+	r.key = r.certificate
+	if f.key.value != "" {
 		r.key, errs[1] = f.key.read()
 	}
 	if f.clientCA.value != "" {

@@ -60,7 +60,8 @@ func (c *cursor) fill(ctx context.Context) (err error) {
 			c.decoded = c.fetched
 		}
 		c.spent.advanced = c.spent.advanced || c.Position != c.decoded
-		if c.Position = c.decoded; c.done() || c.spent.exhausted() {
+		c.Position = c.decoded
+		if c.done() || c.spent.exhausted() {
 			return nil
 		}
 		switch {

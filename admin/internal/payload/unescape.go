@@ -29,7 +29,8 @@ func unescape(text []byte, wanted func(rune) bool) []byte {
 		if !found && plain == nil {
 			return text
 		}
-		if plain = append(plain, before...); !found {
+		plain = append(plain, before...)
+		if !found {
 			return plain
 		}
 		r, size := escaped(after)

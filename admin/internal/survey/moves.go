@@ -30,7 +30,8 @@ func (m *Moves) Observe(g backend.Gateways, topics []backend.Topic) uint64 {
 			if leader == backend.NoGateway {
 				continue
 			}
-			if known[index] = leader; before != backend.NoGateway && before != leader {
+			known[index] = leader
+			if before != backend.NoGateway && before != leader {
 				m.total++
 			}
 		}

@@ -151,7 +151,8 @@ func (m *queueMember) heartbeat(ctx context.Context, client *kgo.Client) error {
 	}
 	switch err = kerr.ErrorForCode(response.ErrorCode); err {
 	case nil:
-		if m.epoch = response.MemberEpoch; response.Assignment == nil || len(response.Assignment.TopicPartitions) == 0 {
+		m.epoch = response.MemberEpoch
+		if response.Assignment == nil || len(response.Assignment.TopicPartitions) == 0 {
 			return errors.New("the member has no partitions")
 		}
 	case kerr.UnknownMemberID, kerr.FencedMemberEpoch, kerr.GroupIDNotFound:
@@ -213,7 +214,8 @@ func (s *queueSession) fetch(ctx context.Context, partitions []int32) (deliverie
 	}
 	start := w.recorder.now()
 	response, err := request.RequestWith(ctx, s.broker)
-	if s.epoch++; err != nil {
+	s.epoch++
+	if err != nil {
 		return nil, err
 	}
 	interval := Interval{Start: start, End: w.recorder.now()}

@@ -72,7 +72,8 @@ func (h QueueHistory) Check() (anomalies []Anomaly) {
 	}
 	stored := map[Record]bool{}
 	for _, r := range h.Log {
-		if stored[r] = true; !accepted[r.Position] && !dead[r.Value] {
+		stored[r] = true
+		if !accepted[r.Position] && !dead[r.Value] {
 			report(Unprocessed, "%v was not accepted and has no dead letter", r)
 		}
 	}

@@ -151,7 +151,8 @@ func (r *recorder) addProgress(client string, start int64) {
 func (r *recorder) addResult(client string, start int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.obstacles[client] = err; err == nil {
+	r.obstacles[client] = err
+	if err == nil {
 		r.progress[client] = start
 	}
 }

@@ -137,7 +137,8 @@ func (tb *table) restore(ctx context.Context, client *kgo.Client) (restore Resto
 			if seen[key] {
 				superseded++
 			}
-			if seen[key] = true; r.Value == nil {
+			seen[key] = true
+			if r.Value == nil {
 				delete(restore.Table, key)
 			} else {
 				restore.Table[key] = string(r.Value)

@@ -28,7 +28,8 @@ func NewIdentity(cfg *coordinator.Config, id string, instance *string, clientID,
 // SetRebalanceTimeout sets the rebalance timeout, capped at the configured maximum. If timeout is
 // not positive, the session timeout is used instead, so set SessionTimeout first.
 func (i *Identity) SetRebalanceTimeout(cfg *coordinator.Config, timeout time.Duration) {
-	if i.RebalanceTimeout = timeout; timeout <= 0 {
+	i.RebalanceTimeout = timeout
+	if timeout <= 0 {
 		i.RebalanceTimeout = i.SessionTimeout
 	}
 	if cfg.MaxRebalanceTimeout > 0 {

@@ -44,7 +44,8 @@ func (g *Group) setHolding(m *member, t task, h holding) {
 	}
 	_, had := m.held[t]
 	if h != (holding{}) {
-		if m.held[t] = h; !had {
+		m.held[t] = h
+		if !had {
 			g.holders[t] = append(g.holders[t], m)
 		}
 		return
@@ -169,7 +170,8 @@ func (set ownedTaskSet) differFromAssignment(m *member) bool {
 	n := 0
 	for t, h := range m.held {
 		if h.assigned != none {
-			if n++; !set[ownedTask{t, h.assigned}] {
+			n++
+			if !set[ownedTask{t, h.assigned}] {
 				return true
 			}
 		}

@@ -84,7 +84,8 @@ func (h *Host) Verify(ctx context.Context, id string, p transaction.Producer, pa
 	})
 	codes := make([]transaction.Code, len(partitions))
 	for i, partition := range partitions {
-		if codes[i] = code; code == transaction.None && !s.Has(partition) {
+		codes[i] = code
+		if code == transaction.None && !s.Has(partition) {
 			codes[i] = transaction.TransactionAbortable
 		}
 	}

@@ -68,7 +68,8 @@ func (h *harness) setSource(p backend.Partition, value string) error {
 	return h.Backend.AlterTopic(h.Context(), p.Topic, func(present map[string]string) (map[string]string, error) {
 		after := map[string]string{}
 		maps.Copy(after, present)
-		if after[topicconfig.MirrorSource] = value; value == "" {
+		after[topicconfig.MirrorSource] = value
+		if value == "" {
 			delete(after, topicconfig.MirrorSource)
 		}
 		return after, nil

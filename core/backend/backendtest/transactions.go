@@ -329,7 +329,8 @@ func concurrentTransactions(h *harness) {
 					assert.ErrorIs(h, err, backend.ErrInvalidTxnState)
 					continue
 				}
-				if sequence++; commit {
+				sequence++
+				if commit {
 					mu.Lock()
 					want = append(want, value)
 					mu.Unlock()

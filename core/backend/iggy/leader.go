@@ -163,7 +163,8 @@ func (l *leader) reassign(topic uuid.UUID, view *member.View) {
 			l.revoked = append(l.revoked, id)
 		}
 	}
-	if l.assigned[topic] = own; len(own) == 0 {
+	l.assigned[topic] = own
+	if len(own) == 0 {
 		delete(l.assigned, topic)
 	}
 }
@@ -188,7 +189,8 @@ func (l *leader) handOver(ctx context.Context) {
 		releasing, revoked := l.outgoing()
 		var all, fresh []backend.Partition
 		for id, term := range releasing {
-			if all = append(all, id); stopped[id] != term {
+			all = append(all, id)
+			if stopped[id] != term {
 				fresh = append(fresh, id)
 			}
 		}
@@ -196,7 +198,8 @@ func (l *leader) handOver(ctx context.Context) {
 		if len(fresh) > 0 {
 			l.logs.Release(ctx, fresh)
 		}
-		if stopped, again = releasing, nil; len(all) > 0 && ctx.Err() == nil && l.member.Released(ctx, all) != nil {
+		stopped, again = releasing, nil
+		if len(all) > 0 && ctx.Err() == nil && l.member.Released(ctx, all) != nil {
 			again = time.After(retryInterval)
 		}
 	}

@@ -68,7 +68,8 @@ func InheritLeases(next, earlier *Store) {
 	if earlier.state.Load() != stateClosed {
 		return
 	}
-	if next.former = earlier.former; earlier.connected { // an outage must not push the others out
+	next.former = earlier.former
+	if earlier.connected { // an outage must not push the others out
 		next.former = next.former.With(earlier.id)
 	}
 }

@@ -192,7 +192,8 @@ func (s *Store) Close() error {
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
 		defer cancel()
 		s.logs.Checkpoint(ctx)
-		if err = s.mode.close(); s.LeaseLost() {
+		err = s.mode.close()
+		if s.LeaseLost() {
 			err = nil // it has been reported
 		}
 	})

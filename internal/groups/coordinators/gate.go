@@ -59,7 +59,8 @@ func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request)
 	switch m := g.roles.Membership(); req.(type) {
 	case *kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest:
 		// Clients merge the lists of all brokers. An empty one is right only if another has it all.
-		if code = 0; m.Controller == backend.NoGateway || m.Controller == m.Self {
+		code = 0
+		if m.Controller == backend.NoGateway || m.Controller == m.Self {
 			code = kerr.CoordinatorLoadInProgress.Code
 		}
 	}

@@ -162,7 +162,8 @@ func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err erro
 	}
 	for _, v := range todo {
 		needed, err := v.needed, v.err
-		if f.short = false; err == nil || errors.Is(err, errPostponed) {
+		f.short = false
+		if err == nil || errors.Is(err, errPostponed) {
 			needed, err = f.acquire(ctx, v.index, nil)
 		}
 		if needed > 0 && err == nil {

@@ -94,7 +94,8 @@ func (i *indexer) get(ctx context.Context, maxAge time.Duration) (*index, error)
 	}
 	i.outdated.Store(false)
 	entries, err := i.store.Entries(ctx, format.KindSharePartition)
-	if i.last = nil; err == nil {
+	i.last = nil
+	if err == nil {
 		i.last, i.built = newIndex(entries), time.Now()
 	}
 	return i.last, err

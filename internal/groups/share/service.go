@@ -95,7 +95,8 @@ func New(d Deps) *Service {
 	s.saver = newSaver(d.Store, s.encode, d.Log)
 	s.letters = newDeadLetters(d, s.saver, s.leadership, s.workers)
 	s.handover = &handover{store: d.Store, leadership: s.leadership, partitions: s.partitions, saver: s.saver, letters: s.letters}
-	if s.directory = (&local{s}); d.Roles != nil {
+	s.directory = &local{s}
+	if d.Roles != nil {
 		s.joinCluster(d.Roles, d.Peers)
 	}
 	return s

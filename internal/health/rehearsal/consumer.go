@@ -84,7 +84,8 @@ func (w *workload) commit(ctx context.Context, client *kgo.Client, next map[int3
 	start, acknowledged := w.recorder.now(), map[int32]bool{}
 	client.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{w.cluster.name: next},
 		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
-			if failure = err; err != nil {
+			failure = err
+			if err != nil {
 				return
 			}
 			for _, topic := range response.Topics {

@@ -85,7 +85,8 @@ func (w *workload) transact(ctx context.Context) error {
 			return failed(anomaly.Initialize, time.Time{}, err)
 		}
 		defer w.recorder.update(func(h *anomaly.History, done *Counts) {
-			if h.Transactions = append(h.Transactions, transaction); transaction.Outcome == anomaly.Committed {
+			h.Transactions = append(h.Transactions, transaction)
+			if transaction.Outcome == anomaly.Committed {
 				done.Transactions++
 			}
 		})
@@ -108,7 +109,8 @@ func (w *workload) transact(ctx context.Context) error {
 		if err := client.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
 			return failed(anomaly.End, began, err)
 		}
-		if count++; commit {
+		count++
+		if commit {
 			transaction.Outcome = anomaly.Committed
 			w.monitor.completed(activity{work: transactions}, began)
 		}
@@ -119,7 +121,8 @@ func (w *workload) transact(ctx context.Context) error {
 func (w *workload) sent(r *kgo.Record, err error) {
 	send := anomaly.Send{Record: decode(r), Acknowledged: err == nil}
 	w.recorder.update(func(h *anomaly.History, done *Counts) {
-		if h.Sends = append(h.Sends, send); send.Acknowledged {
+		h.Sends = append(h.Sends, send)
+		if send.Acknowledged {
 			done.Acknowledged++
 		}
 	})

@@ -121,7 +121,8 @@ func (f *finisher) finish(ctx context.Context) error {
 			return err
 		}
 		busy, pausing := f.waitsFor()
-		if again = busy || pausing; !busy {
+		again = busy || pausing
+		if !busy {
 			if err := f.finishTopics(ctx); err != nil {
 				return err
 			}

@@ -33,7 +33,8 @@ func (m *Migration) Translate(ctx context.Context, offsets []Translation) error 
 		if p.StopReason != "" {
 			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.StopReason)
 		}
-		if offsets[i].Target = o.Source; m.pair.SameOffsets() || o.Source < 0 { // a negative one is the latest or the earliest
+		offsets[i].Target = o.Source
+		if m.pair.SameOffsets() || o.Source < 0 { // a negative one is the latest or the earliest
 			continue
 		}
 		var reached bool

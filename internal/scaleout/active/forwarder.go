@@ -93,7 +93,8 @@ var errPromoted = errors.New("this gateway is the controller")
 // send calls the controller. timeout is that of the request, or 0.
 func (f *forwarder) send(ctx context.Context, call handler.Call, raw dispatch.Forwarded, timeout time.Duration) (r result, err error) {
 	route := f.router
-	if route.Timeout += timeout; timeout > 0 {
+	route.Timeout += timeout
+	if timeout > 0 {
 		route.Wait = min(route.Wait, timeout)
 	}
 	account, release := f.accounts.share(call.Account)

@@ -84,7 +84,8 @@ func (c *Call) Replay(ctx context.Context) error {
 	defer node.Close()
 	late := &courier{Network: c.From.deployment.Clients, call: Call{Request: c.Request, request: c.request}}
 	node.Network = late
-	if _, err = peer.Method[peer.Empty, peer.Empty](c.Method).Call(ctx, node, c.request.URL.Host, peer.Empty{}); late.call.status != http.StatusOK {
+	_, err = peer.Method[peer.Empty, peer.Empty](c.Method).Call(ctx, node, c.request.URL.Host, peer.Empty{})
+	if late.call.status != http.StatusOK {
 		return err
 	}
 	var reply struct{ Err *peer.Error }

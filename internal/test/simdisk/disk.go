@@ -56,7 +56,8 @@ func newDirectory() *node {
 
 func (c change) applyTo(entries map[string]*node) {
 	for name, n := range c {
-		if entries[name] = n; n == nil {
+		entries[name] = n
+		if n == nil {
 			delete(entries, name)
 		}
 	}

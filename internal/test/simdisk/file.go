@@ -22,7 +22,8 @@ type file struct {
 
 func (f *file) Read(p []byte) (int, error) {
 	n, err := f.read(errorfs.OpFileRead, p, f.pos)
-	if f.pos += int64(n); n > 0 {
+	f.pos += int64(n)
+	if n > 0 {
 		return n, nil
 	}
 	return 0, err
@@ -54,7 +55,8 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) { return f.write(errorfs
 // write lets none, a part or all of a failing write reach the cache.
 func (f *file) write(kind errorfs.OpKind, p []byte, at int64) (n int, err error) {
 	err = f.fs.attempt(errorfs.Op{Kind: kind, Path: f.name, Offset: at}, func(injected error) error {
-		if n = len(p); injected != nil {
+		n = len(p)
+		if injected != nil {
 			n = []int{0, f.fs.disk.random.IntN(n + 1), n}[f.fs.disk.random.IntN(3)]
 		}
 		f.node.write(p[:n], int(at))

@@ -122,7 +122,8 @@ func (n *Network) link(from, to netip.Addr) *link {
 
 // transit returns how long the next bytes on a link take.
 func (n *Network) transit(l *link) time.Duration {
-	if l.uses++; l.loopback {
+	l.uses++
+	if l.loopback {
 		return 0
 	}
 	return n.latency + l.delay + time.Duration(n.random.Int64N(int64(n.jitter)+1))

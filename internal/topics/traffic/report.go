@@ -93,9 +93,12 @@ func (m *Meter) own(q Query) *Report {
 				r.LastMinute[id] = f
 			}
 		}
-	} else if period = historyIntervals; m.topics[q.Topic] != nil {
-		r.History = m.topics[q.Topic].history
-		r.LastMinute[q.Topic] = r.History.lastMinute()
+	} else {
+		period = historyIntervals
+		if m.topics[q.Topic] != nil {
+			r.History = m.topics[q.Topic].history
+			r.LastMinute[q.Topic] = r.History.lastMinute()
+		}
 	}
 	m.noteGateways()
 	for id, l := range m.listed {
@@ -127,7 +130,8 @@ func (m *Meter) Report(ctx context.Context, peers *scaleout.Router, q Query) *Re
 		if g.ID == members.Self {
 			continue
 		}
-		if shares[i].Unknown = []int32{g.ID}; peers != nil {
+		shares[i].Unknown = []int32{g.ID}
+		if peers != nil {
 			calls.Go(func() {
 				if share, err := scaleout.Send(ctx, *peers, g.ID, remoteShare, q); err == nil {
 					shares[i] = share

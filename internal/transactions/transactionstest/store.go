@@ -102,7 +102,8 @@ func (s *Store) Load(context.Context) (states map[string][]byte, err error) {
 // Save implements host.Store.
 func (s *Store) Save(_ context.Context, id string, state []byte) error {
 	return s.do("save", func() {
-		if s.states[id] = state; state == nil {
+		s.states[id] = state
+		if state == nil {
 			delete(s.states, id)
 		}
 	})
@@ -197,7 +198,8 @@ func (s *Store) CommitOffsets(_ context.Context, group string, offsets []host.Co
 			s.offsets[group] = map[transaction.Partition]host.CommittedOffset{}
 		}
 		for _, o := range offsets {
-			if s.offsets[group][o.Partition] = o; o.Offset.Offset < 0 {
+			s.offsets[group][o.Partition] = o
+			if o.Offset.Offset < 0 {
 				delete(s.offsets[group], o.Partition)
 			}
 		}

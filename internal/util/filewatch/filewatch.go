@@ -190,7 +190,8 @@ func folders(files []string) (all []string) {
 			if err != nil {
 				break // no link
 			}
-			if file = target; !filepath.IsAbs(target) {
+			file = target
+			if !filepath.IsAbs(target) {
 				file = filepath.Join(folder, target)
 			}
 		}

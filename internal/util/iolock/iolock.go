@@ -48,7 +48,8 @@ func (m *Mutex) acquire(share int) {
 		m.changed.Wait()
 	}
 	m.admitted++
-	if m.holders += share; share > 0 {
+	m.holders += share
+	if share > 0 {
 		m.changed.Broadcast() // the next may be a reader too
 	}
 }

@@ -61,7 +61,8 @@ func (n *Native) connect() error {
 	if err != nil {
 		return err
 	}
-	if n.conn = (&wiretest.Conn{Conn: socket}); n.options.version != V08 {
+	n.conn = &wiretest.Conn{Conn: socket}
+	if n.options.version != V08 {
 		near, far := net.Pipe()
 		n.conn = &wiretest.Conn{Conn: bridged{near, socket}}
 		n.bridges.Go(func() {
@@ -94,7 +95,8 @@ func (n *Native) exchange(code uint32, body []byte) ([]byte, error) {
 func (n *Native) call(code uint32, body []byte) (reply []byte, err error) {
 	for range n.addresses {
 		sent := false
-		if err = nil; n.conn == nil {
+		err = nil
+		if n.conn == nil {
 			err = n.connect()
 		}
 		if err == nil {
@@ -106,7 +108,8 @@ func (n *Native) call(code uint32, body []byte) (reply []byte, err error) {
 			return reply, err
 		}
 		n.Close()
-		if n.addresses = append(n.addresses[1:], n.addresses[0]); sent && !refused {
+		n.addresses = append(n.addresses[1:], n.addresses[0])
+		if sent && !refused {
 			break
 		}
 	}

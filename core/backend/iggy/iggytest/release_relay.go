@@ -199,7 +199,8 @@ func appendReleaseTopic(to, body []byte) (translated, rest []byte) {
 		length := le.Uint32(rest)
 		options, _ := vsrtest.ParseOptions(rest[4 : 4+length])
 		if fsync, ok := options[vsrtest.Fsync]; ok {
-			if options[vsrtest.Durability] = vsrtest.Text("replicated"); fsync == vsrtest.Bool(true) {
+			options[vsrtest.Durability] = vsrtest.Text("replicated")
+			if fsync == vsrtest.Bool(true) {
 				options[vsrtest.Durability] = vsrtest.Text("persisted")
 			}
 			delete(options, vsrtest.Fsync)

@@ -64,7 +64,8 @@ func (c *compaction) records(yield func(record) bool) {
 	if !more {
 		return
 	}
-	if c.stage = catchingUp; !yieldChunks(maps.All(changes), yield) {
+	c.stage = catchingUp
+	if !yieldChunks(maps.All(changes), yield) {
 		return
 	}
 	for key, value := range changes {

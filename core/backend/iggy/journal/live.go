@@ -62,7 +62,8 @@ func (l *live) apply(list []byte) {
 func (l *live) watch(watcher func([]Change)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.watcher = watcher; watcher == nil {
+	l.watcher = watcher
+	if watcher == nil {
 		return
 	}
 	all := make([]Change, 0, l.pairs.Len())

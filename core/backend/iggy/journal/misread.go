@@ -64,7 +64,8 @@ func (l *topicLog) aside(ctx context.Context, end uint64, seen func(iggcon.Messa
 		if n := len(messages); n == 0 || messages[n-1].Header.Offset < l.next {
 			continue
 		}
-		if l.next = from; !l.misread {
+		l.next = from
+		if !l.misread {
 			l.misread = true
 			l.log.Warn("the Iggy server was killed during a write, and cannot find journal messages by offset; the journal will be rewritten",
 				zap.String("topic", l.at.Name), zap.Uint64("from", from))

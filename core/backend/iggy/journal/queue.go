@@ -143,7 +143,8 @@ func (q *commitQueue) take() []*commit {
 		if n > 0 && (size > maxGroupBytes || c.alone() || follows) {
 			break
 		}
-		if n++; c.alone() {
+		n++
+		if c.alone() {
 			break
 		}
 	}

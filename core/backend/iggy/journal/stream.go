@@ -120,7 +120,8 @@ func (s *stream) create(ctx context.Context, number uint64) error {
 func (s *stream) createNext(ctx context.Context) (*topicLog, error) {
 	if p := s.prepared; p != nil {
 		<-p.done
-		if s.prepared = nil; driver.Code(p.err) != ierror.TopicNameAlreadyExistsCode {
+		s.prepared = nil
+		if driver.Code(p.err) != ierror.TopicNameAlreadyExistsCode {
 			return s.open(p.number), p.err
 		}
 	}

@@ -224,7 +224,8 @@ func (a *appending) finish() {
 	if !a.open {
 		return
 	}
-	if a.begin = a.done.Next; a.transaction.label != "" {
+	a.begin = a.done.Next
+	if a.transaction.label != "" {
 		a.begin = a.last + 1
 	}
 	a.out, a.open = a.builder.Finish(int32(min(a.begin-1-a.base, math.MaxInt32))), false

@@ -75,7 +75,8 @@ func (m *method[Request, Response]) route(ctx context.Context, b *Backend, reque
 	err = b.router.Retry(ctx, func() (err error) {
 		response, err = m.run(b.Store, ctx, request)
 		if node := target(); scaleout.Refused(err) && b.isRemote(node) {
-			if response, err = scaleout.Send(ctx, b.router, node, m.name, request); m.kind == leaderRead || m.kind == controllerRead {
+			response, err = scaleout.Send(ctx, b.router, node, m.name, request)
+			if m.kind == leaderRead || m.kind == controllerRead {
 				err = scaleout.ReadOnly(err)
 			}
 		}

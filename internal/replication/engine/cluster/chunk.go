@@ -90,7 +90,8 @@ func (c *Chunk) Cut(offset int64) {
 	c.End = min(c.End, offset)
 	for rest := *c; !rest.Empty(); rest.batches = rest.batches[len(rest.first()):] {
 		if int64(binary.BigEndian.Uint64(rest.batches)) >= offset { // #nosec G115 -- a signed field
-			if c.batches = c.batches[:len(c.batches)-len(rest.batches)]; c.Empty() {
+			c.batches = c.batches[:len(c.batches)-len(rest.batches)]
+			if c.Empty() {
 				c.skipTo(offset)
 			}
 			return

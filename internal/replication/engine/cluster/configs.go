@@ -126,7 +126,8 @@ func (c *Cluster) description(r kmsg.DescribeConfigsResponseResource) Descriptio
 func (c *Cluster) DescribeTopic(ctx context.Context, name string) (d Description, err error) {
 	err = c.RetryTopic(ctx, name, func() error {
 		all, err := c.Describe(ctx, kmsg.ConfigResourceTypeTopic, []string{name})
-		if d = all[name]; err != nil {
+		d = all[name]
+		if err != nil {
 			return err
 		}
 		return d.Err

@@ -111,8 +111,11 @@ func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.
 			err := cmp.Or(got.Err, got.Fetched.Error())
 			if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
 				all[name] = GroupOffsets{OffsetResponses: got.Fetched}
-			} else if all[name] = (GroupOffsets{Err: c.named(WithPermissionHint(err, "DESCRIBE on the group"))}); IsTemporary(err) {
-				again = err
+			} else {
+				all[name] = GroupOffsets{Err: c.named(WithPermissionHint(err, "DESCRIBE on the group"))}
+				if IsTemporary(err) {
+					again = err
+				}
 			}
 			return !IsTemporary(all[name].Err)
 		})

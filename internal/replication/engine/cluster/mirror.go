@@ -56,7 +56,8 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 			err = errOmitted
 		}
 		for n, i := range indexes {
-			if results[i].Err = err; err == nil {
+			results[i].Err = err
+			if err == nil {
 				p := resp.Partitions[n]
 				results[i] = Imported{p.LogStart, p.End, ResponseError(p.ErrorCode, p.ErrorMessage)}
 			}

@@ -51,8 +51,11 @@ func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (b
 			}
 			if delete(failed, p); err == nil {
 				bounds[p] = Bounds{starts[i].Offset, stables[i].Offset, max(stables[i].Offset, ends[i].Offset), ends[i].Epoch}
-			} else if failed[p] = c.named(err); IsTemporary(err) && !errors.Is(err, ErrNoTopic) {
-				temporary, again = append(temporary, p), fmt.Errorf("%s: %w", p, err)
+			} else {
+				failed[p] = c.named(err)
+				if IsTemporary(err) && !errors.Is(err, ErrNoTopic) {
+					temporary, again = append(temporary, p), fmt.Errorf("%s: %w", p, err)
+				}
 			}
 		}
 		left = temporary

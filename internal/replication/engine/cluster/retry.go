@@ -88,7 +88,8 @@ var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 // request, and does not apply while the whole cluster is unreachable.
 func (c *Cluster) WithRetryLimit(limit time.Duration) *Cluster {
 	view := *c
-	if view.limit = limit; c.Timeout > 0 {
+	view.limit = limit
+	if c.Timeout > 0 {
 		view.limit = min(limit, c.Timeout/2)
 	}
 	return &view

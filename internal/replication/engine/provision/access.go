@@ -24,7 +24,8 @@ func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Fi
 	for _, acls := range [][]observe.ACL{denials, slices.DeleteFunc(missing, observe.ACL.Denies)} {
 		for chunk := range slices.Chunk(acls, aclsPerRequest) {
 			created, err := t.createACLs(ctx, chunk, f)
-			if added += created; cluster.IsFatal(ctx, err) {
+			added += created
+			if cluster.IsFatal(ctx, err) {
 				return added, err
 			} else if err != nil {
 				f.Add(assess.Error, assess.ACLSubject, "they cannot be copied: %v", cluster.WithPermissionHint(err, "ALTER on the cluster"))

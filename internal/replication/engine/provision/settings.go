@@ -22,7 +22,8 @@ import (
 // refused. The other failures become findings.
 func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe.Config]error, f *assess.Findings) (progress bool, fatal error) {
 	note := func(subject string, what any, err error) {
-		if progress = progress || err == nil; cluster.IsFatal(ctx, err) {
+		progress = progress || err == nil
+		if cluster.IsFatal(ctx, err) {
 			fatal = err
 		} else if err != nil {
 			f.Add(assess.Error, subject, "%v cannot be changed: %v", what, err)

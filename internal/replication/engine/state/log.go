@@ -224,7 +224,8 @@ func (l *Log) write(ctx context.Context, value []byte) (offset int64, err error)
 	}
 	if err := l.target.Retry(ctx, func() error {
 		written := l.target.Produce(ctx, []cluster.Write{{Ref: l.ref, Batch: batch}})[0]
-		if offset = written.BaseOffset; errors.Is(written.Err, kerr.OutOfOrderSequenceNumber) {
+		offset = written.BaseOffset
+		if errors.Is(written.Err, kerr.OutOfOrderSequenceNumber) {
 			return fmt.Errorf("acknowledged records are lost: %w", written.Err)
 		}
 		return written.Err

@@ -40,7 +40,8 @@ func (l *Log) Interject(ctx context.Context, entries ...Entry) (err error) {
 	for len(entries) > 0 && err == nil {
 		generation := l.State.Generation()
 		value, rest := encode(generation, entries, maxRecord)
-		if _, err = l.write(ctx, value); l.State.Generation() == generation { // or else a claim has made it void
+		_, err = l.write(ctx, value)
+		if l.State.Generation() == generation { // or else a claim has made it void
 			entries = rest
 		}
 	}

@@ -203,7 +203,8 @@ func (s *State) fold(offset int64, value []byte, missed bool) error {
 	if unclaimed && (s.hasGap || !s.Started()) {
 		return fmt.Errorf("the beginning of run %d %w", generation, errMissing)
 	}
-	if s.growth += int64(len(value)); !at.admits(generation, entries) {
+	s.growth += int64(len(value))
+	if !at.admits(generation, entries) {
 		return nil
 	}
 	if missed || !isSnapshot {
@@ -275,7 +276,8 @@ func (e *Finish) apply(s *State, _ position) error {
 	return s.updateTopic(e.Topic, func(t *Topic) {
 		t.Finished, t.FullyFinished = e.Finished, e.FullyFinished
 		for _, p := range t.Partitions {
-			if p.EverFinished = p.EverFinished || e.Finished; e.Finished && s.Claim.SameOffsets {
+			p.EverFinished = p.EverFinished || e.Finished
+			if e.Finished && s.Claim.SameOffsets {
 				p.SetMirrorBounds(0, p.ConfirmedEnd)
 			}
 		}
@@ -301,7 +303,8 @@ func (e *Problem) apply(s *State, _ position) error {
 	if s.Problems == nil {
 		s.Problems = map[string]Problem{}
 	}
-	if s.Problems[e.Subject] = *e; e.Message == "" {
+	s.Problems[e.Subject] = *e
+	if e.Message == "" {
 		delete(s.Problems, e.Subject)
 	}
 	return nil

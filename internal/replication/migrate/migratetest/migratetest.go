@@ -146,7 +146,8 @@ func (s *Side) Read(t testing.TB, topic string) map[int32]Log {
 	for partition, end := range ends[topic] {
 		for logs[partition] = append(Log{}, logs[partition]...); max(next[partition], starts[topic][partition].Offset) < end.Offset; {
 			client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-				if next[r.Partition] = r.Offset + 1; !r.Attrs.IsControl() {
+				next[r.Partition] = r.Offset + 1
+				if !r.Attrs.IsControl() {
 					logs[r.Partition] = append(logs[r.Partition], r)
 				}
 			})

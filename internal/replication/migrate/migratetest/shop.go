@@ -29,7 +29,8 @@ func FillShop(t testing.TB, s *Side) {
 
 	prices := Numbered("prices", 0, 0, 60)
 	for i, r := range prices {
-		if r.Timestamp = time.Now().Add(-time.Minute); i%3 == 0 {
+		r.Timestamp = time.Now().Add(-time.Minute)
+		if i%3 == 0 {
 			r.Key = fmt.Append(nil, "once ", i)
 		}
 	}

@@ -282,7 +282,8 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 			if partition := p.snapshot.Partition(o.Partition); partition != nil {
 				b = partition.SourceBounds.Value
 			}
-			if planned.Lag += max(0, b.End-max(b.Start, o.Source.At)); o.BeyondSourceEnd {
+			planned.Lag += max(0, b.End-max(b.Start, o.Source.At))
+			if o.BeyondSourceEnd {
 				p.findings.Add(assess.Warning, g.Subject(), "its offset %d is beyond the end of %s, and cannot be copied", o.Source.At, o.Partition)
 			}
 		}

@@ -93,7 +93,8 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 
 // topic returns only an error that ends the operation.
 func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
-	if s.records = 0; !t.KnownOnBothSides() {
+	s.records = 0
+	if !t.KnownOnBothSides() {
 		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Err, t.Target.Err, t.ActualMirrorSource.Err))
 		return nil
 	}

@@ -43,7 +43,8 @@ func (c *comparison) runMirror(ctx context.Context) error {
 		case !c.target.removed(ctx, offset), !c.finished && offset < c.target.start && !c.source.deleted(ctx, offset):
 			c.note("offset %d is missing on the target", offset)
 		default:
-			if c.SourceOnly++; !c.finished && offset >= c.target.start && c.source.Value != nil && len(missing) < maxMissingKeys {
+			c.SourceOnly++
+			if !c.finished && offset >= c.target.start && c.source.Value != nil && len(missing) < maxMissingKeys {
 				missing[xxh3.Hash128(c.source.Key)] = offset
 			}
 		}

@@ -49,7 +49,8 @@ type VerifiedTopic struct {
 const maxExamples = 5
 
 func (v *VerifiedTopic) differ(format string, args ...any) {
-	if v.Different++; len(v.Examples) < maxExamples {
+	v.Different++
+	if len(v.Examples) < maxExamples {
 		v.Examples = append(v.Examples, fmt.Sprintf(format, args...))
 	}
 }

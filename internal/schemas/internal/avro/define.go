@@ -96,7 +96,8 @@ func (a *avroNormalizer) schema(n syntax.Node, namespace string) any {
 		a.named(n, namespace, out)
 	default:
 		a.require(n, kind != "", `the attribute "type" of a schema must be a name`)
-		if out["type"] = a.schema(n.Get("type"), namespace); len(out) == 1 {
+		out["type"] = a.schema(n.Get("type"), namespace)
+		if len(out) == 1 {
 			return out["type"]
 		}
 	}

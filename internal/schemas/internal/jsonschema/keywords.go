@@ -167,7 +167,8 @@ func (c *jsonComparison) property(s *jsonschema.Schema, name string, doubtful bo
 	selected := len(found) > 0
 	for _, p := range c.patterns(s) {
 		match, sure := c.matches(p, name)
-		if selected, allSure = selected || match, allSure && sure; match || !sure && doubtful {
+		selected, allSure = selected || match, allSure && sure
+		if match || !sure && doubtful {
 			found = append(found, s.PatternProperties[p])
 		}
 	}

@@ -124,7 +124,8 @@ func (r *protobufRecord) keepAny(m protoreflect.Message, field protoreflect.Desc
 			r.invalid = cmp.Or(r.invalid, fmt.Errorf("%s does not hold a valid %s", field.FullName(), packed.Descriptor().FullName()))
 			return false
 		}
-		if content = known; !r.keep(known, field, depth+1) {
+		content = known
+		if !r.keep(known, field, depth+1) {
 			return false
 		}
 	}

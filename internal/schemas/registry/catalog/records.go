@@ -137,7 +137,8 @@ func (c *Catalog) applyVersion(at *Version, r Record) error {
 	if err != nil {
 		return err
 	}
-	if v.Subject, v.Version = at.Subject, at.Version; v.GUID == "" {
+	v.Subject, v.Version = at.Subject, at.Version
+	if v.GUID == "" {
 		v.GUID = v.guid()
 		v.foreign = true
 	}

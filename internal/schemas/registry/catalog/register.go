@@ -92,7 +92,8 @@ func (c *Catalog) Register(ctx context.Context, subject string, r Registration) 
 	case imports && r.ID <= 0:
 		err = Errorf(NotPermitted, "Subject '%s' is in import mode, so a schema needs an id.", subject)
 	case imports:
-		if v.ID = r.ID; r.Version > 0 {
+		v.ID = r.ID
+		if r.Version > 0 {
 			v.Version = r.Version
 		}
 		var existing *Version

@@ -207,7 +207,8 @@ func (r *request) posted() (catalog.Registration, *catalog.Catalog, error) {
 		return body.Registration, nil, err
 	}
 	format, ok := map[string]sr.SchemaType{"": sr.TypeAvro, "AVRO": sr.TypeAvro, "PROTOBUF": sr.TypeProtobuf, "JSON": sr.TypeJSON}[body.Type]
-	if body.Registration.Type = format; !ok {
+	body.Registration.Type = format
+	if !ok {
 		return body.Registration, nil, catalog.Errorf(catalog.InvalidSchema, "Invalid schema type %.100q. Valid values are AVRO, PROTOBUF and JSON.", body.Type)
 	}
 	if schemas.IsSet(body.TagsAdded) || schemas.IsSet(body.TagsGone) {
@@ -253,7 +254,8 @@ func (r *request) check() (response, error) {
 			return err
 		})
 	}
-	if body.Compatible = body.Messages == nil; !r.flag("verbose") {
+	body.Compatible = body.Messages == nil
+	if !r.flag("verbose") {
 		body.Messages = nil
 	} else if body.Compatible {
 		body.Messages = []string{}

@@ -31,7 +31,8 @@ func (k Kafka) Extent(ctx context.Context) (at Extent, err error) {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return at, nil
 	}
-	if at.ID = uuid.UUID(topic.ID); err != nil {
+	at.ID = uuid.UUID(topic.ID)
+	if err != nil {
 		return at, asBackendError(err)
 	}
 	admin := kadm.NewClient(k.Client)

@@ -35,7 +35,8 @@ func (r *replayed) advance(ctx context.Context, log Log, at Extent) (*replayed, 
 	if r.topic == at.ID && r.next > 0 && r.next <= at.End && r.last.offset >= at.Start {
 		state, anchored, missing := &replayed{r.catalog.Clone(), at.ID, at.End, r.last}, false, at.End-r.next
 		err := scan(ctx, log, at, r.last.offset, func(a anchor, data *catalog.Record) {
-			if anchored = anchored || a == r.last; a.offset >= r.next {
+			anchored = anchored || a == r.last
+			if a.offset >= r.next {
 				missing--
 				state.apply(a, data)
 			}
@@ -49,7 +50,8 @@ func (r *replayed) advance(ctx context.Context, log Log, at Extent) (*replayed, 
 }
 
 func (r *replayed) apply(a anchor, data *catalog.Record) {
-	if r.last = a; data != nil {
+	r.last = a
+	if data != nil {
 		r.catalog.Apply(a.offset, *data)
 	}
 }

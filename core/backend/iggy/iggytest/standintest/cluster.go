@@ -112,7 +112,8 @@ func (l *metadataLog) advance(node int, to uint64) uint64 {
 // catchUp sets the metadata that a request sees, and reports whether that includes the
 // position which the request demands.
 func (cl *cluster) catchUp(c *conn, position uint64) bool {
-	if c.applied = cl.log.end(); c.node != anyNode {
+	c.applied = cl.log.end()
+	if c.node != anyNode {
 		n := cl.nodes()[c.node]
 		reached, _ := slices.BinarySearchFunc(cl.log.times, n.Horizon, time.Time.Compare)
 		if n.Connected && position <= cl.log.end() {

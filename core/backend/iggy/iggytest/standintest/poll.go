@@ -33,7 +33,8 @@ func (body *reader) poll() pollRequest {
 	r.consumer.id = body.identifier()
 	r.stream, r.topic = body.identifier(), body.identifier()
 	named := body.u8() == 1
-	if r.partition = body.u32(); !named {
+	r.partition = body.u32()
+	if !named {
 		r.partition = 0
 	}
 	r.kind, r.value = body.u8(), body.u64()

@@ -87,7 +87,8 @@ func (cat *catalog) createStream(_ *conn, body *reader) (uint32, []byte) {
 		const keySize = 32
 		options, ok := vsrtest.ParseOptions(body.rest)
 		key, encrypted := options["encryption_key"]
-		if st.encrypted = encrypted; !ok || encrypted && len(key.Bytes) != keySize {
+		st.encrypted = encrypted
+		if !ok || encrypted && len(key.Bytes) != keySize {
 			return errInvalidOption, nil
 		}
 	}

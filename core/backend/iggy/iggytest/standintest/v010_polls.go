@@ -44,7 +44,8 @@ func parsePolls(r *request) *polls {
 	switch r.code {
 	case wiretest.PollMessages, vsrtest.WaitingPoll:
 		t := target{pollRequest: body.poll(), context: r.frame.Context}
-		if p.count = t.count; r.code == vsrtest.WaitingPoll {
+		p.count = t.count
+		if r.code == vsrtest.WaitingPoll {
 			wait, minCount, maxBytes, timeout := body.u64(), body.u32(), body.u32(), body.u64()
 			p.setLimits(wait, timeout, minCount, maxBytes, wait > 0)
 			p.maxBytes -= pollPrefix
@@ -146,7 +147,8 @@ func (l *logs) read(c *conn, t target, count uint32, maxBytes uint64, progress b
 func (p *partition) fitting(messages [][]byte, maxBytes uint64) [][]byte {
 	var size uint64
 	for i, m := range messages {
-		if size += sizeInBatch(m); i == 0 || p.batches[offsetIn(m)].base == offsetIn(m) {
+		size += sizeInBatch(m)
+		if i == 0 || p.batches[offsetIn(m)].base == offsetIn(m) {
 			size += vsrtest.HeaderSize
 		}
 		if size > maxBytes {

@@ -84,7 +84,8 @@ func parseOffsetRequest(r *request) (o offsetRequest, status uint32) {
 	body.identifier() // stream
 	body.identifier() // topic
 	named := body.u8() == 1
-	if o.partition = body.u32(); !named {
+	o.partition = body.u32()
+	if !named {
 		o.partition = 0
 	}
 	if r.code == vsrtest.StoreConsumerOffset {

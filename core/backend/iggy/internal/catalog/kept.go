@@ -224,7 +224,8 @@ func Absences(ctx context.Context, server driver.Driver, names Names, view journ
 	matches, err := m.match(s.found)
 	served, ambiguous := map[uuid.UUID]bool{}, map[driver.Topic]error{}
 	for i, match := range matches {
-		if served[c.entries[match.from].ID] = true; match.rivals != nil {
+		served[c.entries[match.from].ID] = true
+		if match.rivals != nil {
 			ambiguous[s.found[i].At] = m.ambiguity(match.rivals)
 		}
 	}

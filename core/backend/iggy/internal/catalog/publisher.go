@@ -57,7 +57,8 @@ func (p *Publisher) Update(changes Changes) {
 	defer p.mu.Unlock()
 	p.topics = maps.Clone(p.topics) // publish may be reading them
 	for id, t := range changes {
-		if p.topics[id] = t; t == nil {
+		p.topics[id] = t
+		if t == nil {
 			delete(p.topics, id)
 		}
 	}

@@ -81,7 +81,8 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		if cached == nil {
 			topics[i].New = f.totals.messages == 0 && metastore.PendingKey(f.At) == metastore.PendingKey(c.created)
 		}
-		if changes[e.ID] = topics[i]; topics[i] == cached {
+		changes[e.ID] = topics[i]
+		if topics[i] == cached {
 			delete(changes, e.ID)
 		}
 	}

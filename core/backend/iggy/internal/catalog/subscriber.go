@@ -127,7 +127,8 @@ func (s *Subscriber) Load(keys []string, update func(Changes)) error {
 		changes[id] = t
 	}
 	for id, value := range stored {
-		if s.loaded[id] = value; value == nil {
+		s.loaded[id] = value
+		if value == nil {
 			delete(s.loaded, id)
 		}
 	}

@@ -115,7 +115,8 @@ func (f *failure) pending(now time.Time) error {
 }
 
 func (f *failure) note(err error, now time.Time) {
-	if *f = (failure{}); err != nil && !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) && !errors.Is(err, ErrStale) {
+	*f = failure{}
+	if err != nil && !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) && !errors.Is(err, ErrStale) {
 		*f = failure{err, now.Add(copyBackoff)}
 	}
 }
@@ -154,7 +155,8 @@ func (r *rewriteRound) run(ctx context.Context) error {
 			return errors.Join(failed, err)
 		}
 		step := rewrite.Next(facts)
-		if err = r.do(ctx, step, facts); step == rewrite.Wait || step == rewrite.Hold {
+		err = r.do(ctx, step, facts)
+		if step == rewrite.Wait || step == rewrite.Hold {
 			return errors.Join(failed, r.rolling.pending(r.opts.Now()), r.deleting.pending(r.opts.Now()), err)
 		}
 		if err != nil {
@@ -322,7 +324,8 @@ func (r *rewriteRound) keep(m Measured, err error) error {
 func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
 	if r.segments.Appended == 0 {
 		m, err := r.p.Rewriter.Remember(ctx, *r.segments)
-		if r.segments = &m; errors.Is(err, ErrStale) {
+		r.segments = &m
+		if errors.Is(err, ErrStale) {
 			r.segments = nil
 		}
 		return err
@@ -381,7 +384,8 @@ func (r *rewriteRound) copy(ctx context.Context, estimate int64) error {
 	if full, ok := errors.AsType[diskguard.SpaceError](err); ok {
 		r.leastBytes, r.leastAt = full.Least, r.opts.Now()
 	}
-	if r.miscounted = errors.Is(err, ErrMiscounted); err != nil {
+	r.miscounted = errors.Is(err, ErrMiscounted)
+	if err != nil {
 		return err
 	}
 	next, err := r.state.rewritten(base)

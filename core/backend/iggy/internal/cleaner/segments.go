@@ -48,7 +48,8 @@ type reclaim struct {
 func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) error {
 	for total := uint32(0); total < segmentsPerRound; { // the bounds are generous, so more may follow
 		deleted, err := c.deleteLeading(ctx, p, r)
-		if total += deleted; err != nil || deleted == 0 {
+		total += deleted
+		if err != nil || deleted == 0 {
 			return err
 		}
 	}

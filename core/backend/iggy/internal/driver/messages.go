@@ -45,7 +45,8 @@ type Polled struct {
 // Keep returns the result with the buffer that its response was read into. Without messages, it
 // releases the buffer instead.
 func (p Polled) Keep(buf *Buffer, response []byte) Polled {
-	if buf.Bytes = response; len(p.Messages) == 0 {
+	buf.Bytes = response
+	if len(p.Messages) == 0 {
 		buf.Release()
 		return Polled{Current: p.Current}
 	}

@@ -85,13 +85,17 @@ func (m *Monitor) Stalled(now time.Time) { m.stalled = now }
 
 // Probed is the event that a Probe has ended.
 func (m *Monitor) Probed(now time.Time, found Finding) {
-	if m.probing, m.found = false, found; found == Alive {
+	m.probing, m.found = false, found
+	if found == Alive {
 		m.reached = now
 	}
 	if found == Alive || found == Silent || !m.probed.After(m.granted) {
 		m.firstRefused, m.lastRefused = time.Time{}, time.Time{}
-	} else if m.lastRefused = m.probed; m.firstRefused.IsZero() {
-		m.firstRefused = m.probed
+	} else {
+		m.lastRefused = m.probed
+		if m.firstRefused.IsZero() {
+			m.firstRefused = m.probed
+		}
 	}
 }
 

@@ -30,7 +30,8 @@ type write struct {
 // Wrote records a write that has succeeded at the first attempt.
 func (p *Pace) Wrote(now time.Time, took time.Duration) {
 	p.notable = slices.DeleteFunc(p.notable, func(w write) bool { return now.Sub(w.ended) >= SlowMemory })
-	if p.last = took; took >= notable {
+	p.last = took
+	if took >= notable {
 		p.notable = append(p.notable, write{now, took})
 	}
 }

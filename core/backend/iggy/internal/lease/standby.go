@@ -99,7 +99,8 @@ func (s *Standby) Polled(now, since time.Time, owner Owner, result PollResult) S
 	default:
 		s.outage = true
 	}
-	if s.owner = owner; result == Complete {
+	s.owner = owner
+	if result == Complete {
 		s.polled = now
 	} else if result == Truncated && !owner.Stopped {
 		s.leasedUntil = now.Add(owner.Duration)

@@ -59,7 +59,8 @@ func (m *Member) WhileControllerResponds(ctx context.Context) (context.Context, 
 		m.tasks.Go(func(context.Context) {
 			for backoff.Sleep(ctx, probeInterval) == nil {
 				probing, done := context.WithTimeout(ctx, controllerWait)
-				if _, _ = protocol.Sync.Call(probing, c.peers, to.address, c.header(to)); probing.Err() != nil {
+				_, _ = protocol.Sync.Call(probing, c.peers, to.address, c.header(to))
+				if probing.Err() != nil {
 					cancel()
 				}
 				done()

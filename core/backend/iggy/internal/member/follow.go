@@ -107,7 +107,8 @@ func (m *Member) keepLease(ctx context.Context) {
 		if unreachable = m.Unreachable(); unreachable != nil && !reported {
 			m.log.Warn(unreachable.Error())
 		}
-		if wait = interval - time.Since(began); err != nil {
+		wait = interval - time.Since(began)
+		if err != nil {
 			wait = min(interval, retryInterval)
 		}
 	}

@@ -77,7 +77,8 @@ func (l *locator) set(id uuid.UUID, address string, promoted bool) {
 	if l.latest != nil {
 		l.latest.replace()
 	}
-	if l.latest, l.promoted = nil, promoted; address != "" {
+	l.latest, l.promoted = nil, promoted
+	if address != "" {
 		l.latest = &controller{id: id, address: address}
 		l.latest.live, l.latest.replace = context.WithCancel(context.Background())
 	}

@@ -109,7 +109,8 @@ func decodeAborted(first string, value []byte) (a backend.AbortedTransaction, ok
 	if len(first) != 8 {
 		return a, false
 	}
-	if a.FirstOffset = int64(binary.BigEndian.Uint64([]byte(first))); len(value) != 8+8 {
+	a.FirstOffset = int64(binary.BigEndian.Uint64([]byte(first)))
+	if len(value) != 8+8 {
 		return a, false
 	}
 	a.ProducerID, a.MarkerOffset = int64(binary.BigEndian.Uint64(value)), int64(binary.BigEndian.Uint64(value[8:]))

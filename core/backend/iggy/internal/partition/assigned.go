@@ -100,7 +100,8 @@ func (a *Assigned) Set(changed catalog.Changes, assignments map[uuid.UUID]map[in
 			h.Assignment, held[index] = assignment, h
 			h.epoch.Store(assignment.Epoch)
 		}
-		if a.held[topic] = held; len(held) == 0 {
+		a.held[topic] = held
+		if len(held) == 0 {
 			delete(a.held, topic)
 		}
 	}

@@ -192,7 +192,8 @@ func (p *Partition) numberHole(ctx context.Context, h bounds.Hole) (_ bounds.Hol
 	if h.From, err = p.format.OffsetAt(ctx, h.First); err == nil {
 		h.To, err = p.format.OffsetAt(ctx, h.Next)
 	}
-	if h.To = max(h.To, h.From+1); h.Next > p.bounds.Snapshot().Tail.Position {
+	h.To = max(h.To, h.From+1)
+	if h.Next > p.bounds.Snapshot().Tail.Position {
 		h.To = backend.UnknownEnd
 	}
 	return h, err

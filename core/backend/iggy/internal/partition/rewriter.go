@@ -190,7 +190,8 @@ func (w *rewriter) Collect(ctx context.Context, state *cleaner.State) error {
 		obsolete := current.Replaces(name, b.Start, b.End)
 		if !obsolete && name.Generation > current.Name.Generation {
 			_, err := p.bases.Describe(ctx, name)
-			if obsolete = errors.Is(err, base.ErrIncomplete); err != nil && !errors.Is(err, base.ErrUnusable) {
+			obsolete = errors.Is(err, base.ErrIncomplete)
+			if err != nil && !errors.Is(err, base.ErrUnusable) {
 				return err
 			}
 		}

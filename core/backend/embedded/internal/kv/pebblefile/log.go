@@ -70,7 +70,8 @@ func (l logFile) chunk(b []byte) (chunk []byte, part int) {
 		return nil, 0
 	}
 	size := l.headerSize() + int(binary.LittleEndian.Uint16(b[4:]))
-	if part = int(b[6]); l.number != 0 {
+	part = int(b[6])
+	if l.number != 0 {
 		part -= lastChunk // the types in a write-ahead log are 4 higher
 	}
 	// The checksum covers everything from the type at byte 6 to the end of the chunk.

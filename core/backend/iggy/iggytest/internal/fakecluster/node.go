@@ -94,7 +94,8 @@ func (n *Node) accept(listener net.Listener) {
 		}
 		s := &session{node: n, client: client}
 		n.cluster.mu.Lock()
-		if n.sessions[s] = struct{}{}; n.listener != listener {
+		n.sessions[s] = struct{}{}
+		if n.listener != listener {
 			s.close()
 		}
 		n.cluster.mu.Unlock()

@@ -180,7 +180,8 @@ func (b bridge) replyBody(code uint32, body []byte) (out []byte, err error) {
 	case wiretest.SendMessages:
 		return nil, nil
 	case wiretest.PollMessages:
-		if out = c.take(16); b.server.is010() {
+		out = c.take(16)
+		if b.server.is010() {
 			c.take(24) // context
 		}
 		messages, err := ParseBatches(c)

@@ -45,7 +45,8 @@ func (l *logins) begin(ctx context.Context, configured time.Duration) (_ context
 		if l.cheap {
 			return
 		}
-		if l.last = time.Since(began); err == nil {
+		l.last = time.Since(began)
+		if err == nil {
 			l.succeeded, l.ended = [2]time.Duration{l.succeeded[1], l.last}, time.Now()
 		}
 	}

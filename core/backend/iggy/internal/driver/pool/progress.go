@@ -43,7 +43,8 @@ func (c *Conn) writeInSteps(w io.Writer, parts net.Buffers) (written int64, _ er
 			step, parts[0] = append(step, parts[0][:room]), parts[0][room:]
 		}
 		n, err := step.WriteTo(w)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 		if n == progressStep {

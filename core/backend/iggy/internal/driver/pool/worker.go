@@ -77,7 +77,8 @@ func (w *worker) run(ctx context.Context) {
 		c.shutdown()
 		w.metrics.connections.Dec()
 		p.state.remove(c)
-		if w.failures++; p.timeouts.now()-opened >= stableAfter {
+		w.failures++
+		if p.timeouts.now()-opened >= stableAfter {
 			w.failures = 1
 		}
 		w.backOff(ctx, nil)
@@ -271,7 +272,8 @@ func (w *worker) await(c *Conn, timer *watchdog, r *Request, e *exchange) (Respo
 		if verdict != Pending {
 			return response, verdict, err
 		}
-		if pending = err; timeouts.now() >= deadline {
+		pending = err
+		if timeouts.now() >= deadline {
 			return Response{}, Undecided, pending
 		}
 		select {

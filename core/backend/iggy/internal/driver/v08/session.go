@@ -69,7 +69,8 @@ func (s pooledSession) Open(c *pool.Conn) (peer string, err error) {
 func (s pooledSession) explain(err error) error {
 	key, code := "iggy.username, iggy.password", driver.Code(err)
 	if s.cfg.Token != "" {
-		if key = "iggy.token"; code == ierror.ResourceNotFoundCode {
+		key = "iggy.token"
+		if code == ierror.ResourceNotFoundCode {
 			err = fmt.Errorf("there is no such personal access token (%d)", code)
 		}
 	}

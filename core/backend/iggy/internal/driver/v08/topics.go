@@ -191,7 +191,8 @@ func (d *Driver) grow(ctx context.Context, t driver.Topic, want uint32) error {
 		if err != nil || topic.PartitionsCount >= want {
 			return err
 		}
-		if failures++; topic.PartitionsCount > have {
+		failures++
+		if topic.PartitionsCount > have {
 			have, failures = topic.PartitionsCount, 0
 		}
 		if failures == growTries {

@@ -65,7 +65,8 @@ func (v *View) visible(ctx context.Context, from, until int64, exact bool, visit
 		filter.From = from
 	}
 	err := v.stored(ctx, from, until, nil, func(e Entry) bool {
-		if e.Batch, failure = filter.Apply(ctx, e.Batch); e.Bytes == nil || e.LastOffset() < from {
+		e.Batch, failure = filter.Apply(ctx, e.Batch)
+		if e.Bytes == nil || e.LastOffset() < from {
 			return failure == nil
 		}
 		return visit(e)

@@ -87,7 +87,8 @@ func (w *Writer) Add(ctx context.Context, e Entry) error {
 	p, size := &t.Pages[len(t.Pages)-1], int64(len(e.Bytes))
 	p.Next, p.MaxTime, p.Appended, p.Bytes = e.LastOffset()+1, max(p.MaxTime, e.MaxTimestamp), max(p.Appended, e.Appended), p.Bytes+size
 	t.Base.Bytes, t.Base.Records = t.Base.Bytes+size, t.Base.Records+int64(e.Count)
-	if w.body = appendEntry(w.body, e); w.unsentBytes < requestBytes {
+	w.body = appendEntry(w.body, e)
+	if w.unsentBytes < requestBytes {
 		return nil
 	}
 	return w.send(ctx)

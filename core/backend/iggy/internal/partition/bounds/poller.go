@@ -165,7 +165,8 @@ func (o *Poller) run(ctx context.Context) {
 			native = o.checkStream(ctx, stream, o.due(&p, stream, topics, began, longest)) || native
 			paces[stream] = p
 		}
-		if interval = interval * 3 / 2; native && !o.SoleWriter {
+		interval = interval * 3 / 2
+		if native && !o.SoleWriter {
 			interval = max(MinPollInterval, pauseFactor*time.Since(began))
 		}
 		interval = min(interval, longest)

@@ -245,7 +245,8 @@ func (f *Batches) SurvivingEnd(ctx context.Context, end message.Position) (messa
 	back := f.searchBack(f.IggyLog.Peek)
 	last, err := back.between(ctx, message.Mark{}, message.Mark{Position: end})
 	if len(back.passed) > 0 {
-		if last.Offset = f.offsetAbove(last, end); s.Tail.Position >= end {
+		last.Offset = f.offsetAbove(last, end)
+		if s.Tail.Position >= end {
 			last.Offset = min(last.Offset, s.Tail.Offset)
 		}
 	}

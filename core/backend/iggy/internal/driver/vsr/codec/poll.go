@@ -111,7 +111,8 @@ func decodeMessage(m *iggcon.IggyMessage, b []byte) (size uint64) {
 	if size = payloadEnd + uint64(h.UserHeaderLength); size > uint64(len(b)) {
 		return size
 	}
-	if m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]; size > payloadEnd {
+	m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]
+	if size > payloadEnd {
 		m.UserHeaders = b[payloadEnd:size:size]
 	}
 	return size

@@ -105,7 +105,8 @@ func (w *waiter) open(ctx context.Context, p *Pool) error {
 func (w *waiter) close(p *pool.Pool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed = true; w.conn == nil {
+	w.closed = true
+	if w.conn == nil {
 		return
 	}
 	w.conn.shutdown()
