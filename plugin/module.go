@@ -122,6 +122,9 @@ func wire(p owner, index int, part any) (fx.Option, error) {
 	if link := linkers[t.Out(0)]; link != nil {
 		return fx.Options(fx.Provide(fx.Annotated{Name: id, Target: part}), link(p, tag)), nil
 	}
+	if t.Out(0).Implements(reflect.TypeFor[handler.Handler]()) {
+		return fx.Options(fx.Provide(part), wiring.HandlerType(t.Out(0).String())), nil
+	}
 	return fx.Provide(part), nil
 }
 

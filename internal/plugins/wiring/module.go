@@ -29,7 +29,7 @@ func New(log *zap.Logger, events fxevent.Logger, base fx.Option, modules ...fx.O
 // middleware and handler that is provided but not used.
 func Logger(log *zap.Logger, events fxevent.Logger) fx.Option {
 	return fx.WithLogger(func(p loggerParams) fxevent.Logger {
-		r := &usageRecorder{next: events}
+		r := &usageRecorder{next: events, usage: usage{handlerTypes: p.HandlerTypes}}
 		if p.Lifecycle != nil {
 			p.Lifecycle.Append(fx.StartHook(func() { r.usage.warn(log) }))
 		}
@@ -40,7 +40,14 @@ func Logger(log *zap.Logger, events fxevent.Logger) fx.Option {
 type loggerParams struct {
 	fx.In
 	// After an invalid option, fx provides nothing, but still creates its logger.
-	Lifecycle fx.Lifecycle `optional:"true"`
+	Lifecycle    fx.Lifecycle `optional:"true"`
+	HandlerTypes []string     `group:"gateway.handler_types"`
+}
+
+// HandlerType declares that the named type implements handler.Handler, which fx's events do not reveal.
+// [Logger] then also warns of an unused constructor of that type.
+func HandlerType(name string) fx.Option {
+	return fx.Supply(fx.Annotated{Group: "gateway.handler_types", Target: name})
 }
 
 // usageRecorder notes which constructors are provided, and which are called.
@@ -53,15 +60,15 @@ func (r *usageRecorder) LogEvent(event fxevent.Event) {
 	r.next.LogEvent(event)
 	switch e := event.(type) {
 	case *fxevent.Provided:
-		r.usage.provided(function{name: e.ConstructorName, module: e.ModuleName, outputs: e.OutputTypeNames})
+		r.usage.provided(functionID{e.ConstructorName, e.ModuleName}, e.OutputTypeNames...)
 	case *fxevent.Supplied:
-		r.usage.provided(function{name: "fx.Supply(" + e.TypeName + ")", module: e.ModuleName, outputs: []string{e.TypeName}})
+		r.usage.provided(functionID{"fx.Supply(" + e.TypeName + ")", e.ModuleName}, e.TypeName)
 	case *fxevent.Run:
 		name := e.Name
 		if e.Kind == "supply" { // fx calls it "stub(TYPE)"
 			name = "fx.Supply" + strings.TrimPrefix(name, "stub")
 		}
-		r.usage.called(name, e.ModuleName)
+		r.usage.called(functionID{name, e.ModuleName})
 	}
 }
 

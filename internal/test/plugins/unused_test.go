@@ -19,6 +19,13 @@ func newRejecter() plugin.Filter { return plugin.Filter{Topics: []string{"*"}, F
 
 func newGreeter() handler.Handler { return greetHandler }
 
+func newRenamed() *renamed { return &renamed{greetHandler} }
+
+// constant returns constructors that all have the same name in fx's events.
+//
+//go:noinline
+func constant[T any](value T) func() T { return func() T { return value } }
+
 // unusedParts starts a gateway, and returns its warnings about parts that have no effect.
 func unusedParts(t *testing.T, modules ...fx.Option) []observer.LoggedEntry {
 	config := app.DefaultConfig()
@@ -43,6 +50,8 @@ func TestAPartInTheWrongFormIsLogged(t *testing.T) {
 		{fx.Provide(func() []plugin.Middleware { return nil }), t.Name(), "plugin.New"},
 		{plugin.New("a", func() dispatch.Middleware { return nil }), t.Name(), "dispatch.Wrap"},
 		{plugin.New("a", newGreeter), "newGreeter", "handler.Out"},
+		{plugin.New("a", newRenamed), "newRenamed", "handler.Out"},
+		{fx.Provide(func() *plugin.Filter { return nil }), t.Name(), "plugin.New"},
 		{fx.Provide(fx.Annotate(newGreeter, fx.ResultTags(`group:"handlers"`))), "newGreeter", "handler.Out"},
 	} {
 		warnings := unusedParts(t, gateway.Plugins(), c.module)
@@ -58,4 +67,9 @@ func TestOtherProvidersAreNotLogged(t *testing.T) {
 	correct := plugin.New("a", newRejecter, newRejecter(), newGreeter, register, func() shared { return shared{} })
 	require.Empty(t, unusedParts(t, gateway.Plugins(), correct, rename))
 	require.Empty(t, unusedParts(t, gateway.Backend(), correct), "a program that serves no requests")
+
+	registerRenamed := func(h *renamed) handler.Out { return handler.Out{Handler: h} }
+	require.Empty(t, unusedParts(t, gateway.Plugins(), plugin.New("a", newRenamed, registerRenamed)))
+	namesakes := plugin.New("a", constant(shared{}), constant(handler.Out{Handler: greetHandler}))
+	require.Empty(t, unusedParts(t, gateway.Plugins(), namesakes), "an unused constructor has the name of a used one")
 }

@@ -64,8 +64,8 @@ func TestPagesNameNoRelease(t *testing.T) {
 		switch page {
 		case "docs/upgrading.md":
 			continue
-		case "docs/performance.md", "bench/README.md":
-			forbidden = releases[1:] // they say which release was measured
+		case "docs/performance.md":
+			forbidden = releases[1:] // it says which release was measured
 		}
 		for _, mention := range releasesIn(Read(t, page), forbidden) {
 			t.Errorf("%s names a release of the gateway in %q; move that to the changelog, "+
