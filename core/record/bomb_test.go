@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/gzip"
@@ -145,20 +147,58 @@ func TestSecondFrameWithLargerWindow(t *testing.T) {
 	require.ErrorIs(t, check(1<<20, 1<<24), record.ErrInvalid)
 }
 
-// The window of zstd's highest levels passes, and its decoder is not kept.
+// The window of zstd's highest levels passes, and costs only as much as the frame can use of it.
 func TestLargeWindow(t *testing.T) {
-	var out bytes.Buffer
-	w, err := zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<27), zstd.WithLowerEncoderMem(true))
+	noise := make([]byte, 300<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	one := recordtest.Values(string(slices.Concat(noise, make([]byte, 400<<10), noise))) // its end refers to its start
+	plain := one.Bytes()[record.HeaderSize:]
+	w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<27), zstd.WithLowerEncoderMem(true))
 	require.NoError(t, err)
-	one := recordtest.Values("hello")
-	_, err = w.Write(one.Bytes()[record.HeaderSize:])
-	require.NoError(t, err)
-	require.NoError(t, w.Flush())
-	require.NoError(t, w.Close())
-	b, _, err := record.Parse(one.Compressed(record.Zstd).WithPayload(out.Bytes()))
-	require.NoError(t, err)
-	require.Greater(t, b.DecoderMemory(), int64(1<<27))
-	require.Less(t, b.DecoderMemory(), int64(1<<28))
-	_, err = record.Check(context.Background(), b, open)
-	require.NoError(t, err)
+	encode := func(plain []byte, blockSize int) []byte {
+		var out bytes.Buffer
+		w.Reset(&out)
+		for block := range slices.Chunk(plain, blockSize) {
+			_, err := w.Write(block)
+			require.NoError(t, err)
+			require.NoError(t, w.Flush())
+		}
+		require.NoError(t, w.Close())
+		return out.Bytes()
+	}
+	for name, c := range map[string]struct {
+		payload []byte
+		window  int64
+	}{
+		"few blocks":  {encode(plain, 128<<10), 2 << 20},
+		"many blocks": {encode(plain, 512), 128 << 20},
+		"two frames":  {append(encode(plain[:10], 10), encode(plain[10:], 128<<10)...), 128 << 20},
+	} {
+		b, _, err := record.Parse(one.Compressed(record.Zstd).WithPayload(c.payload))
+		require.NoError(t, err, name)
+		require.Greater(t, b.DecoderMemory(), c.window, name)
+		require.Less(t, b.DecoderMemory(), 2*c.window, name)
+		_, err = record.Check(context.Background(), b, open) // which includes the frame's checksum
+		require.NoError(t, err, name)
+	}
+}
+
+func FuzzLargeWindow(f *testing.F) {
+	f.Add([]byte{2<<3 | 1, 0, 0, 'a', 'b'})
+	f.Add([]byte{9<<3 | 2, 0, 0, 'a', 1, 0, 0})
+	library, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(16<<20))
+	require.NoError(f, err)
+	defer library.Close()
+	f.Fuzz(func(t *testing.T, blocks []byte) {
+		frame := append([]byte{0x28, 0xb5, 0x2f, 0xfd, 0, 14 << 3}, blocks...)
+		c, err := record.NewCompressed(record.Zstd, frame)
+		want, invalid := library.DecodeAll(frame, nil)
+		if invalid != nil {
+			return
+		}
+		require.NoError(t, err)
+		got, err := c.Bytes(t.Context(), len(want))
+		require.NoError(t, err)
+		require.Equal(t, string(want), string(got))
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/bits"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -48,6 +47,8 @@ type plan struct {
 	data   []byte
 	memory int64
 	window int // zstd: the power of two that the window may have
+	// narrowed is set if the zstd frame declares a larger window than it can use.
+	narrowed bool
 }
 
 func (b Batch) plan() (plan, error) { return planOf(b.Codec(), b.Bytes[HeaderSize:]) }
@@ -66,7 +67,7 @@ func planOf(codec Codec, data []byte) (plan, error) {
 		p.data, p.memory, err = lz4Frame(p.data)
 		p.memory += readBuffer
 	case Zstd:
-		p.window, err = zstdWindow(p.data)
+		p.window, p.narrowed, err = zstdWindow(p.data)
 		p.memory = 1<<p.window + zstdMemory + readBuffer
 	default:
 		err = fmt.Errorf("unknown compression type %d", p.codec)
@@ -75,23 +76,6 @@ func planOf(codec Codec, data []byte) (plan, error) {
 		return plan{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return p, nil
-}
-
-// zstdWindow returns the power of two that holds the window of the first frame.
-func zstdWindow(data []byte) (int, error) {
-	var h zstd.Header
-	if err := h.Decode(data); err != nil {
-		return 0, err
-	}
-	window := h.WindowSize
-	if h.SingleSegment {
-		window = max(window, h.FrameContentSize)
-	}
-	power := max(smallestWindow, bits.Len64(max(window, 1)-1))
-	if power > largestWindow {
-		return 0, fmt.Errorf("zstd window of %d bytes is too large", window)
-	}
-	return power, nil
 }
 
 // decoder decompresses the records of one batch at a time.
@@ -131,7 +115,11 @@ func (p plan) open(ctx context.Context) (*decoder, error) {
 		d.lz4.Reset(&d.data)
 		d.in = d.lz4
 	case Zstd:
-		err, d.in = d.zstd.Reset(&d.data), d.zstd
+		var frames io.Reader = &d.data
+		if p.narrowed {
+			frames = withZstdWindow(p.data, p.window)
+		}
+		err, d.in = d.zstd.Reset(frames), d.zstd
 	}
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
