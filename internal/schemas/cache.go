@@ -18,7 +18,7 @@ const (
 	maxCachedMembers  = 100_000
 	maxCachedFailures = 1000
 	maxProducers      = 10_000
-	maxCachedBytes    = 192 << 20 // of what the schemas compile to
+	maxCachedBytes    = 384 << 20 // of what the schemas compile to
 	// retryAfter is how long a failure is remembered.
 	retryAfter = 10 * time.Second
 	// recheckAfter replaces it for a produced schema, which may be registered at any time.

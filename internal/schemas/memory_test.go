@@ -1,16 +1,20 @@
 package schemas
 
 import (
+	"context"
 	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
 // series repeats a text, with a number from 1 in place of each @.
@@ -60,15 +64,33 @@ func TestTheCacheCountsWhatASchemaCompilesTo(t *testing.T) {
 	}
 }
 
+func TestSchemasOfManyTopicsAreCompiledOnce(t *testing.T) {
+	const topics = 700
+	schema, err := newCompiled(sr.Schema{Type: sr.TypeJSON, Schema: `{"properties":{` + series(300, `"field@":{"type":"string"}`, ",") + `}}`}, nil)
+	require.NoError(t, err)
+	schema.size += schema.Codec.(codec.Lazy).Compile()
+	loads := 0
+	c := newCache(func(context.Context, schemaID) (compiled, error) {
+		loads++
+		return schema, nil
+	}, time.Hour, topics)
+	defer c.close()
+	for i := range 2 * topics {
+		_, err := c.get(t.Context(), Origin{}, schemaID{number: 1 + i%topics})
+		require.NoError(t, err)
+	}
+	require.Equal(t, topics, loads)
+}
+
 func TestSmallSchemasCannotTakeMuchMemory(t *testing.T) {
 	long, name := strings.Repeat("k", 100_000), strings.Repeat("n", 1900)
 	for i, c := range []struct {
 		format     sr.SchemaType
 		text, want string
 	}{
-		{sr.TypeJSON, `{"properties":{"` + long + `":{"properties":{` + series(5000, `"p@":{}`, ",") + `}}}}`, "64 MiB"},
-		{sr.TypeJSON, `{"properties":{"` + long + `":{"required":[` + series(5000, `@`, ",") + `]}}}`, "64 MiB"},
-		{sr.TypeJSON, `{"$id":"/` + long + `/","allOf":[` + series(5000, `{"$id":"@"}`, ",") + `]}`, "64 MiB"},
+		{sr.TypeJSON, `{"properties":{"` + long + `":{"properties":{` + series(5000, `"p@":{}`, ",") + `}}}}`, "128 MiB"},
+		{sr.TypeJSON, `{"properties":{"` + long + `":{"required":[` + series(5000, `@`, ",") + `]}}}`, "128 MiB"},
+		{sr.TypeJSON, `{"$id":"/` + long + `/","allOf":[` + series(5000, `{"$id":"@"}`, ",") + `]}`, "128 MiB"},
 		{sr.TypeAvro, `{"type":"fixed","size":1,"name":"` + name + `.F","aliases":[` + series(20_000, `"a@"`, ",") + `]}`, "16 MiB"},
 		{sr.TypeProtobuf, proto3 + `message ` + name + ` { enum E { Z = 0; ` + series(10_000, `V@ = @;`, "") + `}}`, "16 MiB"},
 		{sr.TypeAvro, `[` + strings.Repeat("0,", 400_000) + `0]`, "tokens"},
@@ -90,7 +112,7 @@ func TestSmallSchemasCannotTakeMuchMemory(t *testing.T) {
 func TestPatternsCountTowardsTheLimitOfASchema(t *testing.T) {
 	c, err := newCompiled(sr.Schema{Type: sr.TypeJSON, Schema: `{"allOf":[` + series(1000, `{"pattern":"@.{1,1000}"}`, ",") + `]}`}, nil)
 	require.NoError(t, err)
-	require.ErrorContains(t, c.Validate(t.Context(), []byte(`""`)), "more than 64 MiB")
+	require.ErrorContains(t, c.Validate(t.Context(), []byte(`""`)), "more than 128 MiB")
 }
 
 func TestSmallSchemasPassAQueueOfLargeOnes(t *testing.T) {

@@ -17,8 +17,9 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
 )
 
-// MaxCompiledBytes limits the memory that a schema with its references takes to compile.
-const MaxCompiledBytes = 64 << 20
+// MaxCompiledBytes limits the memory that a schema with its references takes to compile. All of FHIR R4 takes
+// less than a third of it.
+const MaxCompiledBytes = 128 << 20
 
 // jsonSchema is the codec of a JSON Schema. Decoding does not validate, so a record can be read
 // even if it does not match its schema, or if the schema is invalid.
