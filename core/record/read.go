@@ -21,7 +21,7 @@ const firstScratch = 4 * readBuffer
 // allocated at once. Growing all the way would leave several times that size as garbage.
 const trustedScratch = 8 << 20
 
-// oversized is the error of a compressed record above the limit. It also matches ErrTooLong.
+// oversized is the error of decompressed records above a limit. It also matches ErrTooLong.
 type oversized struct{ error }
 
 func (e oversized) Unwrap() []error { return []error{e.error, ErrTooLong} }

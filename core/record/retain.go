@@ -32,13 +32,13 @@ type Retainer struct {
 
 // Select asks keep about each record of the batch, and returns how many it keeps.
 // Records of more than limit bytes together, decompressed, are refused with an
-// error that wraps ErrInvalid; for others see [Batch.Read].
+// error that wraps ErrInvalid and ErrTooLong; for others see [Batch.Read].
 func (t *Retainer) Select(ctx context.Context, b Batch, limit int, keep func(*Record) bool) (int, error) {
 	t.kept, t.count = t.kept[:0], 0
 	total := 0
 	err := b.Read(ctx, int32(min(limit, math.MaxInt32)), func(r *Record) error {
 		if total += RecordSize(r); total > limit {
-			return fmt.Errorf("%w: records of more than %d bytes", ErrInvalid, limit)
+			return oversized{fmt.Errorf("%w: records of more than %d bytes", ErrInvalid, limit)}
 		}
 		stays := keep(r)
 		t.kept = append(t.kept, stays)

@@ -128,7 +128,7 @@ func New(cfg Config, deps Deps) *Logs {
 			Source:   bounds.Source{Server: fence.Guard(deps.Server, deps.Lease), Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
 			Arrivals: remediesOf(&env.caps).arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
 		},
-		formats:       &format.Shared{Config: cfg},
+		formats:       format.NewShared(cfg),
 		readers:       reader.NewShared(cfg, deps.Cache),
 		writers:       writer.NewShared(cfg, deps.Now),
 		txns:          &txn.Settings{Now: deps.Now, Clock: cfg.Clock, ProducerExpiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},

@@ -82,11 +82,12 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
 	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, IggyLog: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
+	filterMemory := env.formats.FilterMemory(who.ID)
 	p.format = stats.kind.New(format.Deps{
 		Shared: env.formats, Bounds: b, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
-		IggyLog: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
+		IggyLog: p.log, Scanner: p.scanner, Layout: caps.Layout, Memory: filterMemory, Stamps: t.term.Stamps(),
 	})
-	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases}
+	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases, Memory: filterMemory}
 	if caps.StaleReads {
 		p.bases.Barrier = remedy.barrier
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
@@ -38,6 +39,7 @@ type Store struct {
 	// Barrier is nil unless polls can be stale.
 	Barrier driver.Barrier
 	Listing *Listing
+	Memory  format.FilterMemory
 
 	opened atomic.Pointer[opened] // the last one that a view was asked of
 }

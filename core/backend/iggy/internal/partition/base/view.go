@@ -60,7 +60,7 @@ func (v *View) stored(ctx context.Context, from, until int64, wanted func(page) 
 // also true of the records before from.
 func (v *View) visible(ctx context.Context, from, until int64, exact bool, visit func(Entry) bool) error {
 	var failure error
-	filter := format.Filter{State: v.state, Until: v.cut}
+	filter := format.Filter{Memory: v.store.Memory, State: v.state, Until: v.cut}
 	if exact {
 		filter.From = from
 	}

@@ -258,7 +258,7 @@ func (f *Batches) keepBefore(truncations int, response driver.Polled, until int6
 }
 
 func (f *Batches) Build(ctx context.Context, messages []message.Message, want Want) (batches []batchcache.Batch, err error) {
-	filter := Filter{State: want.View.Compacted, Until: math.MaxInt64}
+	filter := Filter{Memory: f.Memory, State: want.View.Compacted, Until: math.MaxInt64}
 	for i := range messages {
 		b, _, _ := message.CountedBatch(&messages[i])
 		if b, err = filter.Apply(ctx, b); err != nil {

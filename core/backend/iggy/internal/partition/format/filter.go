@@ -2,20 +2,41 @@ package format
 
 import (
 	"context"
+	"errors"
 	"math"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
+
+const (
+	// maxFilterBytes bounds the memory of the compressed batches that are being rebuilt. One batch may exceed it.
+	maxFilterBytes = 128 << 20
+	// encoderBytes is about what an encoder of any codec holds.
+	encoderBytes = 2 << 20
+	// The size of a batch's records is unknown in advance. The first attempt allows for usualFilteredBytes, which
+	// clients do not exceed by default, and each further one for filterGrowth times as much.
+	usualFilteredBytes = 1 << 20
+	filterGrowth       = 8
+)
+
+// FilterMemory is a partition's access to the memory that all filters share.
+type FilterMemory struct {
+	pool *workmem.Pool[backend.Partition]
+	id   backend.Partition
+}
 
 // Filter removes records from batches: those that compaction hides, and those outside a range.
 type Filter struct {
-	State *cleaner.State
+	Memory FilterMemory
+	State  *cleaner.State
 	// Records are kept from From up to, but excluding, Until.
 	From, Until int64
 
 	retainer record.Retainer
-	memory   []byte
+	rebuilt  []byte
 }
 
 // Apply returns the batch itself if it loses no record, and one without Bytes if it loses all. A
@@ -27,8 +48,35 @@ func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error
 	if f.From <= b.BaseOffset && b.LastOffset() < f.Until && f.State.Count(b.BaseOffset) == f.State.Count(b.LastOffset()+1) {
 		return b, nil
 	}
+	if b.Codec() == record.None {
+		return f.rebuild(ctx, b, math.MaxInt32)
+	}
+	return f.rebuildCompressed(ctx, b)
+}
+
+// rebuildCompressed is rebuild within reserved memory.
+func (f *Filter) rebuildCompressed(ctx context.Context, b record.Batch) (record.Batch, error) {
+	claim := f.Memory.pool.Claim()
+	for size := int64(usualFilteredBytes); ; size = min(size*filterGrowth, math.MaxInt32) {
+		// The buffer of the kept records grows by doubling, and the current record has its own.
+		if err := claim.Grow(ctx, f.Memory.id, b.DecoderMemory()+encoderBytes+3*size); err != nil {
+			return record.Batch{}, err
+		}
+		rebuilt, err := f.rebuild(ctx, b, int(size))
+		if size > usualFilteredBytes { // large buffers must not outlive the claim
+			f.retainer = record.Retainer{}
+		}
+		claim.Release()
+		if !errors.Is(err, record.ErrTooLong) || size == math.MaxInt32 {
+			return rebuilt, err
+		}
+	}
+}
+
+// rebuild returns a batch with the records that stay. It fails if all records together exceed limit bytes.
+func (f *Filter) rebuild(ctx context.Context, b record.Batch, limit int) (record.Batch, error) {
 	hidden := f.State.Cursor(b.BaseOffset)
-	kept, err := f.retainer.Select(ctx, b, math.MaxInt32, func(r *record.Record) bool {
+	kept, err := f.retainer.Select(ctx, b, limit, func(r *record.Record) bool {
 		offset := b.BaseOffset + int64(r.OffsetDelta)
 		return f.From <= offset && offset < f.Until && !hidden.Hides(offset)
 	})
@@ -38,9 +86,9 @@ func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error
 	// librdkafka's position moves only to the offset after a record. If the batch ends there, the
 	// consumer asks for the hidden offsets that follow, and gets a gap marker.
 	f.retainer.Shorten = true
-	if f.memory, err = f.retainer.Append(ctx, f.memory[:0], b, -1); err != nil {
+	if f.rebuilt, err = f.retainer.Append(ctx, f.rebuilt[:0], b, -1); err != nil {
 		return record.Batch{}, undecodable(&b, err)
 	}
-	b, _, err = record.Parse(f.memory)
+	b, _, err = record.Parse(f.rebuilt)
 	return b, err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/storage/timesearch"
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 // MaxBatchBytes limits the messages of one batch, which have to fit in one request. It covers
@@ -126,7 +127,16 @@ type Shared struct {
 	part.Config
 	buffers  batchcache.Pool
 	batchers sync.Pool // of *message.Batcher
+	filters  *workmem.Pool[backend.Partition]
 }
+
+// NewShared returns the shared state of formats.
+func NewShared(cfg part.Config) *Shared {
+	return &Shared{Config: cfg, filters: workmem.New[backend.Partition](workmem.Options{Size: maxFilterBytes, Spare: 1})}
+}
+
+// FilterMemory returns the memory for a partition's filters.
+func (s *Shared) FilterMemory(id backend.Partition) FilterMemory { return FilterMemory{s.filters, id} }
 
 // Bounds is what a Format needs of a bounds.Tracker.
 type Bounds interface {
@@ -149,6 +159,7 @@ type Deps struct {
 	IggyLog *stored.Log
 	Scanner *stored.Scanner
 	Layout  driver.Layout
+	Memory  FilterMemory
 	// Stamps is true if messages carry their writer's epoch.
 	Stamps bool
 }
