@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -22,6 +23,8 @@ const (
 	noTimestamp = -1
 	// listingTime is how long a produced batch is searched for further rejections after its first.
 	listingTime = 3 * time.Second
+	// timeSlice is how long a request filters before it lets other goroutines run.
+	timeSlice = 3 * time.Millisecond
 )
 
 // errListedEnough ends the filtering of a batch that has failed anyway. Otherwise slow rejections
@@ -41,11 +44,13 @@ type editor struct {
 	// also finds changes made in place.
 	record Record
 	offset int64 // of record
+
+	sliceBegan time.Time
 }
 
 // newEditor returns an editor that the caller closes.
 func newEditor(call handler.Call, fn func(context.Context, handler.Call, *Record) error) *editor {
-	return &editor{workspace: workspace{call: call}, fn: fn}
+	return &editor{workspace: workspace{call: call}, fn: fn, sliceBegan: time.Now()}
 }
 
 // badBatch is an error in a batch itself. It fails one partition, whereas the editor's
@@ -75,6 +80,7 @@ func (e *editor) edit(
 		if !firstRejection.IsZero() && time.Since(firstRejection) > listingTime {
 			return 0, errListedEnough
 		}
+		e.shareCPU()
 		if err := e.load(ctx, b, r); err != nil {
 			return 0, err
 		}
@@ -100,6 +106,15 @@ func (e *editor) edit(
 		out = markGap(out, b)
 	}
 	return out, err
+}
+
+// shareCPU yields once the time slice is over. Go would preempt each filtering request only after 10 ms, so with a
+// hundred of them on two cores, every other request would wait half a second for its turn.
+func (e *editor) shareCPU() {
+	if time.Since(e.sliceBegan) > timeSlice {
+		runtime.Gosched()
+		e.sliceBegan = time.Now()
+	}
 }
 
 // markGap adds a gap marker to a shortened batch that ends before the original does. It replaces
