@@ -168,7 +168,8 @@ func (c Connection) resolve() (s connectionSettings, err error) {
 		if c.Key != "" {
 			c.Certificate = cmp.Or(c.Certificate, file.properties["ssl.certificate.location"])
 		}
-		if s.tls, err = file.properties.without(c.overriddenTLS()).tls(); err != nil {
+		s.tls, err = file.properties.without(c.overriddenTLS()).tls()
+		if err != nil {
 			return connectionSettings{}, UsageError{c.propertiesError(err)}
 		}
 	}

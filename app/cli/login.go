@@ -44,7 +44,8 @@ func (c Connection) applySASL(s *connectionSettings, file *loginSettings) (err e
 		return errors.New("SASL needs --user and --password-file, or --token-file")
 	}
 	if c.Mechanism != "" {
-		if login.mechanism, err = parsePasswordMechanism(c.Mechanism); err != nil {
+		login.mechanism, err = parsePasswordMechanism(c.Mechanism)
+		if err != nil {
 			return fmt.Errorf("--mechanism: %w", err)
 		}
 	}
@@ -52,11 +53,13 @@ func (c Connection) applySASL(s *connectionSettings, file *loginSettings) (err e
 		login.user, login.userHint = c.User, ""
 	}
 	if c.PasswordFile != "" {
-		if login.password, login.passwordHint, err = readSecretFile("--password-file", c.PasswordFile); err != nil {
+		login.password, login.passwordHint, err = readSecretFile("--password-file", c.PasswordFile)
+		if err != nil {
 			return err
 		}
 	}
-	if s.login, err = login.build(); err != nil {
+	s.login, err = login.build()
+	if err != nil {
 		return c.propertiesError(err) // the flags have been checked
 	}
 	s.user, s.loginHint = login.user, cmp.Or(login.userHint, login.passwordHint)

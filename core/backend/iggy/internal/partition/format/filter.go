@@ -86,7 +86,8 @@ func (f *Filter) rebuild(ctx context.Context, b record.Batch, limit int) (record
 	// librdkafka's position moves only to the offset after a record. If the batch ends there, the
 	// consumer asks for the hidden offsets that follow, and gets a gap marker.
 	f.retainer.Shorten = true
-	if f.rebuilt, err = f.retainer.Append(ctx, f.rebuilt[:0], b, -1); err != nil {
+	f.rebuilt, err = f.retainer.Append(ctx, f.rebuilt[:0], b, -1)
+	if err != nil {
 		return record.Batch{}, undecodable(&b, err)
 	}
 	b, _, err = record.Parse(f.rebuilt)
