@@ -47,9 +47,13 @@ type DB struct {
 	// can open for reading on a full disk.
 	recovering atomic.Bool
 	// flushWaiters counts the operations that are waiting for a memtable flush. Pebble
-	// retries a failed flush for ever, so a background error marks the store as failed while the
+	// retries a failed flush for ever, so a flush's error marks the store as failed while the
 	// count is above zero. The operations would otherwise hang.
 	flushWaiters atomic.Int32
+	// flushResult tells a flush's background error from those of compactions and statistics, for
+	// which nothing waits. It is not enough alone, because Pebble also gives an error to a
+	// successful flush that had nothing to write.
+	flushResult atomic.Pointer[error]
 	// lastSynced is the sequence number of the last batch synced to disk. The next commit writes
 	// that number to the write-ahead log, and resets this field to 0. The next start uses the number
 	// to classify unreadable log entries: synced ones are damaged, and others may have been lost in
@@ -142,9 +146,10 @@ func Open(dir string, fs *volume.FS, how Access, log *zap.Logger, freeSpace func
 	opts.EventListener = &pebble.EventListener{
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.flushWaiters.Add(1) },
 		WriteStallEnd:   func() { m.flushWaiters.Add(-1) },
+		FlushEnd:        func(info pebble.FlushInfo) { m.flushResult.Store(&info.Err) },
 		BackgroundError: func(err error) {
 			defer m.pauses.afterBackgroundError()
-			if m.flushWaiters.Load() > 0 {
+			if m.flushWaiters.Load() > 0 && errors.Is(err, storeerr.Load(&m.flushResult)) {
 				m.Fail(err)
 				return
 			}

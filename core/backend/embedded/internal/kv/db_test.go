@@ -157,6 +157,43 @@ func TestFailedFlushEndsAStartAndAClose(t *testing.T) {
 	}
 }
 
+func TestFailedBackgroundReadDoesNotFailAWaitingFlush(t *testing.T) {
+	// One table is read only for its statistics. Five are also compacted.
+	for _, tables := range []int{1, 5} {
+		onMeta(t, Volatile, func(t *testing.T, b *metaBox) {
+			var slow atomic.Bool
+			var failedDuringClose atomic.Int32
+			require.NoError(t, b.Close())
+			b.disk.Inject(func(op errorfs.Op) error {
+				switch {
+				case !strings.HasSuffix(op.Path, ".sst"):
+				case op.Kind == errorfs.OpOpen:
+					if slow.Load() {
+						failedDuringClose.Add(1)
+					}
+					return syscall.EIO
+				case op.Kind == errorfs.OpCreate && slow.Load():
+					time.Sleep(5 * retryPause)
+				}
+				return nil
+			})
+			b.open(Volatile)
+			for range tables - 1 {
+				require.NoError(t, b.put("flushed", Acknowledged))
+				require.NoError(t, b.Flush())
+			}
+			require.NoError(t, b.put("new", Acknowledged))
+			slow.Store(true)
+			assert.NoError(t, b.Close())
+			assert.Positive(t, failedDuringClose.Load())
+
+			b.disk.Inject(nil)
+			b.open(ReadOnly)
+			assert.Equal(t, "new", b.shown())
+		})
+	}
+}
+
 func TestEndOfAWriteStallIsNoticed(t *testing.T) {
 	onMeta(t, WriteUnsynced, func(t *testing.T, b *metaBox) {
 		release := b.hold(errorfs.OpCreate, ".sst")
@@ -168,7 +205,7 @@ func TestEndOfAWriteStallIsNoticed(t *testing.T) {
 		synctest.Wait()
 		assert.EqualValues(t, 1, b.flushWaiters.Load())
 		release()
-		assert.Zero(t, b.flushWaiters.Load(), "or the next background error would fail the store")
+		assert.Zero(t, b.flushWaiters.Load(), "or the next failed flush would fail the store")
 	})
 }
 
