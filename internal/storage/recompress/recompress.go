@@ -15,8 +15,8 @@ import (
 const (
 	// memoryBytes bounds the conversions of a store, and their results. One conversion may exceed it.
 	memoryBytes = 128 << 20
-	// encoderBytes is about what an encoder of any codec holds.
-	encoderBytes = 2 << 20
+	// EncoderBytes is about what an encoder of any codec holds.
+	EncoderBytes = 2 << 20
 	// The size of a copy is unknown in advance. The first attempt allows for usualBytes, which clients do not exceed
 	// by default, or for growth times the batch. Each further attempt allows for growth times as much.
 	usualBytes = 1 << 20
@@ -54,24 +54,22 @@ func (c *Converter) Convert(
 	if fetchable, ok := ctx.Value(fetchLimitKey{}).(int); ok && fetchable < limit {
 		limit, limitName = fetchable, "what max_frame_size leaves for it in a Fetch response"
 	}
-	claim := c.memory.Claim()
-	for size := max(usualBytes, growth*len(b.Bytes)); ; size *= growth {
-		size = min(size, limit)
-		// While its buffer grows, the copy exists twice.
-		if err := claim.Grow(ctx, id, b.DecoderMemory()+encoderBytes+2*int64(size)); err != nil {
-			return record.Batch{}, nil, err
-		}
-		converted, err = record.Recompress(ctx, b, cfg.Codec, size)
-		if err == nil {
-			claim.Shrink(claim.Held() - 2*int64(cap(converted.Bytes))) // a store may copy it once
-			return converted, claim.Release, nil
-		}
-		claim.Release()
-		if !errors.Is(err, record.ErrTooLong) {
-			return record.Batch{}, nil, err
-		}
-		if size == limit {
-			return record.Batch{}, nil, fmt.Errorf("%w: with the topic's compression.type, the batch exceeds %s (%d)", backend.ErrTooLarge, limitName, limit)
-		}
+	attempts := workmem.Attempts{
+		First: max(usualBytes, growth*int64(len(b.Bytes))), Last: int64(limit), Factor: growth,
+		Fixed:    b.DecoderMemory() + EncoderBytes,
+		Copies:   2, // while its buffer grows, the copy exists twice
+		TooSmall: func(err error) bool { return errors.Is(err, record.ErrTooLong) },
 	}
+	claim, err := c.memory.Attempt(ctx, id, attempts, func(size int64) (err error) {
+		converted, err = record.Recompress(ctx, b, cfg.Codec, int(size))
+		return err
+	})
+	if errors.Is(err, record.ErrTooLong) {
+		return record.Batch{}, nil, fmt.Errorf("%w: with the topic's compression.type, the batch exceeds %s (%d)", backend.ErrTooLarge, limitName, limit)
+	}
+	if err != nil {
+		return record.Batch{}, nil, err
+	}
+	claim.Shrink(claim.Held() - 2*int64(cap(converted.Bytes))) // a store may copy it once
+	return converted, claim.Release, nil
 }

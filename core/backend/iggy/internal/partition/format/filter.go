@@ -8,14 +8,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 const (
 	// maxFilterBytes bounds the memory of the compressed batches that are being rebuilt. One batch may exceed it.
 	maxFilterBytes = 128 << 20
-	// encoderBytes is about what an encoder of any codec holds.
-	encoderBytes = 2 << 20
 	// The size of a batch's records is unknown in advance. The first attempt allows for usualFilteredBytes, which
 	// clients do not exceed by default, and each further one for filterGrowth times as much.
 	usualFilteredBytes = 1 << 20
@@ -56,21 +55,22 @@ func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error
 
 // rebuildCompressed is rebuild within reserved memory.
 func (f *Filter) rebuildCompressed(ctx context.Context, b record.Batch) (record.Batch, error) {
-	claim := f.Memory.pool.Claim()
-	for size := int64(usualFilteredBytes); ; size = min(size*filterGrowth, math.MaxInt32) {
-		// The buffer of the kept records grows by doubling, and the current record has its own.
-		if err := claim.Grow(ctx, f.Memory.id, b.DecoderMemory()+encoderBytes+3*size); err != nil {
-			return record.Batch{}, err
-		}
-		rebuilt, err := f.rebuild(ctx, b, int(size))
+	attempts := workmem.Attempts{
+		First: usualFilteredBytes, Last: math.MaxInt32, Factor: filterGrowth,
+		Fixed:    b.DecoderMemory() + recompress.EncoderBytes,
+		Copies:   3, // the buffer of the kept records grows by doubling, and the current record has its own
+		TooSmall: func(err error) bool { return errors.Is(err, record.ErrTooLong) },
+	}
+	var rebuilt record.Batch
+	claim, err := f.Memory.pool.Attempt(ctx, f.Memory.id, attempts, func(size int64) (err error) {
+		rebuilt, err = f.rebuild(ctx, b, int(size))
 		if size > usualFilteredBytes { // large buffers must not outlive the claim
 			f.retainer = record.Retainer{}
 		}
-		claim.Release()
-		if !errors.Is(err, record.ErrTooLong) || size == math.MaxInt32 {
-			return rebuilt, err
-		}
-	}
+		return err
+	})
+	claim.Release()
+	return rebuilt, err
 }
 
 // rebuild returns a batch with the records that stay. It fails if all records together exceed limit bytes.

@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 // This file turns a batch into Iggy messages. The record format stores them uncompressed, so a small batch can become
@@ -46,20 +47,18 @@ func isTooLarge(err error) bool {
 
 // expand encodes a compressed batch in the record format.
 func (w *Writer) expand(ctx context.Context, b *pendingBatch, fullBatch record.Batch, maxRecordBytes int32) error {
-	claim := w.expansions.Claim()
-	size := max(usualRecordsBytes, expansionStep*int64(len(fullBatch.Bytes))) + usualMessageOverhead*int64(fullBatch.Count)
-	for ; ; size *= expansionStep {
-		size = min(size, format.MaxBatchBytes)
-		// The buffer of the messages grows by doubling, and the current record has its own.
-		if err := claim.Grow(ctx, w, fullBatch.DecoderMemory()+3*size); err != nil {
-			return err
-		}
-		err := w.encodeWithin(ctx, b, fullBatch, maxRecordBytes, int32(size)) // #nosec G115 -- at most MaxBatchBytes
-		claim.Release()
-		if !isTooLarge(err) || size == format.MaxBatchBytes {
-			return err
-		}
+	usual := max(usualRecordsBytes, expansionStep*int64(len(fullBatch.Bytes))) + usualMessageOverhead*int64(fullBatch.Count)
+	attempts := workmem.Attempts{
+		First: usual, Last: format.MaxBatchBytes, Factor: expansionStep,
+		Fixed:    fullBatch.DecoderMemory(),
+		Copies:   3, // the buffer of the messages grows by doubling, and the current record has its own
+		TooSmall: isTooLarge,
 	}
+	claim, err := w.expansions.Attempt(ctx, w, attempts, func(size int64) error {
+		return w.encodeWithin(ctx, b, fullBatch, maxRecordBytes, int32(size)) // #nosec G115 -- at most MaxBatchBytes
+	})
+	claim.Release()
+	return err
 }
 
 // encodeWithin fails if the messages of the record format exceed maxBytes.
