@@ -22,7 +22,11 @@ func (c *conn) mutedFor() time.Duration { return time.Duration(c.mutedUntil.Load
 // are still stored, and the first response closes the connection without being sent.
 func (c *conn) unmuted() {
 	left := c.mutedFor()
-	for began := c.age(); left > 0; left = c.mutedFor() {
+	if left <= 0 {
+		return
+	}
+	began := c.age()
+	for ; left > 0; left = c.mutedFor() {
 		untilIdle := c.s.cfg.IdleTimeout
 		if c.HungUp() {
 			c.abandonedSince.CompareAndSwap(0, int64(began))
