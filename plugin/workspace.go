@@ -67,7 +67,7 @@ func (w *workspace) begin(ctx context.Context, topic string, b record.Batch) err
 func (w *workspace) borrow() *buffers {
 	idle := idleBuffers.Get().(*buffers)
 	cost := idle.batchCost + idle.recordCost
-	if !budget.ForFilters(w.call).TryReserveForFilter(w.queue, cost) {
+	if !budget.ForFilters(w.call).TryReserve(w.queue, cost) {
 		return new(buffers)
 	}
 	w.reserved += cost
@@ -109,7 +109,7 @@ func (w *workspace) reserve(ctx context.Context) error {
 
 // reserveForRequest charges memory that close does not return.
 func (w *workspace) reserveForRequest(ctx context.Context, bytes int64) error {
-	return budget.ForFilters(w.call).ReserveForFilter(ctx, w.queue, bytes)
+	return budget.ForFilters(w.call).Reserve(ctx, w.queue, bytes)
 }
 
 // close returns the memory. Another batch may begin afterwards.

@@ -32,18 +32,12 @@ type memory struct {
 
 var (
 	_ handler.ElasticMemory = (*memory)(nil)
-	_ filtermem.Memory      = (*memory)(nil)
+	_ filtermem.Source      = (*memory)(nil)
 )
 
 func (m *memory) Reserve(ctx context.Context, bytes int64) error { return m.lease.Reserve(ctx, bytes) }
 
-func (m *memory) ReserveForFilter(ctx context.Context, queue string, bytes int64) error {
-	return m.lease.ReserveForFilter(ctx, queue, bytes)
-}
-
-func (m *memory) TryReserveForFilter(queue string, bytes int64) bool {
-	return m.lease.TryReserveForFilter(queue, bytes)
-}
+func (m *memory) ForFilters() filtermem.Memory { return m.lease.ForFilters() }
 
 // Return serves budget.Return.
 func (m *memory) Return(bytes int64) { m.lease.Return(bytes) }

@@ -25,7 +25,7 @@ var ErrBudget = errors.New("memory budget exhausted")
 // order, and uploads ([Lease.BeginUpload]) behind them. A part is set aside for requests that are
 // read early, so that in-flight requests never wait for memory held by requests that wait for them.
 // Elastic reservations ([Lease.ReserveElastic]) may use at most half of the rest, and so may record filters
-// ([Lease.ReserveForFilter]).
+// ([Lease.ForFilters]).
 type Budget struct {
 	total   int64
 	wait    time.Duration
@@ -148,7 +148,7 @@ func (l *Lease) releaseEarly(n int64) {
 // also if ctx has ended.
 func (l *Lease) Reserve(ctx context.Context, n int64) error {
 	if l.filtered.Held() > 0 {
-		return l.ReserveForFilter(ctx, l.filtered.Key(), n)
+		return l.ForFilters().Reserve(ctx, l.filtered.Key(), n)
 	}
 	b := l.budget
 	if b != nil && n > 0 {

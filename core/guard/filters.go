@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/requests/filtermem"
 	"github.com/iggykafka/gateway/internal/requests/grace"
 	"github.com/iggykafka/gateway/internal/util/fair"
 	"github.com/iggykafka/gateway/internal/util/workmem"
@@ -40,8 +41,12 @@ func (s sparing) TryAcquire(n int64) bool {
 	return true
 }
 
-// TryReserveForFilter is [Lease.ReserveForFilter], but reports false instead of waiting or exceeding the share.
-func (l *Lease) TryReserveForFilter(queue string, n int64) bool {
+// ForFilters returns the lease's access to the record filters' share of the budget.
+func (l *Lease) ForFilters() filtermem.Memory { return filterLease{l} }
+
+type filterLease struct{ *Lease }
+
+func (l filterLease) TryReserve(queue string, n int64) bool {
 	b := l.budget
 	if b == nil || n <= 0 {
 		return true
@@ -61,15 +66,17 @@ func (l *Lease) TryReserveForFilter(queue string, n int64) bool {
 	return true
 }
 
-// ReserveForFilter is [Lease.Reserve] for the memory of a record filter, which may grow in any number of steps.
-// Requests that name the same queue, such as their topic, wait behind each other, and leave memory for other queues.
-func (l *Lease) ReserveForFilter(ctx context.Context, queue string, n int64) error {
-	if l.TryReserveForFilter(queue, n) {
+func (l filterLease) Reserve(ctx context.Context, queue string, n int64) error {
+	if l.TryReserve(queue, n) {
 		return nil
 	}
 	b := l.budget
 	if total := l.held + l.filtered.Held() + n; total > b.onTime {
 		return b.refuseTooLarge(total)
+	}
+	if l.filtered.GrowAtOnce(queue, n) {
+		b.used.Add(n)
+		return nil
 	}
 	began := time.Now()
 	ctx, end := grace.WithTimeout(ctx, filterWait)

@@ -35,8 +35,8 @@ func Return(call handler.Call, bytes int64) {
 
 // ForFilters returns the memory for a request's record filters.
 func ForFilters(call handler.Call) filtermem.Memory {
-	if memory, ok := call.Memory.(filtermem.Memory); ok {
-		return memory
+	if source, ok := call.Memory.(filtermem.Source); ok {
+		return source.ForFilters()
 	}
 	return withoutShare{call}
 }
@@ -44,8 +44,8 @@ func ForFilters(call handler.Call) filtermem.Memory {
 // withoutShare makes ordinary reservations, for a handler.Memory that is not the dispatcher's.
 type withoutShare struct{ call handler.Call }
 
-func (m withoutShare) ReserveForFilter(ctx context.Context, _ string, bytes int64) error {
+func (m withoutShare) Reserve(ctx context.Context, _ string, bytes int64) error {
 	return m.call.Reserve(ctx, bytes)
 }
 
-func (withoutShare) TryReserveForFilter(string, int64) bool { return false }
+func (withoutShare) TryReserve(string, int64) bool { return false }

@@ -35,6 +35,14 @@ func (c *Claim[K]) TryGrow(key K, n int64) bool {
 	return p.position(c) == 0 && p.grant(c, n)
 }
 
+// GrowAtOnce is Grow, but reports false instead of waiting.
+func (c *Claim[K]) GrowAtOnce(key K, n int64) bool {
+	p := c.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.growAtOnce(c, key, n)
+}
+
 // Grow waits for n more bytes. The whole claim then counts for key. Its only error is that of ctx.
 func (c *Claim[K]) Grow(ctx context.Context, key K, n int64) error {
 	if n <= 0 {
@@ -64,8 +72,7 @@ func (c *Claim[K]) growOrEnqueue(key K, n int64) *waiter[K] {
 	p := c.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.assign(c, key)
-	if p.position(c) == 0 && (p.grant(c, n) || p.overdraw(c, n)) {
+	if p.growAtOnce(c, key, n) {
 		return nil
 	}
 	return p.enqueue(c, n)

@@ -113,6 +113,12 @@ func (p *Pool[K]) count(c *Claim[K], n int64) {
 	}
 }
 
+// growAtOnce gives a claim n bytes, within or beyond the pool, unless it has to wait.
+func (p *Pool[K]) growAtOnce(c *Claim[K], key K, n int64) bool {
+	p.assign(c, key)
+	return p.position(c) == 0 && (p.grant(c, n) || p.overdraw(c, n))
+}
+
 // grant gives a claim n bytes of the pool, if its key may have them.
 func (p *Pool[K]) grant(c *Claim[K], n int64) bool {
 	spare := (p.usedBy[c.key] - c.counted) * p.opts.Spare
