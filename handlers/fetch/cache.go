@@ -53,7 +53,6 @@ type slot struct {
 	id      int32
 	owner   security.Principal
 	byID    bool // topics are identified by ID
-	created time.Time
 	session *session
 
 	epoch int32 // the session epoch that the next request must have
@@ -64,12 +63,38 @@ type slot struct {
 	expiry   *time.Timer
 }
 
+// slotsBySize is a set of sessions, sorted by their counted partitions.
+type slotsBySize []*slot
+
+func (l slotsBySize) search(s *slot) (index int, found bool) {
+	return slices.BinarySearchFunc(l, s, func(a, b *slot) int {
+		return cmp.Or(cmp.Compare(a.counted.partitions, b.counted.partitions), cmp.Compare(a.id, b.id))
+	})
+}
+
+func (l *slotsBySize) add(s *slot) {
+	if i, found := l.search(s); !found {
+		*l = slices.Insert(*l, i, s)
+	}
+}
+
+func (l *slotsBySize) remove(s *slot) (found bool) {
+	i, found := l.search(s)
+	if found {
+		*l = slices.Delete(*l, i, i+1)
+	}
+	return found
+}
+
 // cache holds the fetch sessions. It has no goroutine of its own: timers expire the sessions.
 type cache struct {
 	mu        sync.Mutex
 	slots     map[int32]*slot
 	total     sessionSize
 	evictions uint64
+	// evictable has the sessions that are older than evictionAge. A client that gets no session asks again
+	// with every fetch, so a refusal must not visit all sessions.
+	evictable slotsBySize
 	// removed holds the sessions that were closed while mu was held. The method unlock stops their
 	// watches.
 	removed []*session
@@ -156,7 +181,7 @@ func (c *cache) open(who security.Principal, req *kmsg.FetchRequest) *slot {
 	if !c.evictFor(nil, size) {
 		return nil
 	}
-	s := &slot{owner: who, byID: usesTopicIDs(req), created: time.Now(), session: newSession(), epoch: 1, inUse: true}
+	s := &slot{owner: who, byID: usesTopicIDs(req), session: newSession(), epoch: 1, inUse: true}
 	for s.id == 0 || c.slots[s.id] != nil {
 		s.id = rand.Int32() // #nosec G404 -- only the owner can use an ID, so it is no secret
 	}
@@ -244,18 +269,18 @@ func (c *cache) evictFor(s *slot, size sessionSize) bool {
 	if fits() {
 		return true
 	}
-	var candidates []*slot
-	createdCutoff := time.Now().Add(-evictionAge)
-	for _, other := range c.slots {
-		if other != s && other.counted.partitions < size.partitions && other.created.Before(createdCutoff) {
-			candidates = append(candidates, other)
+	var victims []*slot
+	for _, other := range c.evictable {
+		if other.counted.partitions >= size.partitions {
+			break
 		}
-	}
-	slices.SortFunc(candidates, func(a, b *slot) int { return cmp.Compare(a.counted.partitions, b.counted.partitions) })
-	for i, other := range candidates {
+		if other == s {
+			continue
+		}
+		victims = append(victims, other)
 		slots, bytes = slots-1, bytes-other.counted.bytes
 		if fits() {
-			for _, victim := range candidates[:i+1] {
+			for _, victim := range victims {
 				c.evictions++
 				c.remove(victim)
 			}
@@ -267,12 +292,15 @@ func (c *cache) evictFor(s *slot, size sessionSize) bool {
 
 // expire evicts a session that has not been used for evictionAge. Kafka keeps such a session
 // until it needs the slot. Here an unused session costs more, because the backend keeps watching
-// its partitions.
+// its partitions. The first call comes at that age, and makes a session that stays evictable.
 func (c *cache) expire(s *slot) {
 	c.mu.Lock()
 	defer c.unlock()
+	if c.slots[s.id] != s { // it is already closed
+		return
+	}
+	c.evictable.add(s)
 	switch left := evictionAge - time.Since(s.lastUsed); {
-	case c.slots[s.id] != s: // it is already closed
 	case s.inUse:
 		s.expiry.Reset(evictionAge)
 	case left > 0:
@@ -285,15 +313,23 @@ func (c *cache) expire(s *slot) {
 
 // setSize sets a session's size and adjusts the cache's totals. The caller holds mu.
 func (c *cache) setSize(s *slot, size sessionSize) {
+	if size == s.counted {
+		return
+	}
+	evictable := c.evictable.remove(s)
 	c.total.partitions += size.partitions - s.counted.partitions
 	c.total.bytes += size.bytes - s.counted.bytes
 	s.counted = size
+	if evictable {
+		c.evictable.add(s)
+	}
 }
 
 // remove closes a session. If a request is using it, its watches stay until that request calls
 // release. The caller holds mu.
 func (c *cache) remove(s *slot) {
 	delete(c.slots, s.id)
+	c.evictable.remove(s)
 	c.setSize(s, sessionSize{})
 	s.expiry.Stop()
 	if s.inUse {

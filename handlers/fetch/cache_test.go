@@ -130,6 +130,32 @@ func TestEviction(t *testing.T) {
 	})
 }
 
+func TestEvictionFollowsASessionThatGrows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := fetch.New(store("a"), limits)
+		open := func(partitions int32) *consumer {
+			c := &consumer{t: t, handler: h}
+			c.send(request(fromStart("a", partitions)...))
+			return c
+		}
+		growing, steady := open(1), open(2)
+		time.Sleep(fetch.EvictionAge - time.Second)
+		growing.fetch()
+		steady.fetch()
+		for range fetch.MaxSessions - 2 {
+			open(1)
+		}
+		time.Sleep(2 * time.Second)
+		growing.send(request(fromStart("a", 3)...))
+
+		require.NotZero(t, open(3).id)
+		require.Equal(t, notFound, steady.send(request()).ErrorCode)
+		require.Zero(t, open(3).id)
+		require.NotZero(t, open(4).id)
+		require.Equal(t, notFound, growing.send(request()).ErrorCode)
+	})
+}
+
 func TestCacheMemoryIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := fetch.New(store("a"), limits)
