@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupview"
+	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 	"github.com/iggykafka/gateway/internal/plugins/optional"
 )
 
@@ -18,6 +19,7 @@ var Module = fx.Provide(
 		var features feature.Out
 		groups := groupview.ShareGroupsOf(c, partitions.Value) // nil if share groups are off
 		if groups != nil {
+			groups = shareapi.ProtectConsumerGroups(groups, partitions.Value, b)
 			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // level 2 adds dead-letter topics
 		}
 		return handler.Out{Handler: New(groups, b)}, features

@@ -26,9 +26,9 @@ type Offsets struct {
 }
 
 // NewOffsets finds the coordinator's share groups, which it has if service is not nil.
-func NewOffsets(service *share.Service, c coordinator.Coordinator, topics backend.Topics) Offsets {
+func NewOffsets(service *share.Service, c coordinator.Coordinator, store backend.Backend) Offsets {
 	groups, _ := coordinator.As[coordinator.ShareGroups](c)
-	return Offsets{Service: service, Groups: groups, Remover: c, Topics: topics}
+	return Offsets{Service: service, Groups: ProtectConsumerGroups(groups, service, store), Remover: c, Topics: store}
 }
 
 // Admit returns nil if the caller may change the offsets of a group, and the group exists and has
