@@ -93,8 +93,8 @@ func (f *fetch) run(ctx context.Context, call handler.Call) error {
 	}
 	parked, stop := call.Park(ctx)
 	defer stop()
-	grown, changed, unwatch := f.watch()
-	defer unwatch()
+	waiter := newWaiter(f.service.log, f.partitions)
+	defer waiter.leave()
 	deadline := time.Now().Add(f.req.MaxWait)
 	for {
 		// This also finds what changed before the watch began.
@@ -102,36 +102,9 @@ func (f *fetch) run(ctx context.Context, call handler.Call) error {
 			return err
 		}
 		// Nothing signals that withheld or unreadable records can be tried again.
-		select {
-		case <-grown:
-		case <-changed:
-		case <-time.After(min(time.Until(deadline), tick)):
-		case <-parked.Done():
+		waiter.sleep(parked, min(time.Until(deadline), tick))
+		if f.borrowed || parked.Err() != nil {
 			return nil
-		}
-		if f.borrowed {
-			return nil
-		}
-	}
-}
-
-func (f *fetch) watch() (grown, changed <-chan struct{}, unwatch func()) {
-	var (
-		wake    = make(chan struct{}, 1)
-		ids     []backend.Partition
-		watched []*partition
-	)
-	for _, p := range f.partitions {
-		if p != nil {
-			p.watch(wake)
-			ids, watched = append(ids, p.Partition), append(watched, p)
-		}
-	}
-	grown, stop := f.service.log.Watch(ids)
-	return grown, wake, func() {
-		stop()
-		for _, p := range watched {
-			p.unwatch(wake)
 		}
 	}
 }
@@ -291,7 +264,7 @@ type readPlan struct {
 // records, and the partition can move to another gateway. So only lock decides what is acquired.
 func (f *fetch) read(ctx context.Context, i int, lent []byte) (needed int, err error) {
 	p, log := f.partitions[i], f.service.log
-	epoch := log.leaderEpoch(p.Partition)
+	epoch, change := log.leaderEpoch(p.Partition), p.waiters.latestChange()
 
 	// Follow the log. This drops f.mu, so the response may be full afterwards, although acquire has
 	// just checked that. The plan therefore uses only the limits that remain after the call.
@@ -301,6 +274,11 @@ func (f *fetch) read(ctx context.Context, i int, lent []byte) (needed int, err e
 		return 0, nil
 	}
 	claim := f.claim()
+	defer func() {
+		if p.drained(*claim, visible.LastStable) {
+			p.waiters.markDrained(change)
+		}
+	}()
 	plan, ok, err := f.planRead(p, claim, visible)
 	if !ok {
 		return 0, err
@@ -363,6 +341,7 @@ func (f *fetch) planRead(p *partition, claim *window.Claim, visible backend.Stab
 	case !ok || offset >= visible.LastStable || f.full():
 		return readPlan{}, false, nil
 	case f.short || f.recordsClaimed > 0 && (records <= 0 || bytes <= 0):
+		p.waiters.wakeNext() // another member need not wait for those reads
 		return readPlan{}, false, errPostponed
 	}
 	maxBytes, size := p.sizes.bytes(min(records, f.cfg.MaxLocks))

@@ -16,16 +16,31 @@ const maxScannedRecord = 1 << 20
 // partitionLog is a backend's logs with defaults for the capabilities that it lacks.
 type partitionLog struct {
 	backend.Logs
-	txns     backend.Transactions // may be nil
-	epochs   backend.LeaderEpochs // may be nil
-	gateways backend.Gateways     // may be nil
-	readers  int                  // partitions that one request may read at once
+	txns      backend.Transactions   // may be nil
+	epochs    backend.LeaderEpochs   // may be nil
+	gateways  backend.Gateways       // may be nil
+	callbacks backend.WatchCallbacks // may be nil
+	readers   int                    // partitions that one request may read at once
 }
 
 func newPartitionLog(logs backend.Logs, gateways backend.Gateways) partitionLog {
 	txns, _ := backend.As[backend.Transactions](logs)
 	epochs, _ := backend.As[backend.LeaderEpochs](logs)
-	return partitionLog{logs, txns, epochs, gateways, backend.ConcurrencyOf(logs).Reads}
+	callbacks, _ := backend.As[backend.WatchCallbacks](logs)
+	return partitionLog{logs, txns, epochs, gateways, callbacks, backend.ConcurrencyOf(logs).Reads}
+}
+
+// onChange has the backend call changed for the events of Watch, until stop. ok is false if it cannot.
+func (l partitionLog) onChange(p backend.Partition, changed func()) (stop func(), ok bool) {
+	if l.callbacks == nil {
+		return nil, false
+	}
+	grown, stop := l.Watch([]backend.Partition{p})
+	if !l.callbacks.OnChange(p, grown, changed) {
+		stop()
+		return nil, false
+	}
+	return stop, true
 }
 
 func (l partitionLog) leaderEpoch(p backend.Partition) int32 {

@@ -63,17 +63,18 @@ type partition struct {
 	// lettersFailing is since when its dead letters cannot be written. deadLetters.work owns it.
 	lettersFailing time.Time
 
+	waiters waitQueue
+
 	mu     sync.Mutex
 	window *window.Window
 	// leaderEpoch is the epoch of the log that the window's offsets refer to.
 	leaderEpoch int32
-	waiters     map[chan<- struct{}]struct{}
 }
 
 func newPartition(k key, topicSize, leaderEpoch int32, w *window.Window) *partition {
 	return &partition{
 		key: k, topicSize: topicSize, leaderEpoch: leaderEpoch, window: w,
-		reading: make(chan struct{}, 1), waiters: map[chan<- struct{}]struct{}{},
+		reading: make(chan struct{}, 1),
 	}
 }
 
@@ -84,15 +85,14 @@ func (p *partition) with(fn func(*window.Window)) {
 	fn(p.window)
 }
 
-// change runs a transition, and wakes the waiting fetches if it reports a change. It does nothing
+// change runs a transition, and wakes a waiting fetch if it reports a change. It does nothing
 // once the partition is closed.
 func (p *partition) change(transition func(*window.Window) bool) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if changed = !p.closed.Load() && transition(p.window); changed {
-		for wake := range p.waiters {
-			signal(wake)
-		}
+	changed = !p.closed.Load() && transition(p.window)
+	if changed {
+		p.waiters.notify()
 	}
 	return changed
 }
@@ -104,16 +104,14 @@ func (p *partition) close() {
 	})
 }
 
-func (p *partition) watch(wake chan<- struct{}) {
+// drained reports whether no member could acquire a record below end, under the limits of a claim. A closed
+// partition is not drained, because every fetch has to learn of its move.
+func (p *partition) drained(c window.Claim, end int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiters[wake] = struct{}{}
-}
-
-func (p *partition) unwatch(wake chan<- struct{}) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.waiters, wake)
+	c.Member = "" // nothing is withheld from this one
+	offset, ok := p.window.Next(&c)
+	return !p.closed.Load() && (!ok || offset >= end)
 }
 
 func (p *partition) epoch() int32 {
