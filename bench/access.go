@@ -52,6 +52,11 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 
 // client returns a client of the target.
 func (t *target) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(t.clientOptions(opts...)...)
+}
+
+// clientOptions adds the options with which a client reaches the target.
+func (t *target) clientOptions(opts ...kgo.Opt) []kgo.Opt {
 	opts = append(opts, kgo.SeedBrokers(t.addr))
 	if t.access.tls != nil {
 		opts = append(opts, kgo.Dialer(t.access.dialBulk))
@@ -59,7 +64,7 @@ func (t *target) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	if t.access.login != nil {
 		opts = append(opts, kgo.SASL(t.access.login))
 	}
-	return kgo.NewClient(opts...)
+	return opts
 }
 
 // bulk is how much is read from a connection below TLS at once, in bytes. crypto/tls

@@ -6,6 +6,9 @@
 #
 #   defaults    throughput and latency without fsync or TLS
 #   production  the same with fsync, TLS and SCRAM, and the CPU times
+#   clients     the CPU time for each operation of many clients that each do little
+#   growth      the same with fsync and on Iggy, for the loads that also run with ten times the clients
+#   noise       what the gateway scores against itself
 #   volume      a simulated network volume; requires root, FUSE and mkfs.xfs
 #   network     Iggy 2 ms away from the gateway
 #   failover    takeovers between gateways
@@ -15,13 +18,16 @@
 #   backup      storage backup and storage restore, also on the volume; requires 20 GB in TMPDIR
 #   validated   200 producers of validated topics, and a bystander
 #
-# Without a PART, all run, which takes about an hour on two cores. ROUNDS is 5 by default.
-# BASELINE may name another kafka-gateway program, which then also runs on Iggy in the batch format.
+# Without a PART, all run, which takes over an hour on two cores. ROUNDS is 5 by default. A load whose rounds last
+# under a second gets almost twice as many, and Java's slow producer about half.
+# BASELINE may name another kafka-gateway program, such as the last release. The parts clients, growth and validated
+# compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
+# GATEWAY and BENCH may name programs that are already built.
 # The part defaults requires the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production volume network failover footprint codec partitions backup validated)
+all=(defaults production clients growth noise volume network failover footprint codec partitions backup validated)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -33,8 +39,10 @@ done
 : "${KAFKA_HOME:?must name the directory of Kafka 4.4}"
 : "${IGGY_SERVER_0_9:?must name an iggy-server 0.9 that was compiled with opt-level=3}"
 rounds=${ROUNDS:-5}
+many_rounds=$((2 * rounds - 1))
+few_rounds=$((rounds / 2 + 1))
 java=$KAFKA_HOME/bin/kafka-producer-perf-test.sh
-gateway=$PWD/bin/kafka-gateway
+gateway=${GATEWAY:-$PWD/bin/kafka-gateway}
 
 # running has the processes of the current part, the latest first.
 running=()
@@ -49,7 +57,7 @@ stop_servers() {
 
 work=$(mktemp -d)
 trap 'stop_servers; rm -rf --one-file-system "$work"' EXIT
-bench=$work/bench
+bench=${BENCH:-$work/bench}
 
 # start LOG TEXT COMMAND... starts a server, and waits until its output has a text.
 start() {
@@ -102,11 +110,18 @@ formats() {
 		-servers "$1,baseline-batch" "${@:2}"
 }
 
+# operations FLAG... compares the CPU time for each operation.
+operations() {
+	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms -jit 3s "$@"
+}
+
 defaults() {
 	start_kafka "$work/kafka-defaults"
-	formats embedded,batch,record -kafka 127.0.0.1:19092 -only zstd-1m,zstd-16k,100b,1k,latency,transactions -bytes 80000000
-	formats embedded,batch,record -kafka 127.0.0.1:19092 -warmup 1 -only stock-1,stock-12 -bytes 150000000 \
-		-java "$java" -librdkafka 'python3 bench/librdkafka-perf-test.py'
+	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
+	"${compare[@]}" -only zstd-1m,zstd-16k -bytes 80000000 -rounds "$many_rounds"
+	"${compare[@]}" -only 100b,1k,latency,transactions -bytes 512000000 -records 1600000
+	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
+	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
 production() {
@@ -126,8 +141,33 @@ production() {
 		log.flush.interval.messages=1
 	local secure=(-production -cert "$work/tls.crt" -key "$work/tls.key" -user bench -password-file "$work/password"
 		-kafka sasl_ssl://127.0.0.1:19092)
-	formats embedded,batch,record "${secure[@]}" -only zstd-16k,latency,transactions -bytes 40000000
-	formats embedded,batch,record "${secure[@]}" -only 1k -bytes 268435456
+	formats embedded,batch,record "${secure[@]}" -only zstd-16k -bytes 40000000 -rounds "$many_rounds"
+	formats embedded,batch,record "${secure[@]}" -only 1k,latency,transactions -bytes 320000000
+	operations "${secure[@]}" -only connect
+}
+
+clients() {
+	# bench leaves out the CPU time of the JIT compiler, which it can read only from threads that stay.
+	KAFKA_OPTS=-XX:-UseDynamicNumberOfCompilerThreads start_kafka "$work/kafka-clients" \
+		authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+		allow.everyone.if.no.acl.found=true \
+		share.coordinator.state.topic.replication.factor=1 \
+		share.coordinator.state.topic.min.isr=1 \
+		share.coordinator.state.topic.num.partitions=5 \
+		log.initial.task.delay.ms=100 \
+		broker.session.timeout.ms=120000
+	operations -kafka 127.0.0.1:19092
+}
+
+growth() {
+	operations -fsync -only produce,commit
+	operations -servers record,baseline -only produce,commit,micro,fanout,share,eos
+}
+
+noise() {
+	local twins=(-baseline "$gateway" -servers 'embedded,baseline-embedded')
+	formats embedded "${twins[@]}" -only 1k,latency -bytes 512000000
+	operations "${twins[@]}" -only produce,fanout
 }
 
 volume() {
@@ -135,22 +175,24 @@ volume() {
 	mkdir "$mounted"
 	start disk 'is mounted' "$bench" disk "$mounted"
 	start_kafka "$mounted/kafka" log.flush.interval.messages=1
-	TMPDIR=$mounted formats embedded,batch -fsync -kafka 127.0.0.1:19092 -warmup 1 \
-		-only 1k,latency,stock-1,stock-12 -bytes 40000000 -java "$java"
+	local compare=(formats 'embedded,batch' -fsync -kafka 127.0.0.1:19092 -warmup 1)
+	TMPDIR=$mounted "${compare[@]}" -only 1k,latency -bytes 100000000
+	TMPDIR=$mounted "${compare[@]}" -only stock-1,stock-12 -bytes 40000000 -java "$java" -rounds "$few_rounds"
 	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
 		--storage.dir "$mounted/gateway" --storage.sync=true
 	"$bench" -warmup 0 -rounds 3 -only overload -bystanders -clients 4 -partitions 1000 -offered 20,80 -duration 8s 127.0.0.1:19095
 }
 
 network() {
-	formats batch -delay 2ms -only 1k,latency,transactions,stock-1 -bytes 64000000 -java "$java"
+	formats batch -delay 2ms -only 1k,latency,transactions -bytes 160000000
+	formats batch -delay 2ms -only stock-1 -bytes 64000000 -java "$java" -rounds "$few_rounds"
 }
 
 # bench passes no flags on to a gateway, so a script adds this one.
 codec() {
 	printf '#!/bin/sh\nexec "%s" "$@" --iggy.fetch_compression=none\n' "$gateway" >"$work/uncompressed"
 	chmod +x "$work/uncompressed"
-	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$work/uncompressed" -baseline "$gateway" -rounds "$rounds" \
+	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$work/uncompressed" -baseline "$gateway" -rounds "$many_rounds" \
 		-servers record,baseline -only zstd-16k -bytes 80000000
 }
 
@@ -238,8 +280,8 @@ validated() {
 }
 
 ulimit -n 20000
-make build
-go build -o "$bench" ./bench
+[ -n "${GATEWAY:-}" ] || make build
+[ -n "${BENCH:-}" ] || go build -o "$bench" ./bench
 for part in "${parts[@]}"; do
 	printf '\n=== %s\n' "$part"
 	"$part"

@@ -19,10 +19,15 @@ import (
 const formatsCommand = "formats"
 
 // The names of its targets, besides baselineName and kafkaName.
-const batchName, recordName, baselineBatchName, embeddedName = "batch", "record", "baseline-batch", "embedded"
+const (
+	batchName, recordName, embeddedName     = "batch", "record", "embedded"
+	baselineBatchName, baselineEmbeddedName = "baseline-batch", "baseline-embedded"
+)
 
 // formatServers are the values of -servers, in the order of the table.
-var formatServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName}
+var formatServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName, baselineEmbeddedName}
+
+func usesIggy(server string) bool { return server != embeddedName && server != baselineEmbeddedName }
 
 // smallRecord is the size of an uncompressed record's value.
 const smallRecord = 100
@@ -38,43 +43,47 @@ var formatRows = []comparisonRow{
 	{name: "stock-12", run: stockProducers(12), stock: true},
 }
 
-// formatsRun is the servers that the command formats starts.
+// formatsRun is the servers that the commands formats and clients start.
 type formatsRun struct {
 	comparison
-	servers    []string
-	production production
-	fsync      bool
+	servers      []string
+	production   production
+	fsync        bool
+	gatewayFlags []string
+}
+
+// addServerFlags declares the flags that choose and configure the servers.
+func (d *formatsRun) addServerFlags(flags *flag.FlagSet) (iggy, kafka *string) {
+	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
+	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
+	servers := fmt.Sprintf("comma-separated servers: %s (default %s)", strings.Join(formatServers, ", "), strings.Join(d.servers, ","))
+	flags.Func("servers", servers, oneOrMore(&d.servers, setOf(formatServers)))
+	flags.BoolVar(&d.fsync, "fsync", false, "give the gateways fsync, without TLS and SCRAM")
+	d.production.addFlags(flags)
+	return flags.String("iggy", "", "iggy-server binary, 0.9"), flags.String("kafka", "", "address of a Kafka broker on this machine")
 }
 
 // runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build and Kafka.
 func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	d := formatsRun{comparison: comparison{options: defaults()}, servers: formatServers}
 	d.partition = 4
-	names, servers := map[string]bool{}, map[string]bool{}
+	names := map[string]bool{}
 	for _, row := range formatRows {
 		names[row.name] = true
 	}
-	for _, name := range formatServers {
-		servers[name] = true
-	}
 	flags := flag.NewFlagSet("bench "+formatsCommand, flag.ContinueOnError)
-	server := flags.String("iggy", "", "iggy-server binary, 0.9")
-	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
-	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
-	kafka := flags.String("kafka", "", "address of a Kafka broker on this machine")
+	server, kafka := d.addServerFlags(flags)
 	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
-	flags.Func("servers", "comma-separated servers: "+strings.Join(formatServers, ", ")+" (default all)", oneOrMore(&d.servers, servers))
 	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
 	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row")
+	flags.Int64Var(&d.records, "records", d.records, "maximum number of records to write for each row")
 	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming zstd")
 	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
 	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of latency and transactions")
 	flags.StringVar(&d.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock-1 and stock-12")
 	flags.StringVar(&d.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py'")
 	flags.DurationVar(&d.delay, "delay", 0, "delay of Iggy's responses to the gateways")
-	flags.BoolVar(&d.fsync, "fsync", false, "give the gateways fsync, without TLS and SCRAM")
-	d.production.addFlags(flags)
 	limit := flags.Duration("limit", 15*time.Minute, "time after which bench stops and prints the figures that it has")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
@@ -83,8 +92,8 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	case *server == "" || d.gateway == "" || flags.NArg() > 0:
 		return errors.New("formats requires -iggy and -gateway, and takes no addresses")
-	case d.rounds < 1 || d.bytes < 1:
-		return errors.New("-rounds and -bytes must be positive")
+	case d.rounds < 1 || d.bytes < 1 || d.records < 1:
+		return errors.New("-rounds, -bytes and -records must be positive")
 	case d.delay < 0:
 		return errors.New("-delay must not be negative")
 	}
@@ -116,7 +125,7 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 			return err
 		}
 	}
-	return d.compare(ctx, rows, rep)
+	return d.withServers(ctx, func(targets []*target) error { return d.runRounds(ctx, rows, targets, rep) })
 }
 
 // selectedRows returns the rows that -only names, or else all that can run.
@@ -135,7 +144,8 @@ func (d formatsRun) selectedRows() ([]comparisonRow, error) {
 	return rows, nil
 }
 
-func (d formatsRun) compare(ctx context.Context, rows []comparisonRow, rep *report) error {
+// withServers runs the gateways during a call of use, which also gets Kafka.
+func (d formatsRun) withServers(ctx context.Context, use func([]*target) error) error {
 	var targets []*target
 	for _, name := range d.servers {
 		s, err := d.start(ctx, name)
@@ -150,13 +160,16 @@ func (d formatsRun) compare(ctx context.Context, rows []comparisonRow, rep *repo
 	if d.kafka != nil {
 		targets = append(targets, d.kafka)
 	}
-	return d.runRounds(ctx, rows, targets, rep)
+	if len(targets) == 0 {
+		return errors.New("these servers require -baseline")
+	}
+	return use(targets)
 }
 
 // start starts one of formatServers. It returns nil for a baseline if -baseline is not set.
 func (d formatsRun) start(ctx context.Context, name string) (*localServer, error) {
 	binary := d.gateway
-	if name == baselineName || name == baselineBatchName {
+	if strings.HasPrefix(name, baselineName) {
 		binary = d.baseline
 	}
 	if binary == "" {
@@ -175,11 +188,7 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 	if name == batchName || name == baselineBatchName {
 		s.cmd.Args = append(s.cmd.Args, "--iggy.format=batch")
 	}
-	if name == embeddedName {
-		s.data, s.cmd.Args = s.dir, append(s.cmd.Args, "--storage.backend=embedded", "--storage.dir=data")
-	} else {
-		s.data, s.iggyPID, s.metrics = d.iggy.dir, d.iggy.pid, "http://"+admin.Address+"/metrics"
-	}
+	s.cmd.Args = append(s.cmd.Args, d.gatewayFlags...)
 	if d.fsync || d.production.enabled {
 		s.cmd.Args = append(s.cmd.Args, "--storage.sync=true", "--iggy.durability=fsync")
 	}
@@ -187,6 +196,11 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 		s.stop()
 		return nil, err
 	}
+	if !usesIggy(name) {
+		s.data = s.dir
+		return s, s.runWithStorage(ctx, "--storage.backend=embedded", "--storage.dir=data")
+	}
+	s.data, s.iggyPID, s.metrics = d.iggy.dir, d.iggy.pid, "http://"+admin.Address+"/metrics"
 	iggy := d.iggy.addr
 	if d.relay != nil {
 		iggy = d.relay.address()
@@ -280,7 +294,11 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 	if len(rows) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "\n%s, medians of %d round(s)\n\n", d.iggy.shown, d.rounds)
+	fmt.Fprintln(out)
+	if d.iggy != nil {
+		fmt.Fprintf(out, "%s, ", d.iggy.shown)
+	}
+	fmt.Fprintf(out, "medians of %d round(s)\n\n", d.rounds)
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer tab.Flush()
 	absent := func(name string) bool {
@@ -290,6 +308,7 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 	pairs := slices.DeleteFunc([][2]string{
 		{batchName, recordName}, {batchName, baselineBatchName}, {batchName, embeddedName}, {batchName, kafkaName},
 		{recordName, baselineName}, {recordName, kafkaName}, {baselineBatchName, kafkaName}, {embeddedName, kafkaName},
+		{embeddedName, baselineEmbeddedName},
 	}, func(pair [2]string) bool { return absent(pair[0]) || absent(pair[1]) })
 	fmt.Fprintf(tab, "figure\tunit\t%s", strings.Join(targets, "\t"))
 	for _, pair := range pairs {

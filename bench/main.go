@@ -4,6 +4,7 @@
 //	go run ./bench -rounds 5 127.0.0.1:9092 127.0.0.1:19092
 //	go run ./bench -only throughput -ca ca.pem -user u -password-file p 127.0.0.1:9092 ssl://127.0.0.1:9093 sasl_ssl://127.0.0.1:9094
 //	go run ./bench formats -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
+//	go run ./bench clients -gateway bin/kafka-gateway -baseline earlier-gateway -kafka 127.0.0.1:19092
 //	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
 //	go run ./bench backup -gateway bin/kafka-gateway
 //	go run ./bench validated -gateway bin/kafka-gateway
@@ -87,6 +88,9 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == formatsCommand {
 		return runFormats(ctx, args[1:], os.Stdout)
 	}
+	if len(args) > 0 && args[0] == clientsCommand {
+		return runClients(ctx, args[1:], os.Stdout)
+	}
 	if len(args) > 0 && args[0] == scaleOutCommand {
 		return runScaleOut(ctx, args[1:], os.Stdout)
 	}
@@ -102,7 +106,7 @@ func run(ctx context.Context, args []string) error {
 	o := defaults()
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.Usage = func() {
-		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench formats [flags]\n       bench scaleout [flags]\n       bench backup [flags]\n       bench validated [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
+		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench formats [flags]\n       bench clients [flags]\n       bench scaleout [flags]\n       bench backup [flags]\n       bench validated [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
 	only := flags.String("only", "", "comma-separated measurements to run (default: throughput, latency and idle)")
@@ -188,6 +192,14 @@ func oneOrMore[V any](list *[]string, allowed map[string]V) func(string) error {
 		}
 		return nil
 	}
+}
+
+func setOf(words []string) map[string]bool {
+	set := map[string]bool{}
+	for _, word := range words {
+		set[word] = true
+	}
+	return set
 }
 
 // positiveNumbers parses a comma-separated list into list.

@@ -2,6 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -37,10 +41,7 @@ func (t *target) startMeter() meter {
 
 // read returns the usage so far. Call it before the clients close their connections.
 func (m meter) read() usage {
-	u := usage{elapsed: time.Since(m.start), client: ownCPU() - m.client, servers: m.target.cpuByRole()}
-	for role := range u.servers {
-		u.servers[role] -= m.servers[role]
-	}
+	u := usage{elapsed: time.Since(m.start), client: ownCPU() - m.client, servers: m.target.cpuSince(m.servers)}
 	for socket, bytes := range trafficTo(m.target.port()) {
 		u.wire += bytes - m.before[socket]
 	}
@@ -76,6 +77,30 @@ func (t *target) cpuByRole() map[string]time.Duration {
 		if pid != 0 {
 			used[role] = processCPU(pid)
 		}
+	}
+	return used
+}
+
+func (t *target) cpuSince(before map[string]time.Duration) map[string]time.Duration {
+	used := t.cpuByRole()
+	for role := range used {
+		used[role] -= before[role]
+	}
+	return used
+}
+
+// jitCPU returns the CPU time that the present compiler threads of a JVM have used, and 0 for other servers.
+func (t *target) jitCPU() (used time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", t.pid))
+	for _, thread := range threads {
+		name, _ := os.ReadFile(thread + "/comm")
+		if !strings.Contains(string(name), "CompilerThre") { // the kernel shortens the name
+			continue
+		}
+		stat, _ := os.ReadFile(thread + "/schedstat")
+		var running time.Duration
+		_, _ = fmt.Sscan(string(stat), &running) // the thread may have ended
+		used += running
 	}
 	return used
 }

@@ -54,6 +54,7 @@ func startup(ctx context.Context, t *target, o options, put sink) error {
 	put("start to first answer", "s", time.Since(begin).Seconds())
 	t.find()
 	put("resident at rest", "MB", float64(t.settled(o.rest))/1e6)
+	put("resident at rest, pages of the binary", "MB", float64(t.residentFiles())/1e6)
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (c *conn) Call(req kmsg.Request) (resp kmsg.Response, err error) {
 		if resp, err = c.Conn.Call(req); err != nil {
 			return err
 		}
-		failure := retriableIn(reflect.ValueOf(resp).Elem())
+		failure := errorIn(reflect.ValueOf(resp).Elem(), kerr.IsRetriable)
 		if errors.Is(failure, kerr.NotCoordinator) || errors.Is(failure, kerr.CoordinatorNotAvailable) {
 			// A new Kafka broker has no group coordinator until a client looks for one.
 			if _, err := c.Conn.Call(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: "bench"}); err != nil {
@@ -69,15 +69,41 @@ func (c *conn) Call(req kmsg.Request) (resp kmsg.Response, err error) {
 	return resp, err
 }
 
-// retriableIn returns the first retriable error code at any depth of a response, or nil.
-func retriableIn(v reflect.Value) error {
+// ask is Call that also fails for an error code that is not retriable.
+func ask[R kmsg.Response](c *conn, req kmsg.Request) (none R, _ error) {
+	resp, err := c.Call(req)
+	if err == nil {
+		err = responseError(resp)
+	}
+	if err != nil {
+		return none, fmt.Errorf("%s: %w", kmsg.NameForKey(req.Key()), err)
+	}
+	return resp.(R), nil
+}
+
+// do is ask for requests whose responses are not needed. It stops at the first error.
+func (c *conn) do(requests ...kmsg.Request) error {
+	for _, req := range requests {
+		if _, err := ask[kmsg.Response](c, req); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func responseError(resp kmsg.Response) error {
+	return errorIn(reflect.ValueOf(resp).Elem(), func(error) bool { return true })
+}
+
+// errorIn returns the first matching error code at any depth of a response, or nil.
+func errorIn(v reflect.Value, matches func(error) bool) error {
 	switch v.Kind() {
 	case reflect.Slice:
 		if v.Type().Elem().Kind() != reflect.Struct {
 			return nil
 		}
 		for i := range v.Len() {
-			if err := retriableIn(v.Index(i)); err != nil {
+			if err := errorIn(v.Index(i), matches); err != nil {
 				return err
 			}
 		}
@@ -85,10 +111,10 @@ func retriableIn(v reflect.Value) error {
 		for i := range v.NumField() {
 			field := v.Field(i)
 			if field.Kind() == reflect.Int16 && field.Int() != 0 && v.Type().Field(i).Name == "ErrorCode" {
-				if err := kerr.ErrorForCode(int16(field.Int())); kerr.IsRetriable(err) {
+				if err := kerr.ErrorForCode(int16(field.Int())); matches(err) {
 					return err
 				}
-			} else if err := retriableIn(field); err != nil {
+			} else if err := errorIn(field, matches); err != nil {
 				return err
 			}
 		}

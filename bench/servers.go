@@ -141,11 +141,16 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 // internalStream returns the name of the stream with the journal of the gateways on a stream.
 func internalStream(stream string) string { return stream + "-internal" }
 
-// runGateway is run for a gateway.
+// runGateway is run for a gateway on Iggy.
 func (s *localServer) runGateway(ctx context.Context, iggy, stream string) error {
-	s.cmd.Args = slices.Insert(s.cmd.Args, 1, "--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s",
-		"--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
+	return s.runWithStorage(ctx, "--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
 		"--iggy.stream", stream, "--iggy.internal_stream", internalStream(stream))
+}
+
+// runWithStorage is run for a gateway. The flags that its command already has take precedence.
+func (s *localServer) runWithStorage(ctx context.Context, storageFlags ...string) error {
+	common := []string{"--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s"}
+	s.cmd.Args = slices.Insert(s.cmd.Args, 1, append(common, storageFlags...)...)
 	return s.run(ctx, func() error { return s.ping(ctx) })
 }
 

@@ -94,13 +94,19 @@ func socketOwners() map[string]int {
 }
 
 // resident returns the server's resident memory in bytes.
-func (t *target) resident() int64 {
+func (t *target) resident() int64 { return t.memory("VmRSS:") }
+
+// residentFiles returns the part of it that the kernel can read again from files. For a gateway, those are
+// the pages of its binary.
+func (t *target) residentFiles() int64 { return t.memory("RssFile:") }
+
+func (t *target) memory(field string) int64 {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", t.pid))
 	if err != nil {
 		return 0
 	}
 	for _, line := range strings.Split(string(raw), "\n") {
-		if kb, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if kb, ok := strings.CutPrefix(line, field); ok {
 			n, _ := strconv.ParseInt(strings.Fields(kb)[0], 10, 64)
 			return n << 10
 		}

@@ -1,0 +1,213 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const clientsCommand = "clients"
+
+// clientLoad is a value of -only for the command clients.
+type clientLoad struct {
+	name string
+	// sizes are the numbers of clients, or of whatever else the load has many. Two of them show how its cost grows.
+	sizes   []int
+	prepare func(s *site, size int) ([]operation, error)
+}
+
+var clientLoads = []clientLoad{
+	{"produce", []int{50, 500}, smallProduces},
+	{"acls", []int{5000}, producesWithACLs},
+	{"quotas", []int{50}, producesWithQuotas},
+	{"codecs", []int{150}, compressedProduces},
+	{"connect", []int{4}, shortConnections},
+	{"commit", []int{100, 1000}, groupMembers},
+	{"commit-wide", []int{500}, wideCommits},
+	{"crowd", []int{1100}, refusedSessions},
+	{"micro", []int{20, 200}, servicePairs},
+	{"fanout", []int{50, 500}, fanOut},
+	{"wide", []int{500}, wideConsumer},
+	{"share", []int{50, 500}, waitingShareMembers},
+	{"share-busy", []int{50}, busyShareMembers},
+	{"eos", []int{5, 50}, transactionalCopies},
+	{"aborted", []int{1000}, abortedReads},
+	{"topics", []int{3}, topicChurn},
+	{"monitor", []int{1000}, monitoring},
+}
+
+// operation is a row of the table.
+type operation struct {
+	name    string
+	steps   []step // each is repeated by a goroutine of its own
+	perStep int    // how often a step performs the operation
+}
+
+type step func() error
+
+// repeat runs each step at least once, and then until a time has passed. It returns the number of operations.
+func (o operation) repeat(ctx context.Context, duration time.Duration) (int64, error) {
+	var count atomic.Int64
+	end := time.Now().Add(duration)
+	workers, ctx := errgroup.WithContext(ctx)
+	for _, run := range o.steps {
+		workers.Go(func() error {
+			for ctx.Err() == nil {
+				if err := run(); err != nil {
+					return err
+				}
+				count.Add(int64(o.perStep))
+				if time.Now().After(end) {
+					return nil
+				}
+			}
+			return ctx.Err()
+		})
+	}
+	err := workers.Wait()
+	return count.Load(), err
+}
+
+// clientsRun measures the CPU time that servers take for the operations of many clients that each do little.
+type clientsRun struct {
+	formatsRun
+	scale    float64
+	jitLimit time.Duration
+}
+
+func runClients(ctx context.Context, args []string, out io.Writer) error {
+	var d clientsRun
+	d.servers = []string{embeddedName, baselineEmbeddedName}
+	d.gatewayFlags = []string{"--groups.coordinator=durable", "--authorization.authorizer=acls", "--authorization.allow_if_no_acl=true"}
+	var loads []string
+	for _, load := range clientLoads {
+		loads = append(loads, load.name)
+	}
+	flags := flag.NewFlagSet("bench "+clientsCommand, flag.ContinueOnError)
+	iggy, kafka := d.addServerFlags(flags)
+	flags.Func("only", "comma-separated loads: "+strings.Join(loads, ", ")+" (default all)", oneOrMore(&d.only, setOf(loads)))
+	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
+	flags.DurationVar(&d.duration, "duration", time.Second, "duration of a round")
+	flags.DurationVar(&d.jitLimit, "jit", 10*time.Second, "longest warm-up of each operation while Kafka's JIT compiler is busy")
+	flags.Float64Var(&d.scale, "scale", 1, "factor for the size of each load")
+	switch err := flags.Parse(args); {
+	case errors.Is(err, flag.ErrHelp):
+		return nil
+	case err != nil:
+		return err
+	case d.gateway == "" || flags.NArg() > 0:
+		return errors.New("clients requires -gateway, and takes no addresses")
+	case *iggy == "" && slices.ContainsFunc(d.servers, usesIggy):
+		return errors.New("these servers require -iggy")
+	case d.rounds < 1 || d.duration <= 0 || d.scale <= 0:
+		return errors.New("-rounds, -duration and -scale must be positive")
+	}
+	login, err := d.production.login()
+	if err != nil {
+		return err
+	}
+	if *kafka != "" {
+		if d.kafka, err = newTarget(kafkaName, *kafka, "", login); err != nil {
+			return err
+		}
+		d.kafka.find()
+	}
+	if slices.ContainsFunc(d.servers, usesIggy) {
+		if d.iggy, err = startIggy(ctx, *iggy); err != nil {
+			return err
+		}
+		defer d.iggy.stop()
+	}
+	rep := newReport(nil, d.rounds)
+	defer d.printFormats(out, rep)
+	return d.withServers(ctx, func(targets []*target) error { return d.measureAll(ctx, targets, rep) })
+}
+
+func (d clientsRun) measureAll(ctx context.Context, targets []*target, rep *report) error {
+	for _, t := range targets {
+		if t.cpu() == 0 {
+			return fmt.Errorf("cannot read the CPU time of %s: that requires Linux, and a server on this machine", t.name)
+		}
+	}
+	for _, load := range clientLoads {
+		if d.only != nil && !slices.Contains(d.only, load.name) {
+			continue
+		}
+		begin := time.Now()
+		for _, size := range load.sizes {
+			if err := d.measureLoad(ctx, load, max(1, int(float64(size)*d.scale)), targets, rep); err != nil {
+				return fmt.Errorf("%s: %w", load.name, err)
+			}
+		}
+		fmt.Fprintf(os.Stderr, "%s: %.1f s\n", load.name, time.Since(begin).Seconds())
+	}
+	return nil
+}
+
+// measureLoad prepares a load on all targets first, so that the rounds can alternate between them.
+func (d clientsRun) measureLoad(ctx context.Context, load clientLoad, size int, targets []*target, rep *report) error {
+	operations := map[*target][]operation{}
+	for _, t := range targets {
+		s, err := newSite(ctx, t)
+		if err != nil {
+			return err
+		}
+		defer s.close()
+		if operations[t], err = load.prepare(s, size); err != nil {
+			return fmt.Errorf("prepare %s: %w", t.name, err)
+		}
+	}
+	for i := range operations[targets[0]] {
+		for _, t := range targets {
+			if err := d.warmUp(ctx, t, operations[t][i]); err != nil {
+				return err
+			}
+		}
+		for round := range d.rounds {
+			for _, t := range inTurn(targets, round) {
+				if _, err := d.measure(ctx, t, operations[t][i], rep.sink(t)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// warmUp runs one unreported round, and more while a JIT compiler is busy.
+func (d clientsRun) warmUp(ctx context.Context, t *target, o operation) error {
+	const restingShare = 0.05
+	for begin := time.Now(); ; {
+		jitShare, err := d.measure(ctx, t, o, discard(t))
+		if err != nil || jitShare < restingShare || time.Since(begin) > d.jitLimit {
+			return err
+		}
+	}
+}
+
+// measure runs one round. It leaves out the CPU time of a JIT compiler, and returns its share.
+func (d clientsRun) measure(ctx context.Context, t *target, o operation, put sink) (jitShare float64, _ error) {
+	jitBefore, before := t.jitCPU(), t.cpuByRole()
+	count, err := o.repeat(ctx, d.duration)
+	if err != nil {
+		return 0, fmt.Errorf("%s against %s: %w", o.name, t.name, err)
+	}
+	used := usage{servers: t.cpuSince(before)}
+	jit := max(0, t.jitCPU()-jitBefore)
+	jitShare = jit.Seconds() / used.servers[serverRole].Seconds()
+	used.servers[serverRole] -= jit
+	used.putServerCPU(o.name+",", "µs", 1e6/float64(count), put)
+	if jitBefore > 0 {
+		put(o.name+", JIT left out", "%", 100*jitShare)
+	}
+	return jitShare, nil
+}

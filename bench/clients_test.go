@@ -1,0 +1,60 @@
+package main
+
+import (
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+)
+
+func TestClientLoadsReportTheirCostAndCleanUp(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the CPU time of a server is known only on Linux")
+	}
+	on := &target{name: embeddedName, pid: os.Getpid()}
+	on.addr = gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
+		c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", []string{"User:ANONYMOUS"}
+	}))
+	var d clientsRun
+	d.rounds, d.duration = 1, time.Millisecond
+	for _, load := range clientLoads {
+		rep := newReport(nil, 1)
+		require.NoError(t, d.measureLoad(t.Context(), load, 3, []*target{on}, rep), load.name)
+		require.NotEmpty(t, rep.rows(), load.name)
+		for _, row := range rep.rows() {
+			require.Positive(t, row.Median[on.name], row.Figure)
+		}
+	}
+
+	c, err := on.dial(t.Context())
+	require.NoError(t, err)
+	defer c.Close()
+	groups, err := ask[*kmsg.ListGroupsResponse](c, &kmsg.ListGroupsRequest{Version: 4})
+	require.NoError(t, err)
+	require.Empty(t, groups.Groups)
+	metadata, err := ask[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 12})
+	require.NoError(t, err)
+	for _, topic := range metadata.Topics {
+		require.NotContains(t, *topic.Topic, "bench")
+	}
+	require.ErrorIs(t, c.do(createTopicsRequest(1, "no spaces")), kerr.InvalidTopicException, "a refusal does not count as work")
+}
+
+func TestClientsArguments(t *testing.T) {
+	for want, args := range map[string][]string{
+		"requires -gateway": {},
+		"require -iggy":     {"-gateway", "g", "-servers", "record"},
+		"require -baseline": {"-gateway", "g", "-servers", "baseline-embedded"},
+		"be positive":       {"-gateway", "g", "-scale", "0"},
+		"is not one of":     {"-only", "nonsense"},
+	} {
+		require.ErrorContains(t, run(t.Context(), append([]string{clientsCommand}, args...)), want)
+	}
+}
