@@ -60,6 +60,9 @@ func (c *conn) follow(left time.Duration) {
 		c.end(err)
 		return
 	}
+	if isFetch(t.frame.Payload) {
+		growStack()
+	}
 	c.run(t)
 }
 

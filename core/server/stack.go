@@ -1,18 +1,30 @@
 package server
 
-// produceStack is the size of a frame that makes a goroutine's stack large enough for a Produce request.
-const produceStack = 12 << 10
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-// growStack makes the stack of a new leader large enough for a Produce request, in one step.
+	"github.com/iggykafka/gateway/core/wire"
+)
+
+// handlerStack is the size of a frame that makes a goroutine's stack large enough for a Produce or Fetch request.
+const handlerStack = 12 << 10
+
+// growStack makes the stack of a new leader large enough for a Produce or Fetch request, in one step.
 //
-// Each Produce request that yields leaves its successor to a new goroutine. The runtime would double that
-// goroutine's stack twice, deep inside the handler, and adjust every frame both times. With small batches
-// that takes an eighth of the gateway's CPU time. Here the stack has only two frames to adjust.
+// Each Produce request that yields, and each long poll, leaves its successor to a new goroutine. The runtime would
+// double that goroutine's stack twice, deep inside the handler, and adjust every frame both times. With small batches
+// that takes an eighth of the gateway's CPU time. Here the stack has only a few frames to adjust.
 //
 //go:noinline
 func growStack() {
-	var frame [produceStack]byte
+	var frame [handlerStack]byte
 	use(frame[:])
+}
+
+// isFetch reports whether a request is a Fetch. Most others need less stack, and an idle connection should keep a small one.
+func isFetch(payload []byte) bool {
+	head, err := wire.ParseHeader(payload)
+	return err == nil && head.Key == kmsg.Fetch.Int16()
 }
 
 // use keeps the compiler from removing a variable.
