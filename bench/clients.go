@@ -21,25 +21,26 @@ const clientsCommand = "clients"
 type clientLoad struct {
 	name string
 	// sizes are the numbers of clients, or of whatever else the load has many. Two of them show how its cost grows.
+	// The larger comes first, because it warms a JVM up sooner.
 	sizes   []int
 	prepare func(s *site, size int) ([]operation, error)
 }
 
 var clientLoads = []clientLoad{
-	{"produce", []int{50, 500}, smallProduces},
+	{"produce", []int{500, 50}, smallProduces},
 	{"acls", []int{5000}, producesWithACLs},
 	{"quotas", []int{50}, producesWithQuotas},
 	{"codecs", []int{150}, compressedProduces},
 	{"connect", []int{4}, shortConnections},
-	{"commit", []int{100, 1000}, groupMembers},
+	{"commit", []int{1000, 100}, groupMembers},
 	{"commit-wide", []int{500}, wideCommits},
 	{"crowd", []int{1100}, refusedSessions},
-	{"micro", []int{20, 200}, servicePairs},
-	{"fanout", []int{50, 500}, fanOut},
+	{"micro", []int{200, 20}, servicePairs},
+	{"fanout", []int{500, 50}, fanOut},
 	{"wide", []int{500}, wideConsumer},
-	{"share", []int{50, 500}, waitingShareMembers},
+	{"share", []int{500, 50}, waitingShareMembers},
 	{"share-busy", []int{50}, busyShareMembers},
-	{"eos", []int{5, 50}, transactionalCopies},
+	{"eos", []int{50, 5}, transactionalCopies},
 	{"aborted", []int{1000}, abortedReads},
 	{"topics", []int{3}, topicChurn},
 	{"monitor", []int{1000}, monitoring},
@@ -97,7 +98,7 @@ func runClients(ctx context.Context, args []string, out io.Writer) error {
 	flags.Func("only", "comma-separated loads: "+strings.Join(loads, ", ")+" (default all)", oneOrMore(&d.only, setOf(loads)))
 	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
 	flags.DurationVar(&d.duration, "duration", time.Second, "duration of a round")
-	flags.DurationVar(&d.jitLimit, "jit", 10*time.Second, "longest warm-up of each operation while Kafka's JIT compiler is busy")
+	flags.DurationVar(&d.jitLimit, "jit", 20*time.Second, "longest warm-up of each operation while Kafka's JIT compiler is busy")
 	flags.Float64Var(&d.scale, "scale", 1, "factor for the size of each load")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
@@ -186,6 +187,9 @@ func (d clientsRun) measureLoad(ctx context.Context, load clientLoad, size int, 
 // warmUp runs one unreported round, and more while a JIT compiler is busy.
 func (d clientsRun) warmUp(ctx context.Context, t *target, o operation) error {
 	const restingShare = 0.05
+	if t.jitCPU() > 0 {
+		d.duration = max(d.duration, time.Second) // a shorter round could fall between two compilations
+	}
 	for begin := time.Now(); ; {
 		jitShare, err := d.measure(ctx, t, o, discard(t))
 		if err != nil || jitShare < restingShare || time.Since(begin) > d.jitLimit {

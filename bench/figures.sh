@@ -6,8 +6,9 @@
 #
 #   defaults    throughput and latency without fsync or TLS
 #   production  the same with fsync, TLS and SCRAM, and the CPU times
-#   clients     the CPU time for each operation of many clients that each do little
-#   growth      the same with fsync and on Iggy, for the loads that also run with ten times the clients
+#   clients     the CPU time for each operation of many clients that each do little; Kafka runs the everyday ones
+#   rarer       the other operations, beside Kafka
+#   growth      the operations that also run with ten times the clients, with fsync and on Iggy
 #   noise       what the gateway scores against itself
 #   volume      a simulated network volume; requires root, FUSE and mkfs.xfs
 #   network     Iggy 2 ms away from the gateway
@@ -20,14 +21,14 @@
 #
 # Without a PART, all run, which takes over an hour on two cores. ROUNDS is 5 by default. A load whose rounds last
 # under a second gets almost twice as many, and Java's slow producer about half.
-# BASELINE may name another kafka-gateway program, such as the last release. The parts clients, growth and validated
+# BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
 # The part defaults requires the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production clients growth noise volume network failover footprint codec partitions backup validated)
+all=(defaults production clients rarer growth noise volume network failover footprint codec partitions backup validated)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -112,7 +113,7 @@ formats() {
 
 # operations FLAG... compares the CPU time for each operation.
 operations() {
-	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms -jit 3s "$@"
+	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms "$@"
 }
 
 defaults() {
@@ -146,9 +147,14 @@ production() {
 	operations "${secure[@]}" -only connect
 }
 
-clients() {
+# Warming Kafka up takes most of the time, so the part clients runs it only for the everyday loads.
+everyday_loads=produce,commit,crowd,micro,fanout,share
+rarer_loads=acls,quotas,codecs,connect,commit-wide,wide,share-busy,eos,aborted,topics,monitor
+
+# start_kafka_for_clients DIRECTORY starts a broker with ACLs and share groups.
+start_kafka_for_clients() {
 	# bench leaves out the CPU time of the JIT compiler, which it can read only from threads that stay.
-	KAFKA_OPTS=-XX:-UseDynamicNumberOfCompilerThreads start_kafka "$work/kafka-clients" \
+	KAFKA_OPTS=-XX:-UseDynamicNumberOfCompilerThreads start_kafka "$1" \
 		authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
 		allow.everyone.if.no.acl.found=true \
 		share.coordinator.state.topic.replication.factor=1 \
@@ -156,7 +162,18 @@ clients() {
 		share.coordinator.state.topic.num.partitions=5 \
 		log.initial.task.delay.ms=100 \
 		broker.session.timeout.ms=120000
-	operations -kafka 127.0.0.1:19092
+}
+
+clients() {
+	start_kafka_for_clients "$work/kafka-clients"
+	operations -kafka 127.0.0.1:19092 -only "$everyday_loads"
+	stop_servers
+	operations -only "$rarer_loads"
+}
+
+rarer() {
+	start_kafka_for_clients "$work/kafka-rarer"
+	operations -kafka 127.0.0.1:19092 -only "produce,$rarer_loads"
 }
 
 growth() {

@@ -36,10 +36,11 @@ func newSite(ctx context.Context, t *target) (_ *site, err error) {
 
 func (s *site) dial() (*conn, error) {
 	c, err := s.target.dial(s.ctx)
-	if err == nil {
-		context.AfterFunc(s.ctx, func() { c.Close() })
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	context.AfterFunc(s.ctx, func() { c.Close() })
+	return c, c.do(kmsg.NewPtrApiVersionsRequest()) // a gateway closes a connection whose first request is late
 }
 
 // onClose has close send a request. The latest is sent first.
