@@ -78,6 +78,7 @@ func (p program) restore(ctx context.Context, l loaded, file string, flags resto
 	}
 	fmt.Fprintf(p.out, "Restored into %s: %s.\n", l.Storage.Dir, describeBackup(restored))
 	p.warnOfIgnored(restored)
+	p.warnOfFutureEpoch(restored)
 	fmt.Fprintln(p.err, describeAge(restored.Moment, time.Now()))
 	fmt.Fprintln(p.err, nextSteps)
 	return nil

@@ -28,8 +28,10 @@ func RestoreFenced(from io.Reader, cfg Config, opts Options, fence func(saved []
 	}
 	cfg.MustExist = false
 	s := New(cfg, noConfigs{}, opts)
-	if err := backup.Restore(s.metaOpener(), r, backup.NewRewriter(fence, s.opts.Now())); err != nil {
+	keys := backup.NewRewriter(fence, s.opts.Now())
+	if err := backup.Restore(s.metaOpener(), r, keys); err != nil {
 		return none, err
 	}
+	r.Manifest.LeaderEpoch = keys.LeaderEpoch()
 	return r.Manifest, nil
 }

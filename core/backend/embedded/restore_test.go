@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/storage/archive"
 	"github.com/iggykafka/gateway/internal/storage/format"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 	"github.com/iggykafka/gateway/internal/test/simdisk"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
 )
@@ -65,6 +66,26 @@ func smallArchive(t *testing.T, written time.Time) []byte {
 	saved, err := backUpWhile(b, 0, func() {})
 	require.NoError(t, err)
 	return saved
+}
+
+func TestEpochAheadOfTheClockIsReported(t *testing.T) {
+	b := newBox(t, nil, embedded.DefaultConfig())
+	newTopic(b, "a")
+	core, logs := observer.New(zap.WarnLevel)
+	b.opts.Log = zap.New(core)
+	nextYear := time.Now().AddDate(1, 0, 0)
+	b.opts.Now = func() time.Time { return nextYear }
+	b.reopen()
+	require.Zero(t, logs.FilterFieldKey("leader_epoch").Len())
+	b.opts.Now = time.Now
+	b.reopen()
+	require.Equal(t, 1, logs.FilterFieldKey("leader_epoch").Len())
+
+	saved, err := backUpWhile(b, 0, func() {})
+	require.NoError(t, err)
+	restored, err := embedded.Restore(bytes.NewReader(saved), configAt("/data"), embedded.Options{FS: vfs.NewMem()})
+	require.NoError(t, err)
+	require.Equal(t, leaderepoch.Next(0, nextYear)+1, restored.LeaderEpoch)
 }
 
 func TestRestoreKeepsTheSegmentsTimes(t *testing.T) {

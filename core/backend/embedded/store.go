@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 	"github.com/iggykafka/gateway/internal/transactions/producerid"
@@ -114,6 +115,7 @@ func (s *Store) Start(ctx context.Context) error {
 		s.abandon()
 		return err
 	}
+	leaderepoch.WarnIfAhead(s.log, s.identity.Epoch(), s.opts.Now())
 	s.maintainer.start() // starts the goroutine for background work, such as checkpoints
 	s.log.Info("store opened", zap.String("dir", s.cfg.Dir), zap.Int("topics", len(s.topics.All())),
 		zap.Duration("took", time.Since(began)))

@@ -69,6 +69,7 @@ func Provide(p Params) *Store {
 	s := New(p.Config, p.Catalog, opts)
 	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, highestEpoch(s), s.opts.Now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
+	p.Lifecycle.Append(fx.StartHook(func() { leaderepoch.WarnIfAhead(opts.Log, highestEpoch(s), s.opts.Now()) }))
 	return s
 }
 

@@ -56,6 +56,8 @@ type Manifest struct {
 	Size int64 `json:"size"`
 	// Ignored counts the bytes of text and zeros that the Reader has skipped before and after the archive.
 	Ignored int64 `json:"-"`
+	// LeaderEpoch is the store's highest leader epoch. Only a restore sets it, from the metadata.
+	LeaderEpoch int32 `json:"-"`
 }
 
 // Segment describes the file of a segment.

@@ -44,3 +44,11 @@ func TestOutlast(t *testing.T) {
 		require.Equal(t, epoch+1, leaderepoch.Next(0, time.Now()))
 	})
 }
+
+func TestCheckClock(t *testing.T) {
+	epoch := leaderepoch.Next(0, year(2030))
+	require.NoError(t, leaderepoch.CheckClock(epoch, year(2031)))
+	require.NoError(t, leaderepoch.CheckClock(epoch, year(2030).Add(-time.Hour)))
+	require.ErrorContains(t, leaderepoch.CheckClock(epoch+1, year(2030).Add(-time.Hour)), "until 2030-01-01T00:00:01Z")
+	require.NoError(t, leaderepoch.CheckClock(0, year(1970)), "a new store")
+}

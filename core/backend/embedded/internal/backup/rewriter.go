@@ -17,7 +17,8 @@ type Rewriter struct {
 	fence func(saved []byte, now time.Time) []byte
 	now   time.Time
 	// hasOffsets holds the groups with committed offsets, whose keys sort before those of the groups' states.
-	hasOffsets map[string]bool
+	hasOffsets  map[string]bool
+	leaderEpoch int64
 }
 
 // NewRewriter takes the function that fences a transactional ID. If that is nil, no client is fenced.
@@ -36,6 +37,8 @@ func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 		if kind == format.KindTransaction && r.fence != nil {
 			value = r.fence(value, r.now)
 		}
+	case schema.KeyEpoch:
+		_ = schema.DecodeNumbers(value, &r.leaderEpoch) // the start reports a damaged value
 	case schema.KeyOffset:
 		if group, _, ok := schema.SplitOffset(key); ok {
 			r.hasOffsets[group] = true
@@ -48,6 +51,11 @@ func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 		}
 	}
 	to.Set(key, value)
+}
+
+// LeaderEpoch returns the leader epoch that was among the keys, or 0.
+func (r *Rewriter) LeaderEpoch() int32 {
+	return int32(r.leaderEpoch) // #nosec G115 -- it was stored from an int32
 }
 
 // finish adds the keys that do not come from the archive.

@@ -1,0 +1,29 @@
+package leaderepoch
+
+import (
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// CheckClock returns an error, with advice, if an epoch is over an hour ahead of the clock.
+//
+// Epochs never fall while a store lives. So after one start with a clock that was a year ahead, they only count up by one
+// for a year. A restored backup then repeats epochs that clients have seen, or stays below them.
+func CheckClock(epoch int32, now time.Time) error {
+	if epoch <= Next(0, now.Add(time.Hour)) {
+		return nil
+	}
+	reachedAt := time.Unix(origin+int64(epoch), 0).UTC().Format(time.RFC3339)
+	return fmt.Errorf("the leader epoch is ahead of the clock until %s. If the clock is behind, set it and restart the gateway. "+
+		"Otherwise the gateway once ran with a clock that was ahead, which cannot be undone: until that time, restart all clients "+
+		"after each restore, because running consumers can stall or skip records", reachedAt)
+}
+
+// WarnIfAhead logs the result of CheckClock for a store that has started.
+func WarnIfAhead(log *zap.Logger, epoch int32, now time.Time) {
+	if err := CheckClock(epoch, now); err != nil {
+		log.Warn("clients may not notice a restore of this store", zap.Int32("leader_epoch", epoch), zap.Error(err))
+	}
+}
