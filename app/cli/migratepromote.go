@@ -80,10 +80,14 @@ func (p migratePromoted) table(t *table) {
 	}
 }
 
-// timeAndAge formats a time together with how long ago it was, or "never" for the zero time.
+// timeAndAge formats a time together with how long ago it was, or "unknown" for the zero time.
 func timeAndAge(at time.Time) string {
 	if at.IsZero() {
-		return "never"
+		return "unknown"
 	}
-	return fmt.Sprintf("%s (%s ago)", at.Format(time.RFC3339), parse.FormatDuration(time.Since(at).Round(time.Second)))
+	age := time.Since(at).Round(time.Second)
+	if age < 0 {
+		return at.Format(time.RFC3339) + " (ahead of this machine's clock)"
+	}
+	return fmt.Sprintf("%s (%s ago)", at.Format(time.RFC3339), parse.FormatDuration(age))
 }

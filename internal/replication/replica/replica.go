@@ -83,15 +83,18 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	if v == nil {
 		return status
 	}
-	status.Commits, status.Compared, status.Time = v.CommitsAsOf, v.SettingsComparedAt, time.Now()
-	status.RecordsCompared, status.LeftOut = v.RecordsComparedAsOf, v.Exclusions
+	// While the source is unreachable, the verdict grows old, and the clock may have been set back since.
+	status.Time = time.Now()
+	corrected := func(past time.Time) time.Time { return assess.CorrectTime(past, status.Time) }
+	status.Commits, status.Compared = corrected(v.CommitsAsOf), corrected(v.SettingsComparedAt)
+	status.RecordsCompared, status.LeftOut = corrected(v.RecordsComparedAsOf), v.Exclusions
 	differences := map[assess.Finding]bool{}
 	for _, p := range v.Problems {
 		differences[assess.Finding{Severity: p.Severity, Subject: p.Subject, Message: p.Message}] = p.Kind == assess.Differs
 	}
 	for _, t := range v.Topics {
 		if !t.Finished {
-			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.RecordsAsOf})
+			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: corrected(t.RecordsAsOf)})
 		}
 	}
 	if lag := (assess.Verdict{Topics: v.Topics, CommitsAsOf: v.CommitsAsOf}); phase.state != replicastatus.Promoted && lag.Healthy(time.Now()) != nil {

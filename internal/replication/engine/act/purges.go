@@ -63,7 +63,7 @@ func (m mirrorKeeper) totalPurgedCount(snapshot *observe.Snapshot, topic *observ
 	// If the mirror was up to date a minute ago, the records that were skipped since are at most a minute old. With a
 	// retention of an hour they cannot have expired, so they were purged.
 	lagMs := snapshot.BeganAt.UnixMilli() - topic.Stored.RecordsAsOfMs
-	if lagMs < retentionMs {
+	if 0 <= lagMs && lagMs < retentionMs { // a negative lag comes from a wrong clock, and proves nothing
 		return storedCount + job.UnjudgedSkipCount()
 	}
 	return storedCount

@@ -60,7 +60,11 @@ func (r recorder) recencyEntries(snapshot *observe.Snapshot, verdict *assess.Ver
 // the mirror has all that its source held at 10:00, and that partition 0 ended at offset 500 then.
 func (r recorder) recordsAsOfEntries(topic *observe.Topic, verdict *assess.Topic) (entries []state.Entry) {
 	storedAsOf := time.UnixMilli(topic.Stored.RecordsAsOfMs)
-	if verdict.RecordsAsOf.Sub(storedAsOf) < minAdvance*r.env.Interval {
+	storedIsWrong := isAheadOfClock(topic.Stored.RecordsAsOfMs)
+	if storedIsWrong && verdict.RecordsAsOf.IsZero() {
+		return []state.Entry{&state.RecordsAsOf{Topic: topic.Name}} // unknown
+	}
+	if !storedIsWrong && verdict.RecordsAsOf.Sub(storedAsOf) < minAdvance*r.env.Interval {
 		return nil
 	}
 	for index, end := range verdict.SourceEnds {
@@ -76,6 +80,9 @@ func (r recorder) recordsAsOfEntries(topic *observe.Topic, verdict *assess.Topic
 // asOf, except for the groups that have switched to the target.
 func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, switchedGroups []string) []state.Entry {
 	stored := topic.Stored.CommitStatus
+	if isAheadOfClock(stored.AsOfMs) {
+		return []state.Entry{&state.CommitStatus{Topic: topic.Name, AsOfMs: max(0, asOf.UnixMilli()), SwitchedGroups: switchedGroups}}
+	}
 	asOfMs := max(stored.AsOfMs, asOf.UnixMilli())
 	barelyAdvanced := asOfMs-stored.AsOfMs < minAdvance*r.env.Interval.Milliseconds()
 	if barelyAdvanced && slices.Equal(switchedGroups, stored.SwitchedGroups) {
@@ -83,6 +90,10 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 	}
 	return []state.Entry{&state.CommitStatus{Topic: topic.Name, AsOfMs: asOfMs, SwitchedGroups: switchedGroups}}
 }
+
+// isAheadOfClock reports whether a stored time comes from a clock that was ahead. Stored times otherwise only advance. This
+// one must be overwritten, even if the right time is unknown, because it would look true once the clock has passed it.
+func isAheadOfClock(storedMs int64) bool { return storedMs > time.Now().UnixMilli() }
 
 // storeSourceSummary stores what the promote command needs to know of the source: the quotas that the target lacks, and
 // the ACLs and topics that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.

@@ -112,7 +112,8 @@ func Assess(in Input) *Verdict {
 		a.topicVerdicts[topic.Name] = &verdict.Topics[i]
 	}
 	// The state's notes are named strings. This one is missing until a run has compared all records.
-	verdict.RecordsComparedAsOf, _ = time.Parse(time.RFC3339, in.State.Notes[state.RecordsComparedNote])
+	comparedAsOf, _ := time.Parse(time.RFC3339, in.State.Notes[state.RecordsComparedNote])
+	verdict.RecordsComparedAsOf = a.correctTime(comparedAsOf)
 	// The exclusions are what the operator has left out of the copy, such as "the topic logs" or "the ACLs".
 	if in.TargetOnly { // the source was not asked, so rely on what the last run has stored
 		verdict.Exclusions = strings.FieldsFunc(in.State.Notes[state.ExclusionsNote], func(r rune) bool { return r == '\n' })
@@ -151,7 +152,7 @@ func (a *assessor) assessBothSides(verdict *Verdict) {
 	for _, group := range a.Snapshot.Groups {
 		verdict.Groups = append(verdict.Groups, a.assessGroup(group))
 	}
-	verdict.CommitsAsOf = a.commitsAsOf()
+	verdict.CommitsAsOf = a.correctTime(a.commitsAsOf())
 	a.checkSelection()
 	a.checkGroupListing()
 	a.checkHeldCommits()

@@ -23,7 +23,7 @@ func (a *assessor) assessTargetOnly() {
 
 func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored != nil {
-		verdict.setStoredRecency(topic.Stored)
+		a.setStoredRecency(topic.Stored, verdict)
 		a.checkStoredRecency(topic, verdict)
 		// A promoted topic gets the source's retention. If that would delete copied records at once, checkRetention puts
 		// higher limits in verdict.SafeRetention. The promote command sets those instead, so no warning is needed.
@@ -42,12 +42,12 @@ func (a *assessor) assessStoredTopic(topic *observe.Topic, verdict *Topic) {
 }
 
 // setStoredRecency sets the times up to which the copy has all records and all commits, as the last run has stored them.
-func (v *Topic) setStoredRecency(stored *state.Topic) {
+func (a *assessor) setStoredRecency(stored *state.Topic, verdict *Topic) {
 	if stored.RecordsAsOfMs > 0 {
-		v.RecordsAsOf = time.UnixMilli(stored.RecordsAsOfMs).UTC()
+		verdict.RecordsAsOf = a.correctTime(time.UnixMilli(stored.RecordsAsOfMs).UTC())
 	}
 	if stored.CommitStatus.AsOfMs > 0 {
-		v.CommitsAsOf = time.UnixMilli(stored.CommitStatus.AsOfMs).UTC()
+		verdict.CommitsAsOf = a.correctTime(time.UnixMilli(stored.CommitStatus.AsOfMs).UTC())
 	}
 }
 

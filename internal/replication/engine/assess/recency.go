@@ -39,6 +39,9 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 		return
 	}
 	a.restoreMarks(topic, verdict)
+	if next := verdict.nextMark; next != nil { // a wrong time would look right if the copy reached the mark after it
+		verdict.nextMark = &topicMark{at: a.correctTime(next.at), ends: next.ends}
+	}
 	// The position of a faulty copy does not prove that all earlier records are there, so its time must not advance.
 	if verdict.Has(unreliableKinds...) {
 		return
@@ -51,11 +54,11 @@ func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 	if verdict.nextMark == nil {
 		verdict.nextMark = current
 	} else if verdict.nextMark.reachedBy(topic.Stored) {
-		verdict.setRecordsAsOf(verdict.nextMark)
+		a.setRecordsAsOf(verdict, verdict.nextMark)
 		verdict.nextMark = current
 	}
 	if current.reachedBy(topic.Stored) {
-		verdict.setRecordsAsOf(current)
+		a.setRecordsAsOf(verdict, current)
 		verdict.nextMark = current
 	}
 }
@@ -72,12 +75,12 @@ func (a *assessor) restoreMarks(topic *observe.Topic, verdict *Topic) {
 	verdict.nextMark = previous.nextMark
 	lastReached := &topicMark{at: previous.RecordsAsOf, ends: previous.SourceEnds}
 	if lastReached.reachedBy(topic.Stored) {
-		verdict.setRecordsAsOf(lastReached)
+		a.setRecordsAsOf(verdict, lastReached)
 	}
 }
 
-func (v *Topic) setRecordsAsOf(reached *topicMark) {
-	v.RecordsAsOf, v.SourceEnds = reached.at, reached.ends
+func (a *assessor) setRecordsAsOf(verdict *Topic, reached *topicMark) {
+	verdict.RecordsAsOf, verdict.SourceEnds = a.correctTime(reached.at), reached.ends
 }
 
 // storedMark returns the last mark that the copy has reached, or nil if there is none. The state has the mark's time in

@@ -111,7 +111,7 @@ func (v *Topic) stateAllows(step string) bool {
 func (v *Verdict) Healthy(now time.Time) error {
 	var reasons []string
 	for _, topic := range v.Topics {
-		if !topic.Finished && now.Sub(topic.RecordsAsOf) > MaxLag {
+		if !topic.Finished && now.Sub(CorrectTime(topic.RecordsAsOf, now)) > MaxLag {
 			reasons = append(reasons, fmt.Sprintf("the topic %s is more than a minute behind", topic.Name))
 		}
 	}

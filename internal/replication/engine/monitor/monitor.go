@@ -88,6 +88,7 @@ func (p *Progress) Collect(out chan<- prometheus.Metric) {
 }
 
 func secondsSince(t time.Time) float64 {
+	t = assess.CorrectTime(t, time.Now())
 	if t.IsZero() {
 		return math.Inf(1)
 	}

@@ -37,7 +37,7 @@ func (e SourceListed) apply(m *Machine, _ time.Time) Actions {
 type Polled struct{}
 
 func (Polled) apply(m *Machine, now time.Time) Actions {
-	mayHaveRestartedUnnoticed := !m.knowsEpoch() && now.Sub(m.fetchedAt) >= maxFetchPause
+	mayHaveRestartedUnnoticed := !m.knowsEpoch() && elapsed(m.fetchedAt, now) >= maxFetchPause
 	if mayHaveRestartedUnnoticed {
 		m.sourceChecked = false
 	}

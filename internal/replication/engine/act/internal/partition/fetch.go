@@ -23,7 +23,7 @@ type Fetched struct {
 }
 
 func (e Fetched) apply(m *Machine, now time.Time) Actions {
-	if now.Sub(m.fetchedAt) > maxFetchPause { // the source may have restarted, or changed delete.retention.ms, unnoticed
+	if elapsed(m.fetchedAt, now) > maxFetchPause { // the source may have restarted, or changed delete.retention.ms, unnoticed
 		m.backlog.forgetAge()
 	}
 	m.backlog.updateAge(m.Stored, e)

@@ -94,5 +94,12 @@ func (b *backlogAge) forgetAge() { *b = backlogAge{} }
 
 // isYoungerThan is false if the age is unknown.
 func (b *backlogAge) isYoungerThan(age time.Duration, now time.Time) bool {
-	return !b.readableAfter.IsZero() && now.Sub(b.readableAfter) < age
+	return !b.readableAfter.IsZero() && elapsed(b.readableAfter, now) < age
+}
+
+// elapsed returns the time between two readings of the clock, or more. It asks both of Go's clocks, because the monotonic
+// clock stops while the machine sleeps, and the wall clock can be set back.
+func elapsed(since, now time.Time) time.Duration {
+	byWallClock := now.Round(0).Sub(since)
+	return max(now.Sub(since), byWallClock)
 }
