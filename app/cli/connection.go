@@ -115,7 +115,11 @@ func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kg
 }
 
 func (a *connectionAttempt) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
-	return network.RedialIfRefused(a.dialOnce)(ctx, protocol, a.shortcut.resolve(address))
+	conn, err := network.RedialIfRefused(a.dialOnce)(ctx, protocol, a.shortcut.resolve(address))
+	if err != nil {
+		return nil, err
+	}
+	return newSlowLinkConn(conn), nil
 }
 
 func (a *connectionAttempt) dialOnce(ctx context.Context, protocol, address string) (net.Conn, error) {

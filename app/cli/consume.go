@@ -28,6 +28,7 @@ type consumer struct {
 	limit         int64 // --num; 0 means no limit
 	readCommitted bool
 	outages       outageTracker
+	downloads     downloadTracker
 	registry      registryFlags
 }
 
@@ -131,6 +132,8 @@ func (cons *consumer) start(ctx context.Context, topics []string) (adminClient, 
 	if cons.group != "" {
 		opts = append(opts, kgo.ConsumerGroup(cons.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
 	}
+	opts = append(opts, kgo.FetchMaxBytes(fetchBytesFor(cons.limit)))
+	cons.wrapConn = cons.downloads.watch
 	admin, err := cons.connect(ctx, opts...)
 	if err != nil {
 		return admin, nil, err
@@ -142,6 +145,17 @@ func (cons *consumer) start(ctx context.Context, topics []string) (adminClient, 
 		admin.Close()
 	}
 	return admin, unread, err
+}
+
+// fetchBytesFor returns the size limit of a fetch for a value of --num. The client decompresses a whole response at
+// once, which can take hundreds of MiB, so a few records get a small fetch. Many records get a large one, because each
+// fetch costs a round trip.
+func fetchBytesFor(recordCount int64) int32 {
+	const smallest, largest, perRecord = 1 << 20, 50 << 20, 4 << 10
+	if recordCount <= 0 || recordCount > largest/perRecord {
+		return largest
+	}
+	return max(smallest, int32(recordCount)*perRecord)
 }
 
 func (cons *consumer) isolation() kgo.IsolationLevel {
@@ -218,8 +232,9 @@ func (cons *consumer) poll(ctx context.Context, admin adminClient, unread unread
 		if err := firstFatalError(fetches, notes); err != nil {
 			return err
 		}
-		// The last offsets of a range may hold no records, for example after compaction.
-		if len(consumed) == 0 && unread != nil {
+		// The last offsets of a range may hold no records, for example after compaction. Looking
+		// for such a gap during a download would only fetch the same records twice.
+		if len(consumed) == 0 && unread != nil && cons.downloads.idleTime() > 2*pollTimeout {
 			if err := cons.skipGaps(ctx, admin, unread); err != nil {
 				return err
 			}

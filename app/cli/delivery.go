@@ -22,6 +22,7 @@ type delivery struct {
 	rejections   *rejections // the error messages from the broker's Produce responses
 	timeout      time.Duration
 	maxBytes     int64
+	maxUpload    int                     // the bytes of one full request to each broker
 	acknowledged func(*kgo.Record) error // called for each record that was written
 
 	mu     sync.Mutex
@@ -45,7 +46,7 @@ func (d *delivery) run(ctx context.Context, read readRecord) error {
 	defer fail(nil)
 	// An idempotent producer retries forever when it does not know the outcome. The watchdog ends
 	// the command if records are in flight and none is acknowledged within the timeout.
-	watch := newWatchdog(d.timeout, func() { fail(context.DeadlineExceeded) })
+	watch := newWatchdog(d.timeout, d.maxUpload, func() { fail(context.DeadlineExceeded) })
 	var callbacks sync.WaitGroup
 	inputEnded := make(chan error, 1)
 	go func() { // a read cannot be interrupted, so nothing waits for this goroutine after a failure
@@ -58,11 +59,12 @@ func (d *delivery) run(ctx context.Context, read readRecord) error {
 				inputEnded <- fmt.Errorf("%v of the input: %v", r.location, err)
 				return
 			}
-			watch.sent()
+			size := encodedSize(&r.Record)
+			watch.sent(size)
 			callbacks.Add(1)
 			d.client.Produce(ctx, &r.Record, func(_ *kgo.Record, err error) {
 				defer callbacks.Done()
-				watch.completed(func() {
+				watch.completed(size, func() {
 					if err := d.completed(r, err); err != nil {
 						fail(err)
 					}
@@ -82,6 +84,16 @@ func (d *delivery) run(ctx context.Context, read readRecord) error {
 		}
 		return errors.Join(d.failure(), err)
 	}
+}
+
+// encodedSize returns about how many bytes a record takes in a request, without compression.
+func encodedSize(r *kgo.Record) int {
+	const recordOverhead, headerOverhead = 12, 2
+	size := recordOverhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return size
 }
 
 // completed is the callback for a produced record. A non-nil result stops the command. If the

@@ -92,6 +92,8 @@ func (p *producer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	leaderCount := max(1, min(partitions, len(admin.kgoClient.DiscoveredBrokers())))
+	d.maxUpload = leaderCount * int(p.maxRequestBytes())
 	status := c.ErrOrStderr()
 	if terminal.Is(c.InOrStdin()) {
 		fmt.Fprintln(status, "Type one record on each line.", terminal.EndOfInput(runtime.GOOS), "ends the input.")
@@ -178,6 +180,13 @@ func (p *producer) applyFlags(r *kgo.Record) {
 	}
 }
 
+// maxRequestBytes returns the size limit of a request. The client would otherwise send a batch of every partition at
+// once, and a slow link would bring no acknowledgement for minutes. Several requests in flight keep a fast link busy.
+func (p *producer) maxRequestBytes() int32 {
+	const headerBytes = 4 << 10
+	return int32(max(p.maxBytes, 1<<20)) + headerBytes // #nosec G115 -- checkFlags limits it to 64 MiB
+}
+
 func (p *producer) clientOptions() []kgo.Opt {
 	codec := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
@@ -185,7 +194,7 @@ func (p *producer) clientOptions() []kgo.Opt {
 	}[p.compression]
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(p.maxBytes)), kgo.MaxBufferedBytes(maxInputRecord),
-		kgo.RecordPartitioner(partitioner{}),
+		kgo.RecordPartitioner(partitioner{}), kgo.BrokerMaxWriteBytes(p.maxRequestBytes()),
 	}
 	if p.autoCreate {
 		opts = append(opts, kgo.AllowAutoTopicCreation())

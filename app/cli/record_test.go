@@ -124,17 +124,17 @@ func TestHeadersAreLimited(t *testing.T) {
 func TestWatchdogExpiresOnlyWithoutProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expired := make(chan struct{}, 1)
-		w := newWatchdog(time.Minute, func() { expired <- struct{}{} })
+		w := newWatchdog(time.Minute, 1<<20, func() { expired <- struct{}{} })
 		for range 5 {
-			w.sent()
+			w.sent(1)
 		}
 		for range 5 {
 			time.Sleep(50 * time.Second)
-			w.completed(func() { time.Sleep(time.Hour) })
+			w.completed(1, func() { time.Sleep(time.Hour) })
 		}
 		time.Sleep(time.Hour)
 		require.Empty(t, expired)
-		w.sent()
+		w.sent(1)
 		<-expired
 	})
 }

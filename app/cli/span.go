@@ -249,12 +249,13 @@ func (cons *consumer) resolveRanges(ctx context.Context, admin adminClient, foun
 // retention and the gateway's record filters can remove the last records of a partition. franz-go does
 // not report its position, so skipGaps finds the next record with its own Fetch requests.
 func (cons *consumer) skipGaps(ctx context.Context, admin adminClient, unread unreadRanges) error {
-	ctx, cancel := context.WithTimeout(ctx, cons.timeout)
-	defer cancel()
 	for tp, u := range unread {
-		next, err := cons.nextRecord(ctx, admin, tp, u)
+		limited, cancel := cons.downloads.withTimeout(ctx, cons.timeout)
+		next, err := cons.nextRecord(limited, admin, tp, u)
+		whyEnded := context.Cause(limited)
+		cancel()
 		if err != nil {
-			return fmt.Errorf("%s/%d: %w", tp.topic, tp.partition, simplifyError(err))
+			return fmt.Errorf("%s/%d: %w", tp.topic, tp.partition, simplifyError(cmp.Or(whyEnded, err)))
 		}
 		unread.advance(admin.kgoClient, tp, next)
 		if next < u.end {
