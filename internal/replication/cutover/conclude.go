@@ -15,20 +15,35 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file lets finish and promote take over from a replica, and hand back to it.
+//
+// A replica is a run inside the target gateway. Only one run may copy at a time: the one that has stored the latest claim
+// in the state topic. Finish and promote run in another process, and begin with a claim of their own, which stops the
+// replica. That causes two problems.
+//
+// First, only a replica copies users, and removes the ACLs and quotas that the source has removed. Say that an operator
+// revokes an ACL on the source, and runs finish a second later. If the replica stopped at once, the ACL would stay valid
+// on the target for good. So finish calls awaitSettings before it stores its claim.
+//
+// Second, the stopped replica must learn whether to go on. Say that it mirrors orders and payments. If the command has
+// promoted only orders, the replica must resume for payments. If it has promoted both, the replica must never copy again,
+// even if the gateway restarts with replica.source still set. So both commands end with conclude, which stores the answer.
+
 // isReplica reports whether the target is known to have a replica.source.
 func isReplica(ctx context.Context, p *pair.Pair) bool {
 	status, _ := replicastatus.Ask(ctx, p.Target.Client)
 	return status != nil
 }
 
-// awaitSettings waits until a gateway that follows has compared the ACLs, quotas, users and configs once
-// more. No command removes any or copies users, so the source's last changes would be lost.
+// awaitSettings waits until the replica has made a comparison of the ACLs, quotas, users and configs that began after
+// this call. It fails if that leaves a difference which is an error. After a minute without a comparison, it only warns.
 func awaitSettings(ctx context.Context, p *pair.Pair, f *assess.Findings) error {
-	var asked time.Time // by the gateway's clock
+	var asked time.Time // the time of the first response, by the gateway's clock, because this machine's may differ
 	for began := time.Now(); time.Since(began) < assess.MaxLag; {
-		switch status, err := replicastatus.Ask(ctx, p.Target.Client); {
-		case err != nil:
-		case status == nil || status.State == replicastatus.Promoted:
+		status, err := replicastatus.Ask(ctx, p.Target.Client)
+		switch {
+		case err != nil: // ask again
+		case status == nil || status.State == replicastatus.Promoted: // no replica is running
 			return nil
 		case asked.IsZero():
 			asked = status.Time
@@ -48,14 +63,16 @@ func awaitSettings(ctx context.Context, p *pair.Pair, f *assess.Findings) error 
 	return nil
 }
 
-// conclude is the last step of a command that promotes mirrors. If no live one is left, it stores the end
-// of the replica. Otherwise, if the claim before the command's was the gateway's, it restores that.
+// conclude is the last step of a command that promotes mirrors. If nothing is left to copy, it stores that the replica
+// has ended. Otherwise it lets the replica resume, by storing a new claim on its behalf. previous is the claim that the
+// command has replaced. If that belonged to "migrate run", the process has exited, and there is nothing to resume.
 func conclude(ctx context.Context, p *pair.Pair, previous state.Claim, f *assess.Findings) error {
 	target, err := p.Target.Metadata(ctx)
 	if err != nil {
 		return err
 	}
-	switch live, deleted := p.Mirrors(target); {
+	live, deleted := p.Mirrors(target) // by whether the source still has the topic
+	switch {
 	case p.NothingToFollow(target):
 		f.Put(assess.LeftoverMirrorFindings(deleted)...)
 		return p.StateLog.StoreEnd(ctx)
