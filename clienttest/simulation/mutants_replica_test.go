@@ -19,8 +19,8 @@ var mutantFlags = map[string][]string{
 var replicaMutants = []mutant{
 	{
 		"replica: a new leader epoch is not checked if the log is long enough", "compareTails",
-		"loss, err := sides.CheckEpochEnd(",
-		"if job.CheckedEpoch() >= 0 { return observe.TailCheck{}, nil }; loss, err := sides.CheckEpochEnd(",
+		"sides.CheckEpochEnds(",
+		"tails = slices.DeleteFunc(slices.Clone(tails), func(t *observe.Tail) bool { return t.Epoch >= 0 }); sides.CheckEpochEnds(",
 		always, "false signal: .* the record",
 	},
 	{

@@ -88,7 +88,7 @@ func TestThrottledSource(t *testing.T) {
 	}))), start(t))
 	p.options.Timeout = time.Millisecond
 	require.EqualValues(t, 10, p.run().Records)
-	require.EqualValues(t, 3<<20/16, smallest.Load())
+	require.EqualValues(t, 128<<10/16, smallest.Load(), "a sixteenth of the first fetch")
 }
 
 func TestStatusAfterFinishHasNotSetAQuota(t *testing.T) {

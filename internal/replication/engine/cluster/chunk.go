@@ -85,6 +85,9 @@ func (c *Chunk) first() []byte {
 // Empty reports whether nothing is left to visit.
 func (c *Chunk) Empty() bool { return c.first() == nil }
 
+// Size returns the bytes of the batches that are left.
+func (c *Chunk) Size() int { return len(c.batches) }
+
 // Cut drops the batches from an offset on, which must be one at which a batch began.
 func (c *Chunk) Cut(offset int64) {
 	c.End = min(c.End, offset)

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Isolation says whether a reader gets the records of open and aborted transactions.
@@ -30,6 +29,8 @@ type Read struct {
 	Epoch *int32
 	// Hide, unless nil, sees each batch, and leaves out its records by returning true.
 	Hide func(record.Batch) bool
+
+	maxBytes int32 // the partition's limit in a fetch; 0: a part of the response's limit
 }
 
 // Fetched is the outcome of a Read.
@@ -69,7 +70,9 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 			if reads[i].Epoch != nil {
 				p.CurrentLeaderEpoch = *reads[i].Epoch
 			}
-			if len(indexes) > 1 {
+			if reads[i].maxBytes > 0 {
+				p.PartitionMaxBytes = min(reads[i].maxBytes, req.MaxBytes)
+			} else if len(indexes) > 1 {
 				p.PartitionMaxBytes /= 2 // one produce request can then carry several partitions
 			}
 			t.Partitions = append(t.Partitions, p)
@@ -93,7 +96,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 					results[i].Chunk.hide = reads[i].Hide
 					results[i].Chunk.huge = c.HugeRecords
 					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
-						return c.fetchWithinQuota(ctx, Read{refs[i], offset, reads[i].Epoch, reads[i].Hide}, isolation)
+						return c.fetchWithinQuota(ctx, Read{Ref: refs[i], Offset: offset, Epoch: reads[i].Epoch, Hide: reads[i].Hide}, isolation)
 					}
 					if len(p.RecordBatches) > 0 {
 						c.served.Store(time.Now().UnixNano())
@@ -140,105 +143,4 @@ func (c *Cluster) fetchWithinQuota(ctx context.Context, read Read, isolation Iso
 		got.Err = err
 	}
 	return got
-}
-
-// The sizes of one fetch of Scan and of ScanFew.
-const (
-	scanBytes   = 1 << 20
-	sampleBytes = 64 << 10
-)
-
-// Scan calls visit for the records from an offset to end, exclusive, until it returns false.
-// It skips offsets that were deleted, and retries.
-func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isolation, visit func(*Record) bool) error {
-	return c.scan(ctx, from, end, isolation, scanBytes, visit)
-}
-
-// requestCost is the number of bytes that RateLimited counts for a request itself.
-const requestCost = 16 << 10
-
-// RateLimited returns a view of c whose scans read at most so many bytes per second.
-func (c *Cluster) RateLimited(bytesPerSecond int64) *Cluster {
-	view := *c
-	view.pacing = max(bytesPerSecond, 1)
-	return &view
-}
-
-// ScanCommitted is Scan for the committed records up to a log's end, even behind a transaction that is open.
-// A broker withholds those, so it finds the outcome of each later transaction itself.
-func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log Bounds, visit func(*Record) bool) error {
-	more := true
-	err := c.Scan(ctx, from, min(end, log.LastStable), Committed, func(r *Record) bool {
-		more = visit(r)
-		return more
-	})
-	from.Offset = max(from.Offset, log.LastStable)
-	if err != nil || !more || from.Offset >= end {
-		return err
-	}
-	committed, open := map[int64]bool{}, map[int64][]int64{} // base offsets; the latter by producer
-	outcomes := Read{Ref: from.Ref, Offset: from.Offset, Hide: func(b record.Batch) bool {
-		if m, ends := b.Marker(); ends {
-			for _, base := range open[b.ProducerID] {
-				committed[base] = m.Commit
-			}
-			delete(open, b.ProducerID)
-		} else if b.Transactional() {
-			open[b.ProducerID] = append(open[b.ProducerID], b.BaseOffset)
-		}
-		return true
-	}}
-	if err := c.Scan(ctx, outcomes, log.End, Uncommitted, func(*Record) bool { return true }); err != nil {
-		return err
-	}
-	from.Hide = func(b record.Batch) bool { return b.Transactional() && !committed[b.BaseOffset] }
-	return c.Scan(ctx, from, end, Uncommitted, visit)
-}
-
-// ScanFew is Scan for a caller that wants only a few committed records.
-func (c *Cluster) ScanFew(ctx context.Context, from Read, end int64, visit func(*Record) bool) error {
-	return c.scan(ctx, from, end, Committed, sampleBytes, visit)
-}
-
-func (c *Cluster) scan(ctx context.Context, from Read, end int64, isolation Isolation, limit int, visit func(*Record) bool) error {
-	for more := true; more && from.Offset < end; {
-		if err := c.Retry(ctx, func() error {
-			chunk, err := c.fetchOrSkip(ctx, from, isolation, limit)
-			if err != nil {
-				return err
-			}
-			if c.pacing > 0 {
-				if err := backoff.Sleep(ctx, time.Duration(len(chunk.batches)+requestCost)*time.Second/time.Duration(c.pacing)); err != nil {
-					return err
-				}
-			}
-			err = chunk.Each(ctx, func(r *Record) bool {
-				more = r.Offset < end && visit(r)
-				return more
-			})
-			if err == nil && more && chunk.Next == from.Offset {
-				return ErrStalled
-			}
-			from.Offset = chunk.Next
-			return err
-		}); err != nil {
-			return fmt.Errorf("reading %s at offset %d: %w", from.Partition, from.Offset, err)
-		}
-	}
-	return nil
-}
-
-// ErrStalled is about a fetch that does not lead beyond its offset. It never counts as the end of a log.
-var ErrStalled = fmt.Errorf("a fetch returns nothing, although the log goes on: %w", ErrAgain)
-
-// fetchOrSkip returns an empty chunk at the log start offset if the read's offset was deleted.
-func (c *Cluster) fetchOrSkip(ctx context.Context, read Read, isolation Isolation, limit int) (*Chunk, error) {
-	got := c.Fetch(ctx, []Read{read}, isolation, limit)[0]
-	if errors.Is(got.Err, kerr.OffsetOutOfRange) {
-		start := c.ListOffsets(ctx, []Lookup{{read.Partition, earliest}}, Uncommitted)[0]
-		if start.Err != nil || start.Offset > read.Offset {
-			return &Chunk{Next: start.Offset}, start.Err
-		}
-	}
-	return got.Chunk, got.Err
 }

@@ -133,28 +133,3 @@ func (c *Cluster) ListOffsets(ctx context.Context, lookups []Lookup, isolation I
 	}
 	return results
 }
-
-// EpochEnd returns the offset at which a partition's records of a leader epoch and of earlier ones
-// end, or -1 if the leader does not know that. It retries.
-func (c *Cluster) EpochEnd(ctx context.Context, ref Ref, epoch int32) (end int64, err error) {
-	req, p := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	p.Partition, p.LeaderEpoch = ref.Index, epoch
-	req.ReplicaID = -1
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: ref.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
-	err = c.Retry(ctx, func() (err error) {
-		delete(c.topics, ref.Topic) // the epoch has changed, so the leader may have too
-		for leader := range c.route(ctx, []Ref{ref}, func(_ int, failed error) { err = failed }) {
-			resp, err := req.RequestWith(ctx, c.broker(leader))
-			if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-				return cmp.Or(err, errOmitted)
-			}
-			end = resp.Topics[0].Partitions[0].EndOffset
-			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-		}
-		return err
-	})
-	if Unsupported(err) {
-		return -1, nil
-	}
-	return end, err
-}

@@ -80,41 +80,65 @@ func (o *Observer) AddConnectTopics(ctx context.Context, snapshot *Snapshot) err
 	if err != nil {
 		return err
 	}
+	var undecided []cluster.Partition
 	for _, name := range names {
 		configsKnown := described[name].Err == nil
-		if configsKnown && !described[name].Effective.Compacts() {
-			continue
-		}
-		recognized := connectTopic.MatchString(name)
-		if configsKnown && !recognized {
-			recognized, err = o.hasConnectKeys(ctx, snapshot.SourceMetadata.Topics[name])
-			if cluster.IsFatal(ctx, err) {
-				return err
-			}
-		}
-		if recognized {
+		switch {
+		case configsKnown && !described[name].Effective.Compacts():
+		case connectTopic.MatchString(name):
 			snapshot.ConnectTopics = append(snapshot.ConnectTopics, name)
+		case configsKnown:
+			undecided = append(undecided, snapshot.SourceMetadata.Topics[name].Partitions()...)
 		}
 	}
-	return nil
+	byKeys, err := o.topicsWithConnectKeys(ctx, undecided)
+	snapshot.ConnectTopics = append(snapshot.ConnectTopics, byKeys...)
+	slices.Sort(snapshot.ConnectTopics)
+	return err
 }
 
-// hasConnectKeys reports whether one of the first 20 records of a topic has a key of Kafka Connect.
-func (o *Observer) hasConnectKeys(ctx context.Context, topic cluster.Topic) (found bool, err error) {
-	bounds, err := o.source.Bounds(ctx, topic.Partitions())
-	recordsLeft := 20
-	for _, name := range topic.Partitions() {
-		if err != nil || found || recordsLeft == 0 {
-			break
-		}
-		from := cluster.Read{Ref: cluster.Ref{Partition: name}, Offset: bounds[name].Start}
-		err = o.source.ScanFew(ctx, from, bounds[name].LastStable, func(r *cluster.Record) bool {
-			found = connectKey.Match(r.Key)
-			recordsLeft--
-			return !found && recordsLeft > 0
-		})
+// topicsWithConnectKeys returns the topics in which one of the first 20 records has a key of Kafka Connect. Each round
+// reads the next partition of every topic that is still undecided. Its error is fatal.
+func (o *Observer) topicsWithConnectKeys(ctx context.Context, partitions []cluster.Partition) ([]string, error) {
+	const sampledRecords = 20
+	bounds, _, err := o.source.BoundsOrErrors(ctx, partitions)
+	if err != nil {
+		return nil, err
 	}
-	return found, err
+	found, readCounts := map[string]bool{}, map[string]int{}
+	decided := func(topic string) bool { return found[topic] || readCounts[topic] == sampledRecords }
+	for len(partitions) > 0 {
+		var (
+			ranges []cluster.Range
+			later  []cluster.Partition
+		)
+		for _, p := range partitions {
+			switch {
+			case decided(p.Topic) || bounds[p].Start >= bounds[p].LastStable:
+			case len(ranges) > 0 && ranges[len(ranges)-1].From.Topic == p.Topic:
+				later = append(later, p)
+			default:
+				from := cluster.Read{Ref: cluster.Ref{Partition: p}, Offset: bounds[p].Start}
+				ranges = append(ranges, cluster.Range{From: from, End: bounds[p].LastStable, Visit: func(r *cluster.Record) bool {
+					readCounts[p.Topic]++
+					if connectKey.Match(r.Key) {
+						found[p.Topic] = true
+					}
+					return !decided(p.Topic)
+				}})
+			}
+		}
+		for i, err := range o.source.ScanEach(ctx, ranges, cluster.Committed) {
+			if cluster.IsFatal(ctx, err) {
+				return nil, err
+			}
+			if err != nil { // give up on the topic, because each of its partitions may take the whole retry limit
+				readCounts[ranges[i].From.Topic] = sampledRecords
+			}
+		}
+		partitions = later
+	}
+	return slices.Collect(maps.Keys(found)), nil
 }
 
 // checkpointKey matches the keys in Connect's offset topic: a JSON array of a connector's name and its place in the

@@ -19,8 +19,9 @@ type LogReader interface {
 	BoundsOrErrors(context.Context, []cluster.Partition) (map[cluster.Partition]cluster.Bounds, map[cluster.Partition]error, error)
 	CheckTopicID(context.Context, cluster.Ref) error
 	DescribeTopic(ctx context.Context, name string) (cluster.Description, error)
-	EpochEnd(ctx context.Context, ref cluster.Ref, epoch int32) (int64, error)
+	LookUpEpochEnds(context.Context, []*cluster.EpochLookup)
 	Scan(ctx context.Context, from cluster.Read, end int64, isolation cluster.Isolation, visit func(*cluster.Record) bool) error
+	ScanEach(context.Context, []cluster.Range, cluster.Isolation) []error
 	ScanCommitted(ctx context.Context, from cluster.Read, end int64, log cluster.Bounds, visit func(*cluster.Record) bool) error
 }
 
@@ -30,7 +31,10 @@ var errDamaged = errors.New("the copy is damaged")
 // scanTarget reads the copy. It wraps the error of an unreadable batch in errDamaged, so that callers can tell damage
 // on the target from damage on the source.
 func (c Comparer) scanTarget(ctx context.Context, from cluster.Read, end int64, visit func(*cluster.Record) bool) error {
-	err := c.Target.Scan(ctx, from, end, cluster.Uncommitted, visit)
+	return markDamage(c.Target.Scan(ctx, from, end, cluster.Uncommitted, visit))
+}
+
+func markDamage(err error) error {
 	if errors.As(err, new(*cluster.BatchError)) {
 		return fmt.Errorf("%w: %w", errDamaged, err)
 	}

@@ -14,29 +14,55 @@ import (
 // CheckCopies sets the StopCause and the TargetDeletedBelow of each partition whose bounds are known. It must directly
 // follow Snapshot, before the state is read again, because it relies on the order of the snapshot's reads (invariant 4).
 func (o *Observer) CheckCopies(ctx context.Context, snapshot *Snapshot) error {
+	var partitions []*Partition
 	for _, topic := range snapshot.Topics {
 		for _, partition := range topic.Partitions {
-			if !topic.KnownOnBothSides() || !partition.SourceBounds.Known() || !partition.TargetBounds.Known() {
-				continue
+			if topic.KnownOnBothSides() && partition.SourceBounds.Known() && partition.TargetBounds.Known() {
+				partitions = append(partitions, partition)
 			}
-			stopCause, err := o.stopCauseOf(ctx, partition)
-			switch {
-			case cluster.IsFatal(ctx, err):
-				return err
-			case err != nil:
-				partition.StopCause = Fact[error]{Certainty: Certainty{Since: snapshot.BeganAt, Err: err}}
-			default:
-				partition.StopCause = StopCauseFact(stopCause, snapshot.BeganAt)
-			}
-			if err := o.findTargetDeletions(ctx, partition); err != nil {
-				return err
-			}
+		}
+	}
+	tails, err := o.checkTails(ctx, partitions)
+	if err != nil {
+		return err
+	}
+	for _, partition := range partitions {
+		stopCause, err := o.stopCauseOf(ctx, partition, tails[partition])
+		switch {
+		case cluster.IsFatal(ctx, err):
+			return err
+		case err != nil:
+			partition.StopCause = Fact[error]{Certainty: Certainty{Since: snapshot.BeganAt, Err: err}}
+		default:
+			partition.StopCause = StopCauseFact(stopCause, snapshot.BeganAt)
+		}
+		if err := o.findTargetDeletions(ctx, partition); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition) (stopCause, err error) {
+// checkTails compares the last copied records with the source's, in those partitions that are still being copied.
+func (o *Observer) checkTails(ctx context.Context, partitions []*Partition) (map[*Partition]*Tail, error) {
+	var inOrder []*Tail
+	tails := map[*Partition]*Tail{}
+	for _, partition := range partitions {
+		stored := partition.Stored()
+		if stored == nil || stored.StopReason != "" || partition.Topic.Promoted() {
+			continue
+		}
+		copied := CopiedPartition{
+			Source: partition.SourceRef(), Target: partition.TargetRef(), Stored: stored,
+			IsMirror: partition.Topic.SameOffsets(), CompactedBelow: partition.CompactedBelow(),
+		}
+		tails[partition] = &Tail{CopiedPartition: copied, SourceBounds: partition.SourceBounds.Value}
+		inOrder = append(inOrder, tails[partition])
+	}
+	return tails, Comparer{o.source, o.target}.CompareAllLastRecords(ctx, inOrder)
+}
+
+func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition, tail *Tail) (stopCause, err error) {
 	stored := partition.Stored()
 	switch {
 	case stored == nil:
@@ -46,7 +72,7 @@ func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition) (stopC
 	case partition.Topic.Promoted(): // producers may have written to the target since, so its records are not compared
 		return CheckSourceEnd(partition.SourceBounds.Value.End, stored), nil
 	}
-	stopCause, err = o.sourceStopCause(ctx, partition)
+	stopCause, err = o.sourceStopCause(ctx, partition, tail)
 	if stopCause != nil || err != nil {
 		return stopCause, err
 	}
@@ -56,31 +82,26 @@ func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition) (stopC
 	return o.targetStopCause(ctx, partition)
 }
 
-// sourceStopCause returns a stop cause if the source has lost records that were copied. It compares the last copied
-// records with the source's. If compaction has removed those, it compares the latest value of each key instead.
-func (o *Observer) sourceStopCause(ctx context.Context, partition *Partition) (stopCause, err error) {
+// sourceStopCause returns a stop cause if the source has lost records that were copied. The check of the tail usually
+// decides that. If compaction has removed the last copied records, it compares the latest value of each key instead.
+func (o *Observer) sourceStopCause(ctx context.Context, partition *Partition, tail *Tail) (stopCause, err error) {
+	if tail.settled() || !tail.Inconclusive {
+		return tail.StopCause, tail.Err
+	}
 	stored := partition.Stored()
-	copied := CopiedPartition{
-		Source: partition.SourceRef(), Target: partition.TargetRef(), Stored: stored,
-		IsMirror: partition.Topic.SameOffsets(), CompactedBelow: partition.CompactedBelow(),
-	}
-	comparer := Comparer{o.source, o.target}
-	check, err := comparer.CompareLastRecords(ctx, copied, partition.SourceBounds.Value)
-	if check.StopCause != nil || err != nil || !check.Inconclusive {
-		return check.StopCause, err
-	}
 	// The keys can differ without a loss if the copy was ever open to producers, or is known to have missed a tombstone.
 	if stored.EverFinished || stored.HasStaleKeys {
 		return nil, nil
 	}
-	keys, err := comparer.CompareKeys(ctx, CopiedRange{copied.Source, copied.Target, stored.SourcePosition, stored.TargetEnd})
+	comparer := Comparer{o.source, o.target}
+	keys, err := comparer.CompareKeys(ctx, CopiedRange{tail.Source, tail.Target, stored.SourcePosition, stored.TargetEnd})
 	if err != nil {
 		return nil, err
 	}
 	// A leftover is a key that only the target has. Leftovers do not count if they are all older than the source's log
 	// start offset and the target deletes old records too, because it will then delete them as the source has.
 	// A mirror deletes what its source has deleted. Any other copy gets the source's cleanup.policy when it is finished.
-	targetDeletesOldRecords := copied.IsMirror || partition.Topic.SourceConfigs.Value.Effective.Deletes()
+	targetDeletesOldRecords := tail.IsMirror || partition.Topic.SourceConfigs.Value.Effective.Deletes()
 	leftoverCount, err := keys.LeftoverCount(ctx, o.pair.StateLog, partition.Name, targetDeletesOldRecords)
 	if count := leftoverCount + keys.MissingOrChangedCount; count > 0 {
 		return fmt.Errorf("the source has lost records or tombstones: %d keys differ; %s", count, SaveAndRecopyAdvice), nil

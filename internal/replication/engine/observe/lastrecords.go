@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
@@ -30,6 +31,23 @@ type TailCheck struct {
 	Inconclusive bool
 }
 
+// Tail is a partition to be checked for a lost tail, with the outcome so far. The checks take many tails at once, so that
+// a distant source does not cost a round trip for each. They skip a tail that has a stop cause or an error already.
+type Tail struct {
+	CopiedPartition
+	SourceBounds cluster.Bounds
+	// Epoch is a leader epoch in which the source's log is known to have reached the offset ReachedInEpoch, or -1. Only
+	// [Comparer.CheckEpochEnds] needs them.
+	Epoch          int32
+	ReachedInEpoch int64
+
+	TailCheck
+	// Err says why the check is incomplete.
+	Err error
+}
+
+func (t *Tail) settled() bool { return t.StopCause != nil || t.Err != nil }
+
 // lastRecords is the number of a mirror's records that CompareLastRecords compares. The last record alone is not enough. If
 // the source loses only a commit marker, it can abort that transaction, whose records need not be the last ones.
 const lastRecords = 16
@@ -38,61 +56,110 @@ const lastRecords = 16
 // the copy's position. Only committed records are copied, but the source can have their transaction open again if it has
 // lost the commit marker. The check is then incomplete until that transaction ends, and the error is temporary.
 func (c Comparer) CompareLastRecords(ctx context.Context, partition CopiedPartition, source cluster.Bounds) (TailCheck, error) {
-	check, err := c.compareStableRecords(ctx, partition, source)
-	if check.StopCause == nil && err == nil && source.LastStable < partition.Stored.SourcePosition {
-		err = fmt.Errorf("the source has a transaction open at offset %d, which was copied: %w",
-			source.LastStable, cluster.ErrAgain)
+	tail := &Tail{CopiedPartition: partition, SourceBounds: source}
+	if err := c.CompareAllLastRecords(ctx, []*Tail{tail}); err != nil {
+		return TailCheck{}, err
 	}
-	return check, err
+	return tail.TailCheck, tail.Err
+}
+
+// CompareAllLastRecords is CompareLastRecords for many partitions, and sets the outcome of each tail. Its own error is
+// fatal, and the outcomes must then be ignored.
+func (c Comparer) CompareAllLastRecords(ctx context.Context, tails []*Tail) error {
+	for some := range slices.Chunk(tails, cluster.RangesPerFetch) { // this limits the fingerprints in memory
+		if err := c.compareStableRecords(ctx, some); err != nil {
+			return err
+		}
+	}
+	for _, t := range tails {
+		if !t.settled() && t.SourceBounds.LastStable < t.Stored.SourcePosition {
+			t.Err = fmt.Errorf("the source has a transaction open at offset %d, which was copied: %w",
+				t.SourceBounds.LastStable, cluster.ErrAgain)
+		}
+	}
+	return nil
+}
+
+// tailSearch is a tail while its records are compared.
+type tailSearch struct {
+	*Tail
+	copied  []fingerprint // the records to look for on the source
+	verdict tailVerdict
 }
 
 // compareStableRecords makes the comparison below the source's last stable offset. The search of the source decides the
 // outcome if it finds a stop cause or is inconclusive. Otherwise, any copied records that it has not found need a reason.
-func (c Comparer) compareStableRecords(ctx context.Context, partition CopiedPartition, source cluster.Bounds) (TailCheck, error) {
-	stopCause := CheckSourceEnd(source.End, partition.Stored)
-	if stopCause != nil || partition.Stored.RecordCount == 0 {
-		return TailCheck{StopCause: stopCause}, nil
+func (c Comparer) compareStableRecords(ctx context.Context, tails []*Tail) error {
+	var searches []*tailSearch
+	for _, t := range tails {
+		if t.settled() {
+			continue
+		}
+		t.StopCause = CheckSourceEnd(t.SourceBounds.End, t.Stored)
+		if t.StopCause == nil && t.Stored.RecordCount != 0 {
+			searches = append(searches, &tailSearch{Tail: t})
+		}
 	}
-	copied, err := c.lastCopied(ctx, partition, source.Start)
-	if err != nil {
-		return TailCheck{}, err
+	c.findLastCopied(ctx, searches)
+	c.searchSource(ctx, slices.DeleteFunc(slices.Clone(searches), (*tailSearch).settled))
+	for _, s := range searches {
+		s.TailCheck = s.verdict.TailCheck
+		if s.Err == nil && !s.verdict.decided() && len(s.verdict.missing) > 0 {
+			s.TailCheck, s.Err = c.explainMissing(ctx, s.CopiedPartition, s.verdict)
+		}
+		if cluster.IsFatal(ctx, s.Err) {
+			return s.Err
+		}
 	}
-	verdict, err := c.searchSource(ctx, partition, source, copied)
-	allFound := len(verdict.missing) == 0
-	if err != nil || verdict.decided() || allFound {
-		return verdict.TailCheck, err
-	}
-	return c.explainMissing(ctx, partition, verdict)
+	return nil
 }
 
-// lastCopied returns the records to look for on the source. For a translated copy that is the last one, whose
+// findLastCopied sets the records to look for on the source. For a translated copy that is the last one, whose
 // hash is in the state. A mirror's are read from the target, down to the source's log start offset at most.
-func (c Comparer) lastCopied(ctx context.Context, partition CopiedPartition, sourceStart int64) (last []fingerprint, err error) {
-	stored := partition.Stored
-	if !partition.IsMirror {
-		return []fingerprint{{offset: stored.LastSourceOffset, hash: stored.LastRecordHash}}, nil
+func (c Comparer) findLastCopied(ctx context.Context, searches []*tailSearch) {
+	var mirrors []*tailSearch
+	for _, s := range searches {
+		if s.IsMirror {
+			mirrors = append(mirrors, s)
+		} else {
+			s.copied = []fingerprint{{offset: s.Stored.LastSourceOffset, hash: s.Stored.LastRecordHash}}
+		}
 	}
-	// The log may end with offsets that have no records, so the search goes backwards in growing steps.
-	lowest := max(sourceStart, stored.FirstMirroredOffset())
-	end := stored.TargetEnd
+	// A log may end with offsets that have no records, so the search goes backwards in growing steps.
 	const stepGrowth = 16
-	step := int64(lastRecords)
-	for err == nil && len(last) == 0 && end > lowest {
-		start := max(end-step, lowest)
-		err = c.scanTarget(ctx, cluster.Read{Ref: partition.Target, Offset: start}, end, func(r *cluster.Record) bool {
-			if len(last) == lastRecords {
-				last = last[1:]
+	var searched int64 // the number of offsets at the end of each log that have been read
+	for step := int64(lastRecords); len(mirrors) > 0; step *= stepGrowth {
+		ranges := make([]cluster.Range, len(mirrors))
+		for i, s := range mirrors {
+			end := s.Stored.TargetEnd - searched
+			from := cluster.Read{Ref: s.Target, Offset: max(end-step, s.firstCommonOffset())}
+			ranges[i] = cluster.Range{From: from, End: end, Visit: s.addCopied}
+		}
+		for i, err := range c.Target.ScanEach(ctx, ranges, cluster.Uncommitted) {
+			err = markDamage(err)
+			if errors.Is(err, errDamaged) {
+				err = fmt.Errorf("%w; %s", err, RecopyAdvice)
 			}
-			last = append(last, fingerprint{r.Offset, state.Fingerprint(r), bytes.Clone(r.Key)})
-			return true
+			mirrors[i].Err = err
+		}
+		searched += step
+		mirrors = slices.DeleteFunc(mirrors, func(s *tailSearch) bool {
+			return s.Err != nil || len(s.copied) > 0 || s.Stored.TargetEnd-searched <= s.firstCommonOffset()
 		})
-		end = start
-		step *= stepGrowth
 	}
-	if errors.Is(err, errDamaged) {
-		err = fmt.Errorf("%w; %s", err, RecopyAdvice)
+}
+
+// firstCommonOffset returns the first offset that both a mirror and its source should have.
+func (s *tailSearch) firstCommonOffset() int64 {
+	return max(s.SourceBounds.Start, s.Stored.FirstMirroredOffset())
+}
+
+func (s *tailSearch) addCopied(r *cluster.Record) (more bool) {
+	if len(s.copied) == lastRecords {
+		s.copied = s.copied[1:]
 	}
-	return last, err
+	s.copied = append(s.copied, fingerprint{r.Offset, state.Fingerprint(r), bytes.Clone(r.Key)})
+	return true
 }
 
 // explainMissing decides why the source lacks some of the last copied records. The result is empty if retention has

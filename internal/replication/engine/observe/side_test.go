@@ -58,8 +58,17 @@ func (f *fakeSide) DescribeTopic(context.Context, string) (cluster.Description, 
 	return cluster.Description{Effective: cluster.Configs{"cleanup.policy": f.policy}}, f.call()
 }
 
-func (f *fakeSide) EpochEnd(context.Context, cluster.Ref, int32) (int64, error) {
-	return f.epochEnd, f.call()
+func (f *fakeSide) LookUpEpochEnds(_ context.Context, lookups []*cluster.EpochLookup) {
+	for _, l := range lookups {
+		l.End, l.Err = f.epochEnd, f.call()
+	}
+}
+
+func (f *fakeSide) ScanEach(ctx context.Context, ranges []cluster.Range, isolation cluster.Isolation) (errs []error) {
+	for _, r := range ranges {
+		errs = append(errs, f.Scan(ctx, r.From, r.End, isolation, r.Visit))
+	}
+	return errs
 }
 
 func (f *fakeSide) ScanCommitted(ctx context.Context, from cluster.Read, end int64, _ cluster.Bounds, visit func(*cluster.Record) bool) error {

@@ -38,28 +38,36 @@ func (v tailVerdict) decided() bool { return v.StopCause != nil || v.Inconclusiv
 // lastMissingOffset returns the offset of the last missing record. There must be one.
 func (v tailVerdict) lastMissingOffset() int64 { return v.missing[len(v.missing)-1].offset }
 
-// searchSource looks for the copied records on the source. It reads from the first of them up to the copy's position or
-// the source's last stable offset, whichever is lower, and stops early once the verdict is decided.
-func (c Comparer) searchSource(
-	ctx context.Context, partition CopiedPartition, source cluster.Bounds, copied []fingerprint,
-) (tailVerdict, error) {
-	from := cluster.Read{Ref: partition.Source}
-	rules := tailRules{lastCopiedOffset: noOffset, isMirror: partition.IsMirror, compactedBelow: partition.CompactedBelow}
-	if len(copied) > 0 {
-		from.Offset = copied[0].offset
-		rules.lastCopiedOffset = copied[len(copied)-1].offset
-	} else { // the copy is a mirror, and has no record from the source's log start offset on
-		from.Offset = max(source.Start, partition.Stored.FirstMirroredOffset())
+// searchSource looks for the copied records on the source, and sets the verdict or the error of each search.
+func (c Comparer) searchSource(ctx context.Context, searches []*tailSearch) {
+	ranges := make([]cluster.Range, len(searches))
+	for i, s := range searches {
+		ranges[i] = s.begin()
 	}
-	end := min(partition.Stored.SourcePosition, source.LastStable)
-	stable := slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
+	for i, err := range c.Source.ScanEach(ctx, ranges, cluster.Committed) {
+		searches[i].Err = err
+	}
+}
 
-	verdict := tailVerdict{missing: stable, lastMatchOffset: noOffset}
-	err := c.Source.Scan(ctx, from, end, cluster.Committed, func(r *cluster.Record) bool {
-		verdict = rules.judge(verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
-		return !verdict.decided()
-	})
-	return verdict, err
+// begin starts the verdict, and returns the read that completes it. That goes from the first copied record up to the
+// copy's position or the source's last stable offset, whichever is lower, and stops early once the verdict is decided.
+func (s *tailSearch) begin() cluster.Range {
+	from := cluster.Read{Ref: s.Source}
+	rules := tailRules{lastCopiedOffset: noOffset, isMirror: s.IsMirror, compactedBelow: s.CompactedBelow}
+	if len(s.copied) > 0 {
+		from.Offset = max(s.copied[0].offset, s.SourceBounds.Start)
+		rules.lastCopiedOffset = s.copied[len(s.copied)-1].offset
+	} else { // the copy is a mirror, and has no record from the source's log start offset on
+		from.Offset = s.firstCommonOffset()
+	}
+	end := min(s.Stored.SourcePosition, s.SourceBounds.LastStable)
+	deletedOrUnstable := func(f fingerprint) bool { return f.offset < from.Offset || f.offset >= end }
+
+	s.verdict = tailVerdict{missing: slices.DeleteFunc(s.copied, deletedOrUnstable), lastMatchOffset: noOffset}
+	return cluster.Range{From: from, End: end, Visit: func(r *cluster.Record) bool {
+		s.verdict = rules.judge(s.verdict, fingerprint{r.Offset, state.Fingerprint(r), r.Key})
+		return !s.verdict.decided()
+	}}
 }
 
 // tailRules say which differences compaction can explain.

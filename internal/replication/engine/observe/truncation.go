@@ -10,7 +10,7 @@ import (
 
 // This file finds out from offsets alone whether the source has lost copied records, as after an unclean leader election.
 // Say that 100 records were copied, and the source falls back to 90. While its log ends below 100, CheckSourceEnd shows
-// that. Once producers have filled the log again, CheckEpochEnd still does.
+// that. Once producers have filled the log again, CheckEpochEnds still does.
 
 // CheckSourceEnd returns a stop cause if the source's log end offset is below the position of a copy.
 func CheckSourceEnd(end int64, stored *state.Partition) error {
@@ -21,25 +21,30 @@ func CheckSourceEnd(end int64, stored *state.Partition) error {
 		end, stored.SourcePosition, SaveAndRecopyAdvice)
 }
 
-// CheckEpochEnd finds a truncation as a Kafka follower does. If the caller has read up to position 100 in leader epoch 4,
-// and the source says that epoch 4 has ended at 90, the source has lost the records from 90 on. current is the source's
-// present bounds.
-func (c Comparer) CheckEpochEnd(
-	ctx context.Context, source cluster.Ref, epoch int32, position int64, current cluster.Bounds,
-) (stopCause, err error) {
-	// There is nothing to check without an epoch, within the same one, or if the source has deleted all that was read.
-	if epoch < 0 || epoch == current.LeaderEpoch || position <= current.Start {
-		return nil, nil
+// CheckEpochEnds finds truncations as a Kafka follower does. If the caller has read up to offset 100 in leader epoch 4,
+// and the source says that epoch 4 has ended at 90, the source has lost the records from 90 on.
+func (c Comparer) CheckEpochEnds(ctx context.Context, tails []*Tail) {
+	var (
+		asked   []*Tail
+		lookups []*cluster.EpochLookup
+	)
+	for _, t := range tails {
+		// There is nothing to check without an epoch, within the same one, or if the source has deleted all that was read.
+		if t.settled() || t.Epoch < 0 || t.Epoch == t.SourceBounds.LeaderEpoch || t.ReachedInEpoch <= t.SourceBounds.Start {
+			continue
+		}
+		asked = append(asked, t)
+		lookups = append(lookups, &cluster.EpochLookup{Ref: t.Source, Epoch: t.Epoch})
 	}
-	end, err := c.Source.EpochEnd(ctx, source, epoch)
-	if err != nil {
-		return nil, err
+	c.Source.LookUpEpochEnds(ctx, lookups)
+	for i, t := range asked {
+		end := lookups[i].End
+		t.Err = lookups[i].Err
+		// An end at the log start offset proves nothing: a leader also responds so if it has no record of the epoch left.
+		if t.Err == nil && t.SourceBounds.Start < end && end < t.ReachedInEpoch {
+			t.StopCause = errRecordReplaced(end)
+		}
 	}
-	// An end at the log start offset proves nothing: a leader also responds so if it has no record of the epoch left.
-	if current.Start < end && end < position {
-		return errRecordReplaced(end), nil
-	}
-	return nil, nil
 }
 
 // errRecordReplaced returns the stop cause for an offset at which the source no longer has what was copied.

@@ -105,9 +105,10 @@ func TestEpochs(t *testing.T) {
 	c, source, _ := sidesOf("", "")
 	lost := func(epoch int32, end int64) bool {
 		source.epochEnd = end
-		fault, err := c.CheckEpochEnd(t.Context(), cluster.Ref{}, epoch, 9, cluster.Bounds{Start: 5, LeaderEpoch: 2})
-		require.Equal(t, source.call(), err)
-		return fault != nil
+		tail := &Tail{Epoch: epoch, ReachedInEpoch: 9, SourceBounds: cluster.Bounds{Start: 5, LeaderEpoch: 2}}
+		c.CheckEpochEnds(t.Context(), []*Tail{tail})
+		require.Equal(t, source.call(), tail.Err)
+		return tail.StopCause != nil
 	}
 	require.Equal(t, []bool{false, true, true, false}, []bool{lost(0, 5), lost(0, 6), lost(1, 8), lost(1, 9)})
 	require.False(t, lost(-1, 7) || lost(2, 7))

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"slices"
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -16,51 +17,103 @@ const (
 	sampleBytes = 128 << 10
 )
 
-// estimate returns the bytes that the rest of a topic will take on the target. The source's size says
+// estimate finds the bytes that the rest of a topic will take on the target. The source's size says
 // little about that, because Iggy's record format does not compress.
-func (p *planner) estimate(ctx context.Context, t *observe.Topic, format string) (int64, error) {
-	total := t.Lag()
-	part := max(1, (total+samples-1)/samples)
-	var bytes, measured float64
+type estimate struct {
+	planned *PlannedTopic
+	samples []*sample
+	err     error // of the sample that could not be read
+}
+
+// newEstimate spreads the samples over the offsets that are left to copy.
+func newEstimate(t *observe.Topic, planned *PlannedTopic) *estimate {
+	e := &estimate{planned: planned}
+	part := max(1, (t.Lag()+samples-1)/samples)
 	skip := int64(0) // from the start of a partition to the next sample
 	for _, partition := range t.Partitions {
 		offset, bounds := partition.SourcePosition()+skip, partition.SourceBounds.Value
 		for ; offset < bounds.End; offset += part {
-			size, offsets, err := p.sample(ctx, cluster.Read{Ref: partition.SourceRef(), Offset: offset}, min(offset+part, bounds.LastStable), format)
-			if err != nil {
-				return 0, err
-			}
-			if weight := float64(min(part, bounds.End-offset)); offsets > 0 {
-				bytes, measured = bytes+weight*float64(size)/float64(offsets), measured+weight
-			}
+			e.samples = append(e.samples, &sample{
+				from:     cluster.Read{Ref: partition.SourceRef(), Offset: offset},
+				end:      min(offset+part, bounds.LastStable),
+				weight:   float64(min(part, bounds.End-offset)),
+				byRecord: planned.Format == topicconfig.FormatRecord,
+			})
 		}
 		skip = min(offset-bounds.End, part)
 	}
-	return int64(bytes / max(1, measured) * float64(total)), nil
+	return e
 }
 
-// sample returns the size on the target of the first records before end, and how many offsets they span.
-func (p *planner) sample(ctx context.Context, from cluster.Read, end int64, format string) (size int, offsets int64, err error) {
-	var (
-		b     record.Builder
-		count int32
-	)
-	offsets = end - from.Offset
-	err = p.Source.ScanFew(ctx, from, end, func(r *cluster.Record) bool {
-		if count == 0 {
-			b.Begin(nil, record.Start{Codec: r.Codec})
-		} else if b.Size() > sampleBytes {
-			offsets = r.Offset - from.Offset
-			return false
+// bytes returns the result, once the samples have been read.
+func (e *estimate) bytes() int64 {
+	var bytes, measured float64
+	for _, s := range e.samples {
+		if offsets := s.end - s.from.Offset; offsets > 0 {
+			bytes += s.weight * float64(s.size) / float64(offsets)
+			measured += s.weight
 		}
-		b.Add(&record.Record{OffsetDelta: count, Key: r.Key, Value: r.Value, Headers: r.Headers})
-		count, size = count+1, size+iggySize(r)
-		return true
-	})
-	if count > 0 && format != topicconfig.FormatRecord {
-		size = len(b.Finish(-1))
 	}
-	return size, offsets, err
+	return int64(bytes / max(1, measured) * float64(e.planned.Offsets))
+}
+
+// readSamples reads the samples of several topics at once: the first of each, then the second, and so on. Its error is fatal.
+func readSamples(ctx context.Context, source *cluster.Cluster, estimates []*estimate) error {
+	left := slices.Clone(estimates)
+	for round := 0; len(left) > 0; round++ {
+		left = slices.DeleteFunc(left, func(e *estimate) bool { return e.err != nil || round == len(e.samples) })
+		ranges := make([]cluster.Range, len(left))
+		for i, e := range left {
+			s := e.samples[round]
+			ranges[i] = cluster.Range{From: s.from, End: s.end, Visit: s.add}
+		}
+		for i, err := range source.ScanEach(ctx, ranges, cluster.Committed) {
+			if cluster.IsFatal(ctx, err) {
+				return err
+			}
+			left[i].err = err
+			left[i].samples[round].finish()
+		}
+	}
+	return nil
+}
+
+// sample measures the first records of one part of a topic.
+type sample struct {
+	from     cluster.Read
+	end      int64   // it is lowered to the first record that does not fit
+	weight   float64 // the number of offsets in the part
+	byRecord bool    // the target stores each record as an Iggy message
+
+	batch *record.Builder // nil before the first record, and after finish
+	count int32
+	size  int // on the target
+}
+
+func (s *sample) add(r *cluster.Record) (more bool) {
+	switch {
+	case s.count == 0:
+		s.batch = new(record.Builder)
+		s.batch.Begin(nil, record.Start{Codec: r.Codec})
+	case s.batch == nil: // the sample is full
+		s.end = r.Offset
+		return false
+	}
+	s.batch.Add(&record.Record{OffsetDelta: s.count, Key: r.Key, Value: r.Value, Headers: r.Headers})
+	s.count++
+	s.size += iggySize(r)
+	if s.batch.Size() > sampleBytes {
+		s.finish() // at once, so that the samples of many topics do not each hold a huge record
+	}
+	return true
+}
+
+// finish sets the size, and releases the records.
+func (s *sample) finish() {
+	if s.batch != nil && !s.byRecord {
+		s.size = len(s.batch.Finish(-1))
+	}
+	s.batch = nil
 }
 
 // iggySize returns about the size of a record as an Iggy message, in which the key, each header, the

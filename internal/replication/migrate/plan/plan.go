@@ -106,7 +106,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 }
 
 func (p *planner) topics(ctx context.Context, plan *Plan) error {
-	sizes, needed := p.Source.Storage(ctx, nil), int64(0)
+	sizes := p.Source.Storage(ctx, nil)
 	for i, t := range p.snapshot.Topics {
 		planned := PlannedTopic{Name: t.Name, Action: "resume", Partitions: t.Source.Value.PartitionCount(), Offsets: t.Lag(), TargetBytes: -1, Configs: cluster.Configs{}}
 		for _, name := range t.Source.Value.Partitions() {
@@ -130,7 +130,11 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 			planned.Action = "blocked"
 			p.findings.Add(assess.Error, t.Name, "%v", err)
 		}
-		plan.Topics, needed = append(plan.Topics, planned), needed+max(0, planned.TargetBytes)
+		plan.Topics = append(plan.Topics, planned)
+	}
+	needed, err := p.estimateSizes(ctx, plan.Topics)
+	if err != nil {
+		return err
 	}
 	if free := p.profile.FreeBytes; p.profile.Brokers == 1 && free > 0 && needed > free {
 		p.findings.Add(assess.Warning, "topics", "they will take about %d bytes, but the target has only %d free", needed, free)
@@ -147,6 +151,31 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 		}
 	}
 	return nil
+}
+
+// estimateSizes sets the TargetBytes of the topics that are not blocked, and returns their sum.
+func (p *planner) estimateSizes(ctx context.Context, topics []PlannedTopic) (total int64, _ error) {
+	var estimates []*estimate
+	for i, t := range p.snapshot.Topics {
+		if topics[i].Action != "blocked" {
+			estimates = append(estimates, newEstimate(t, &topics[i]))
+		}
+	}
+	for some := range slices.Chunk(estimates, cluster.RangesPerFetch) { // this limits the samples in memory
+		if err := readSamples(ctx, p.Source, some); err != nil {
+			return 0, err
+		}
+	}
+	for _, e := range estimates {
+		if e.err != nil {
+			e.planned.Action = "blocked"
+			p.findings.Add(assess.Error, e.planned.Name, "%v", e.err)
+			continue
+		}
+		e.planned.TargetBytes = e.bytes()
+		total += e.planned.TargetBytes
+	}
+	return total, nil
 }
 
 // blocks reports whether a problem keeps a run from copying a topic.
@@ -191,11 +220,6 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 	if planned.Format, err = p.formatOf(ctx, t); err != nil {
 		return err
 	}
-	size, err := p.estimate(ctx, t, planned.Format)
-	if err != nil {
-		return err
-	}
-	planned.TargetBytes = size
 	byRecord := planned.Format == topicconfig.FormatRecord
 	if n := t.Target.Value.PartitionCount(); n > planned.Partitions {
 		p.findings.Add(assess.Warning, t.Name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)

@@ -2,6 +2,7 @@ package copier
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/partition"
@@ -15,8 +16,10 @@ import (
 // checkSources checks the partition of each job that asks for it, as a job does at the start of a run and after a
 // change of leader.
 //
-// With many partitions that can take long. So once the deadline has passed, checkSources returns after the next
-// partition that it finds intact. The worker then has at least that one to copy, and the next call checks the rest.
+// With many partitions that can take long. So once the deadline has passed, checkSources returns after the next group
+// of partitions in which it finds one intact. The worker then has at least that one to copy, and the next call checks the
+// rest. A group shares its requests. The groups grow, so that a distant source costs few round trips, while a slow link
+// does not overrun the deadline by much.
 func checkSources(ctx context.Context, link *link, tasks []*task, deadline time.Time) error {
 	due := tasksDueForCheck(tasks)
 	if len(due) == 0 {
@@ -26,25 +29,22 @@ func checkSources(ctx context.Context, link *link, tasks []*task, deadline time.
 	if err != nil {
 		return err
 	}
+	var listed []*Job
 	for _, t := range due {
-		job := t.job
-		source, checkErr := bounds[job.Name()], listErrs[job.Name()]
-		var result observe.TailCheck
-		if checkErr == nil {
-			result, checkErr = checkSource(ctx, link.briefRetries, job, source)
+		if err := listErrs[t.job.Name()]; err != nil {
+			t.job.Handle(partition.SourceFailed{Err: err})
+		} else {
+			listed = append(listed, t.job)
 		}
-		if cluster.IsFatal(ctx, checkErr) {
-			return checkErr
-		}
-		if checkErr != nil {
-			job.Handle(partition.SourceFailed{Err: checkErr})
-			continue
-		}
-		actions := job.Handle(partition.Checked{Source: source, Result: result})
-		if err := link.stateLog.Append(ctx, actions.Entries...); err != nil {
+	}
+	const groupGrowth = 4
+	for size := groupGrowth; len(listed) > 0; size = min(size*groupGrowth, cluster.RangesPerFetch) {
+		group := listed[:min(size, len(listed))]
+		listed = listed[len(group):]
+		if err := checkGroup(ctx, link, group, bounds); err != nil {
 			return err
 		}
-		foundIntact := job.IsChecked()
+		foundIntact := slices.ContainsFunc(group, (*Job).IsChecked)
 		if foundIntact && time.Now().After(deadline) {
 			break
 		}
@@ -62,34 +62,60 @@ func tasksDueForCheck(tasks []*task) (due []*task) {
 	return due
 }
 
-// checkSource checks one partition. The result has a StopCause if the source has lost its tail. A topic that was
-// deleted and recreated would look the same, but is no loss, so checkSource returns an error for it.
-func checkSource(ctx context.Context, sides observe.Comparer, job *Job, source cluster.Bounds) (observe.TailCheck, error) {
-	result, err := compareTails(ctx, sides, job, source)
-	if err != nil || result.StopCause == nil {
-		return result, err
+// checkGroup checks the partitions of some jobs together, and reports each outcome to its job.
+func checkGroup(ctx context.Context, link *link, jobs []*Job, bounds map[cluster.Partition]cluster.Bounds) error {
+	tails := make([]*observe.Tail, len(jobs))
+	for i, job := range jobs {
+		tails[i] = tailOf(job, bounds[job.Name()])
 	}
-	return result, sides.Source.CheckTopicID(ctx, job.Source)
+	if err := compareTails(ctx, link.briefRetries, tails); err != nil {
+		return err
+	}
+	for i, job := range jobs {
+		tail := tails[i]
+		checkErr := tail.Err
+		// A topic that was deleted and recreated looks like a lost tail, but is no loss, so it counts as an error.
+		if checkErr == nil && tail.StopCause != nil {
+			checkErr = link.briefRetries.Source.CheckTopicID(ctx, job.Source)
+		}
+		if cluster.IsFatal(ctx, checkErr) {
+			return checkErr
+		}
+		if checkErr != nil {
+			job.Handle(partition.SourceFailed{Err: checkErr})
+			continue
+		}
+		actions := job.Handle(partition.Checked{Source: tail.SourceBounds, Result: tail.TailCheck})
+		if err := link.stateLog.Append(ctx, actions.Entries...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// compareTails makes three tests, from the cheapest to the most expensive.
-func compareTails(ctx context.Context, sides observe.Comparer, job *Job, source cluster.Bounds) (observe.TailCheck, error) {
+func tailOf(job *Job, source cluster.Bounds) *observe.Tail {
+	return &observe.Tail{
+		CopiedPartition: observe.CopiedPartition{
+			Source:         job.Source,
+			Target:         job.Target,
+			Stored:         job.Stored,
+			IsMirror:       job.IsMirror(),
+			CompactedBelow: job.CompactedBelow(),
+		},
+		SourceBounds:   source,
+		Epoch:          job.CheckedEpoch(),
+		ReachedInEpoch: job.OffsetReachedInEpoch(),
+	}
+}
+
+// compareTails makes three tests, from the cheapest to the most expensive. Its error is fatal.
+func compareTails(ctx context.Context, sides observe.Comparer, tails []*observe.Tail) error {
 	// The source's log must not end before the position.
-	if loss := observe.CheckSourceEnd(source.End, job.Stored); loss != nil {
-		return observe.TailCheck{StopCause: loss}, nil
+	for _, tail := range tails {
+		tail.StopCause = observe.CheckSourceEnd(tail.SourceBounds.End, tail.Stored)
 	}
 	// The source must not have truncated the leader epoch in which the records were read.
-	loss, err := sides.CheckEpochEnd(ctx, job.Source, job.CheckedEpoch(), job.OffsetReachedInEpoch(), source)
-	if loss != nil || err != nil {
-		return observe.TailCheck{StopCause: loss}, err
-	}
+	sides.CheckEpochEnds(ctx, tails)
 	// The last copied records must be the same on both sides, unless compaction has removed them.
-	copied := observe.CopiedPartition{
-		Source:         job.Source,
-		Target:         job.Target,
-		Stored:         job.Stored,
-		IsMirror:       job.IsMirror(),
-		CompactedBelow: job.CompactedBelow(),
-	}
-	return sides.CompareLastRecords(ctx, copied, source)
+	return sides.CompareAllLastRecords(ctx, tails)
 }

@@ -19,7 +19,6 @@ import (
 // fetcher therefore rotates their order.
 type fetcher struct {
 	link       *link
-	roundBytes int // the size limit of a fetch response
 	firstIndex int // the index of the task that comes first in the next fetch
 }
 
@@ -39,7 +38,7 @@ func (b backlog) needsFetchNow() bool {
 }
 
 // fetchChunks fetches for all tasks whose job allows it, and returns the backlogs of those that have records to copy.
-func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task) ([]backlog, error) {
+func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task, maxBytes int) ([]backlog, error) {
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return t.job.State() != partition.Copying })
 	if len(tasks) == 0 {
 		return nil, nil
@@ -52,7 +51,7 @@ func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task) ([]backlog, er
 		reads[i] = cluster.Read{Ref: t.job.Source, Offset: t.position(), Epoch: new(t.job.CheckedEpoch())}
 	}
 	sentAt := time.Now()
-	results := f.link.source.Fetch(ctx, reads, cluster.Committed, f.roundBytes)
+	results := f.link.source.Fetch(ctx, reads, cluster.Committed, maxBytes)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

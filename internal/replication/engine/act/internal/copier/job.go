@@ -72,6 +72,15 @@ func partitionsOf(tasks []*task) []cluster.Partition {
 	return partitions
 }
 
+func sizeOfChunks(tasks []*task) (bytes int) {
+	for _, t := range tasks {
+		if t.hasChunk() {
+			bytes += t.chunk.Size()
+		}
+	}
+	return bytes
+}
+
 func (t *task) position() int64 { return t.job.Stored.SourcePosition }
 
 func (t *task) hasChunk() bool { return t.chunk != nil }

@@ -17,6 +17,7 @@ type worker struct {
 	link      *link // the worker's clients, and what it shares with the other workers
 	fetcher   fetcher
 	writer    writer
+	roundSize roundSize
 	following bool // the worker goes on after its tasks have caught up
 }
 
@@ -28,7 +29,7 @@ type writer interface {
 
 func newWorker(link *link, config Config) *worker {
 	roundBytes := config.roundBytes()
-	w := &worker{link: link, following: config.Following, fetcher: fetcher{link: link, roundBytes: roundBytes}}
+	w := &worker{link: link, following: config.Following, fetcher: fetcher{link: link}, roundSize: newRoundSize(roundBytes)}
 	if config.SameOffsets {
 		w.writer = &importer{link: link, roundBytes: roundBytes, requestLimit: config.RequestLimit}
 	} else {
@@ -58,13 +59,16 @@ func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) er
 		if err := checkSources(ctx, w.link, tasks, deadline); err != nil {
 			return err
 		}
-		backlogs, err := w.fetcher.fetchChunks(ctx, tasks)
+		beganAt := time.Now()
+		backlogs, err := w.fetcher.fetchChunks(ctx, tasks, w.roundSize.bytes)
 		if err != nil {
 			return err
 		}
+		fetchedBytes := sizeOfChunks(tasks)
 		if err := w.writeChunks(ctx, tasks, deadline); err != nil {
 			return err
 		}
+		w.roundSize.adapt(fetchedBytes, time.Since(beganAt))
 		if !time.Now().Before(deadline) {
 			return nil
 		}

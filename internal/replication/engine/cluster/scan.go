@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// The sizes of one fetch of Scan and of ScanFew.
+const (
+	scanBytes   = 1 << 20
+	sampleBytes = 64 << 10
+)
+
+// Scan calls visit for the records from an offset to end, exclusive, until it returns false.
+// It skips offsets that were deleted, and retries.
+func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isolation, visit func(*Record) bool) error {
+	return c.scan(ctx, from, end, isolation, scanBytes, visit)
+}
+
+// requestCost is the number of bytes that RateLimited counts for a request itself.
+const requestCost = 16 << 10
+
+// RateLimited returns a view of c whose scans read at most so many bytes per second.
+func (c *Cluster) RateLimited(bytesPerSecond int64) *Cluster {
+	view := *c
+	view.pacing = max(bytesPerSecond, 1)
+	return &view
+}
+
+// ScanCommitted is Scan for the committed records up to a log's end, even behind a transaction that is open.
+// A broker withholds those, so it finds the outcome of each later transaction itself.
+func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log Bounds, visit func(*Record) bool) error {
+	more := true
+	err := c.Scan(ctx, from, min(end, log.LastStable), Committed, func(r *Record) bool {
+		more = visit(r)
+		return more
+	})
+	from.Offset = max(from.Offset, log.LastStable)
+	if err != nil || !more || from.Offset >= end {
+		return err
+	}
+	committed, open := map[int64]bool{}, map[int64][]int64{} // base offsets; the latter by producer
+	outcomes := Read{Ref: from.Ref, Offset: from.Offset, Hide: func(b record.Batch) bool {
+		if m, ends := b.Marker(); ends {
+			for _, base := range open[b.ProducerID] {
+				committed[base] = m.Commit
+			}
+			delete(open, b.ProducerID)
+		} else if b.Transactional() {
+			open[b.ProducerID] = append(open[b.ProducerID], b.BaseOffset)
+		}
+		return true
+	}}
+	if err := c.Scan(ctx, outcomes, log.End, Uncommitted, func(*Record) bool { return true }); err != nil {
+		return err
+	}
+	from.Hide = func(b record.Batch) bool { return b.Transactional() && !committed[b.BaseOffset] }
+	return c.Scan(ctx, from, end, Uncommitted, visit)
+}
+
+// ScanFew is Scan for a caller that wants only a few committed records.
+func (c *Cluster) ScanFew(ctx context.Context, from Read, end int64, visit func(*Record) bool) error {
+	return c.scan(ctx, from, end, Committed, sampleBytes, visit)
+}
+
+func (c *Cluster) scan(ctx context.Context, from Read, end int64, isolation Isolation, limit int32, visit func(*Record) bool) error {
+	s := scanner{cluster: c, isolation: isolation, firstBytes: limit, responseBytes: limit}
+	return s.run(ctx, []Range{{From: from, End: end, Visit: visit}})[0]
+}
+
+// Range is the arguments of one Scan.
+type Range struct {
+	From  Read
+	End   int64
+	Visit func(*Record) bool
+}
+
+// RangesPerFetch is the number of short ranges that ScanEach reads in one round trip.
+const RangesPerFetch = 256
+
+// ScanEach is Scan for a short range in each of many partitions, which share their fetches. It returns the error of each
+// range. No partition may occur twice.
+func (c *Cluster) ScanEach(ctx context.Context, ranges []Range, isolation Isolation) []error {
+	const firstBytes = 16 << 10
+	s := scanner{cluster: c, isolation: isolation, firstBytes: firstBytes, responseBytes: RangesPerFetch * firstBytes}
+	return s.run(ctx, ranges)
+}

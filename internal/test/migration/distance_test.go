@@ -1,0 +1,107 @@
+package migration
+
+import (
+	"crypto/rand"
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
+)
+
+// This file checks that partitions share their requests, so that a distant source costs few round trips.
+
+func TestCommandsDoNotFetchForEachPartition(t *testing.T) {
+	t.Parallel()
+	const topics, partitions = 20, 5
+	var fetches atomic.Int64
+	source := start(t, editing("count", func(*kmsg.FetchRequest, *kmsg.FetchResponse) { fetches.Add(1) }))
+	p := newPair(t, source, startTarget(t)).same()
+	var records []*kgo.Record
+	for i := range topics {
+		name := fmt.Sprint("topic-", i)
+		source.Create(t, name, partitions, "cleanup.policy=compact")
+		for partition := range int32(partitions) {
+			records = append(records, migratetest.Numbered(name, partition, 0, 1)...)
+		}
+	}
+	source.Produce(t, records...)
+
+	for _, topic := range p.plan().Topics {
+		require.Positive(t, topic.TargetBytes)
+	}
+	require.Less(t, fetches.Load(), int64(topics), "plan")
+	p.run()
+	fetches.Store(0)
+	require.True(t, p.status().Safe)
+	require.Less(t, fetches.Swap(0), int64(topics), "status")
+	_, err := p.finish()
+	require.NoError(t, err)
+	require.Less(t, fetches.Load(), int64(topics*partitions/2), "finish")
+}
+
+func clusterOf(t *testing.T, side *migratetest.Side) *cluster.Cluster {
+	c, err := cluster.New(side.Client, cluster.Options{Name: "source", Timeout: migratetest.Patience})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c.WithRetryLimit(1)
+}
+
+func ordersRef(index int32) cluster.Ref {
+	return cluster.Ref{Partition: cluster.Partition{Topic: "orders", Index: index}}
+}
+
+// Each batch exceeds its partition's first limit, and together they exceed a response.
+func TestSharedScanSkipsNoPartition(t *testing.T) {
+	eachBackend(t, func(t *testing.T, side *migratetest.Side) {
+		const partitions = 12
+		side.Create(t, "orders", partitions)
+		value := make([]byte, 500_000)
+		_, _ = rand.Read(value)
+		ranges := []cluster.Range{{From: cluster.Read{Ref: ordersRef(partitions)}, End: 1}} // it does not exist
+		var visited, want []int32
+		for i := range int32(partitions) {
+			side.Produce(t, &kgo.Record{Topic: "orders", Partition: i, Value: value})
+			want = append(want, i)
+			ranges = append(ranges, cluster.Range{From: cluster.Read{Ref: ordersRef(i)}, End: 1, Visit: func(*cluster.Record) bool {
+				visited = append(visited, i)
+				return true
+			}})
+		}
+		ranges[1].End = 2 // beyond the log
+
+		errs := clusterOf(t, side).ScanEach(t.Context(), ranges, cluster.Committed)
+		require.ElementsMatch(t, want, visited)
+		require.ErrorIs(t, errs[0], cluster.ErrNoTopic)
+		require.ErrorIs(t, errs[1], cluster.ErrStalled)
+		require.Equal(t, make([]error, partitions-1), errs[2:])
+	})
+}
+
+func TestEpochEndsShareARequest(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	side := start(t, editing("deny", func(_ *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse) {
+		requests.Add(1)
+		resp.Topics[0].Partitions[0].ErrorCode = kerr.TopicAuthorizationFailed.Code
+	}))
+	side.Create(t, "orders", 4)
+	var lookups []*cluster.EpochLookup
+	for i := range int32(4) {
+		side.Produce(t, migratetest.Numbered("orders", i, 0, int(i))...)
+		lookups = append(lookups, &cluster.EpochLookup{Ref: ordersRef(i)})
+	}
+	clusterOf(t, side).LookUpEpochEnds(t.Context(), lookups)
+	require.EqualValues(t, 1, requests.Load())
+	require.ErrorIs(t, lookups[0].Err, kerr.TopicAuthorizationFailed)
+	for _, l := range lookups[1:] {
+		require.NoError(t, l.Err)
+		require.EqualValues(t, l.Index, l.End)
+	}
+}
