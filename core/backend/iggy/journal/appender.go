@@ -105,6 +105,11 @@ func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error 
 			continue
 		}
 		if lost := driver.AsUnanswered(err); lost != nil {
+			// Settling can end without proof. If the entries were then given up, the next ones would
+			// get their sequence numbers, and count as duplicates once this send has arrived.
+			if lost.Write == driver.NoWriteFailure {
+				inDoubt = true
+			}
 			if err := settle(ctx, lost); err != nil {
 				return err
 			}

@@ -51,6 +51,7 @@ const (
 	lostBefore       // the connection ends; the server never sees it
 	lostAfter        // the server has done it, and the reply is lost
 	lostLate         // the server does it while the outcome is being settled
+	inTransit        // the server does it only when the test calls deliver
 )
 
 // fakeClient is a Client of a fakeServer.
@@ -66,6 +67,8 @@ type fakeClient struct {
 	late []func()
 	// blind: the server is not ready to list its clients.
 	blind bool
+	// deliver executes the last request with the fault inTransit.
+	deliver func() error
 }
 
 func (s *fakeServer) connect() *fakeClient {
@@ -129,6 +132,11 @@ func (c *fakeClient) do(op string, changes bool, run func() error) error {
 		return lost()
 	case lostAfter:
 		_ = locked()
+		return lost()
+	case inTransit:
+		c.mu.Lock()
+		c.deliver = locked
+		c.mu.Unlock()
 		return lost()
 	case lostLate:
 		c.mu.Lock()

@@ -258,3 +258,31 @@ func (g ghost) Settle(ctx context.Context, _ *client.Lost) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
+
+// A proxy holds a record, and its retry finds no connection. The record arrives before the next commit.
+func TestLateRecordKeepsItsSequenceNumber(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		c := s.connect()
+		j := open(t, c)
+		sends := []fault{inTransit, before}
+		c.mu.Lock()
+		c.fault = func(_ int, op string) fault {
+			if op != "send" || len(sends) == 0 {
+				return ok
+			}
+			next := sends[0]
+			sends = sends[1:]
+			return next
+		}
+		c.mu.Unlock()
+		require.NoError(t, j.Commit(t.Context(), []Change{{"key", []byte("late")}}))
+		require.NoError(t, c.deliver())
+		require.NoError(t, j.Commit(t.Context(), []Change{{"key", []byte("newest")}}))
+		require.NoError(t, j.Close())
+
+		j = open(t, s.connect())
+		require.Equal(t, "newest", all(j)["key"])
+		require.NoError(t, j.Close())
+	})
+}

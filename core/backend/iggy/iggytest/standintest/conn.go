@@ -27,6 +27,7 @@ type conn struct {
 	server *Server
 	id     uint32
 	user   uint32 // noUser before the login
+	conn09
 	conn010
 
 	writing sync.Mutex
@@ -129,6 +130,8 @@ func (c *conn) answer(r *request) bool {
 	if hit.is(Delayed) {
 		defer hit.delayed.Done()
 	}
+	c.admitted.Store(!hit.is(InTransit))
+	defer c.admitted.Store(false)
 	if !hit.before(c) || !c.server.lock(c.life) {
 		return false
 	}

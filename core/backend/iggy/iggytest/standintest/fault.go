@@ -48,9 +48,12 @@ const (
 	FailedDiskRead
 	// Misdelivered sends another client's confirmation before the reply.
 	Misdelivered
-	// Delayed ends the connection, and executes the request at Release, as if it had been
-	// in transit until then.
+	// Delayed ends the connection, and executes the request at Release. Server 0.9 does so
+	// even if the client has tried to revoke its session meanwhile.
 	Delayed
+	// InTransit ends the connection only for the client, and lets the request arrive at Release, as
+	// a proxy does after an outage. The server refuses it if its session has ended by then.
+	InTransit
 )
 
 // Fault is a rule: which requests are hit, and what becomes of them.

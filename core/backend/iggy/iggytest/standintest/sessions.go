@@ -253,18 +253,6 @@ func (s *sessions) admit(c *conn, r *request) *vsrtest.Reply {
 	return s.rules.checkHeader(r)
 }
 
-func (s *sessions) register(c *conn, body *reader) vsrtest.Reply {
-	if refusal := s.options.checkVersion(body); refusal.Evicted != 0 {
-		return refusal
-	}
-	u, reason := s.accounts.authenticate(body)
-	if reason != 0 {
-		return vsrtest.Reply{Evicted: reason}
-	}
-	c.user = u.id
-	return vsrtest.Reply{Body: s.options.describeSession(u.id, s.disk.files.nextSession())}
-}
-
 func (s *sessions) getMe(c *conn, _ *reader) (uint32, []byte) {
 	var w writer
 	c.describe(&w)

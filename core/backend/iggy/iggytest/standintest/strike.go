@@ -18,7 +18,7 @@ func (i *Injected) before(c *conn) bool {
 	switch {
 	case i.is(CutBefore):
 		return false
-	case i.is(Delayed):
+	case i.is(Delayed), i.is(InTransit):
 		_ = c.Close()
 		return i.hold(c)
 	case i.is(SilentBefore):

@@ -76,8 +76,8 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 	switch {
 	case !hit.executes():
 	case r.code == vsrtest.Register:
-		reply = s.sessions.register(c, &reader{rest: r.body})
-	case c.user == noUser && vsrtest.IsWrite(r.code):
+		reply = s.sessions.register(c, r.frame.Client, &reader{rest: r.body})
+	case vsrtest.IsWrite(r.code) && !c.mayWrite(r.code):
 		reply.Evicted = vsrtest.NoSession
 	case r.code == wiretest.SendMessages && r.send == nil:
 		return nil // the server drops a malformed send

@@ -62,7 +62,8 @@ type Unanswered struct {
 	Cause error
 	// Settle returns nil once the server has executed the request or never will, and
 	// polls show the result. It waits for an unreachable server until ctx ends, and can
-	// be called again after an error.
+	// be called again after an error. If the server gives no proof, Settle logs a warning and
+	// returns nil after a timeout, although a proxy could still deliver the request.
 	Settle func(ctx context.Context) error
 	// Write says how the server failed to save a send (see FailedWrites).
 	Write WriteFailure

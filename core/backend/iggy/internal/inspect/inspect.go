@@ -66,7 +66,7 @@ func (i Inspector) CheckServer(ctx context.Context) {
 	stats, err := i.Server.Stats(ctx)
 	switch {
 	case driver.Code(err) == ierror.UnauthorizedCode:
-		i.warn("the user may not read server information, so the gateway has to wait longer for the outcome of a request after a lost connection; give it the permission read_servers",
+		i.warn("the user may not read server information, so the gateway has to wait longer for the outcome of a request after a lost connection, and cannot rule out that a proxy delivers it late; give it the permission read_servers",
 			zap.String("user", i.Client.Username))
 	case err == nil && !slices.Contains(tested, stats.IggyServerVersion):
 		i.warn("the gateway has not been run against this version of Iggy; check it with doctor --self-test, and read docs/reference/tested.md before you rely on it",

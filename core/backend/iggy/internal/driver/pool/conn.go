@@ -59,6 +59,8 @@ type Conn struct {
 	ahead atomic.Pointer[sentPing]
 	// progress is that of the awaited exchange, or nil if it has made none.
 	progress atomic.Pointer[progress]
+	// writing is true from before a write is sent until its response has arrived.
+	writing atomic.Bool
 
 	closing sync.Once
 	cause   error         // valid once closed is closed
@@ -72,6 +74,7 @@ type exchange struct {
 	payload [][]byte
 	number  uint64
 	buf     []byte // optional memory for the response
+	write   bool   // see Request.Write
 }
 
 // sentPing is a ping that a request may follow before its response has arrived.
@@ -85,6 +88,7 @@ func newConn(socket net.Conn, protocol Protocol, session Session, maxReply int64
 		socket: socket, protocol: protocol, session: session, maxReply: maxReply, peer: socket.LocalAddr().String(),
 		responses: make(chan Response, 1), closed: make(chan struct{}), drained: make(chan struct{}),
 	}
+	transport.SetDiscardOnClose(socket, true) // from the start, because a crash does not call close
 	go func() {
 		defer close(c.drained)
 		c.close(c.read())
@@ -93,10 +97,14 @@ func newConn(socket net.Conn, protocol Protocol, session Session, maxReply int64
 }
 
 // close never blocks. The first cause is kept.
+//
+// An unanswered write is discarded, or the kernel could deliver it after its retry. Any other connection
+// ends in order: a reset is sent only once, so during an outage it would leave the connection open on the server.
 func (c *Conn) close(cause error) {
 	c.closing.Do(func() {
 		c.cause = cause
 		close(c.closed)
+		transport.SetDiscardOnClose(c.socket, c.writing.Load())
 		_ = c.socket.Close()
 	})
 }
@@ -137,6 +145,7 @@ func (c *Conn) Abandon(frame []byte) (Response, error) {
 func (c *Conn) Repeat(lost *LostError) (Response, error) { return c.exchange(lost.request) }
 
 func (c *Conn) exchange(e *exchange) (Response, error) {
+	c.writing.Store(e.write) // before the check, so that a concurrent close either sees the write or prevents it
 	if c.isClosed() {
 		return Response{}, notSentError{c.cause}
 	}
@@ -241,6 +250,7 @@ func (c *Conn) deliver(in *bufio.Reader, e *exchange, raw []byte, header Header)
 		}
 	}
 	c.awaited.Store(nil)
+	c.writing.Store(false)
 	c.responses <- Response{Status: header.Status, Header: bytes.Clone(raw), Body: body, Connection: c.number}
 	return err
 }

@@ -53,3 +53,46 @@ func TestPingAhead(t *testing.T) {
 		c.shutdown()
 	}
 }
+
+// A reset shows that the kernel has dropped whatever it had left to send.
+func TestOnlyAnUnansweredWriteResetsItsConnection(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ write, answered, reset bool }{
+		"unanswered write": {write: true, reset: true},
+		"answered write":   {write: true, answered: true},
+		"unanswered read":  {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			near, far := tcpPair(t)
+			c := newConn(near, new(toy), new(toySession), 0)
+			sent, done := request('a'), make(chan error, 1)
+			go func() {
+				_, err := c.exchange(&exchange{frame: sent, number: c.session.Seal(sent), write: test.write})
+				done <- err
+			}()
+			received := make([]byte, len(sent))
+			_, err := io.ReadFull(far, received)
+			require.NoError(t, err)
+			if test.answered {
+				_, err = far.Write(received)
+				require.NoError(t, err)
+				require.NoError(t, <-done)
+			}
+			c.shutdown()
+			_, err = io.ReadAll(far)
+			require.Equal(t, test.reset, err != nil, "%v", err)
+		})
+	}
+}
+
+func tcpPair(t *testing.T) (near, far net.Conn) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer func() { _ = listener.Close() }()
+	near, err = net.Dial("tcp", listener.Addr().String())
+	require.NoError(t, err)
+	far, err = listener.Accept()
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = far.Close() })
+	return near, far
+}

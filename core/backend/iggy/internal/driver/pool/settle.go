@@ -30,36 +30,80 @@ const (
 // server reads them when it resumes, however late. It lists a connection until the loop that reads
 // its requests has ended. A restarted server lists none of the earlier connections.
 type Settler struct {
-	// Timeout is how long a responding server may keep listing the connection. It lists one
-	// forever if it cannot send the response that moved the connection between its shards.
+	// Timeout is how long a responding server may keep listing the connection. It can list one forever:
+	// if it has missed the connection's reset, or cannot send the response that moved it between its shards.
 	Timeout time.Duration
 	Log     *zap.Logger
 	warned  sync.Once
 }
 
-// Await returns once list lacks peer. It waits for an unreachable server until ctx ends.
-func (s *Settler) Await(ctx context.Context, list func(context.Context) ([]string, error), peer string, timedOut bool) error {
-	var waited time.Duration // for a server that responds
+// ClosedConn is a connection that the gateway has closed with a write in flight.
+type ClosedConn struct {
+	// Peer is the address by which the server lists it.
+	Peer string
+	// TimedOut is true if it was closed because the server was silent.
+	TimedOut bool
+	// List returns the connections whose requests the server may still execute.
+	List func(context.Context) ([]string, error)
+	// Evict tries to get the connection off that list. It is nil if the server offers no way.
+	Evict func(context.Context)
+}
+
+// evict calls Evict with a time limit, and returns how long that took.
+func (c ClosedConn) evict(ctx context.Context, limit time.Duration) time.Duration {
+	if c.Evict == nil {
+		return 0
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c.Evict(ctx)
+	return time.Since(began)
+}
+
+// Await returns once the server no longer lists a connection, or with a warning after Timeout. It waits
+// for an unreachable server until ctx ends.
+func (s *Settler) Await(ctx context.Context, c ClosedConn) error {
+	var waited time.Duration   // for a server that responds
+	var evicting time.Duration // the last eviction, which counts only if the server responds afterwards
 	for attempt := range Pacing.Attempts(ctx) {
-		clients, err := list(ctx)
-		switch gone := err == nil && !slices.Contains(clients, peer); {
-		case gone && timedOut:
+		clients, err := c.List(ctx)
+		switch gone := err == nil && !slices.Contains(clients, c.Peer); {
+		case gone && c.TimedOut:
 			return backoff.Sleep(ctx, silenceWait)
 		case driver.Code(err) == ierror.UnauthorizedCode:
-			s.warned.Do(func() {
-				s.Log.Warn("the Iggy user may not list clients: after a lost request the gateway waits a fixed time instead; give it the global permission read_servers",
-					zap.Duration("wait", blindWait))
-			})
-			return backoff.Sleep(ctx, blindWait)
+			return s.awaitBlindly(ctx, c)
 		case errors.Is(err, backend.ErrUnavailable):
+			evicting = 0
 		case gone, err != nil:
 			return err
-		case waited > s.Timeout:
-			s.Log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
+		case waited+evicting > s.Timeout:
+			s.GiveUp(c.Peer, nil)
 			return nil
 		default:
+			waited += evicting
+			evicting = c.evict(ctx, s.Timeout-waited)
 			waited += Pacing.Delay(attempt)
 		}
 	}
 	return ctx.Err()
 }
+
+// awaitBlindly is Await for a user who may not list clients.
+func (s *Settler) awaitBlindly(ctx context.Context, c ClosedConn) error {
+	s.warned.Do(func() {
+		s.Log.Warn("the Iggy user may not list clients, so the gateway waits only a fixed time for an unanswered request; give it the global permission read_servers. "+lateRisk,
+			zap.Duration("wait", blindWait))
+	})
+	took := c.evict(ctx, s.Timeout)
+	return backoff.Sleep(ctx, max(blindWait-took, 0))
+}
+
+// GiveUp logs that the gateway no longer waits for a connection. cause may be nil.
+func (s *Settler) GiveUp(peer string, cause error) {
+	s.Log.Warn("the Iggy server may still accept an unanswered request of a closed connection, but the gateway waits no longer. "+lateRisk,
+		zap.String("connection", peer), zap.Error(cause))
+}
+
+const lateRisk = "If a proxy delivers that request late, it can duplicate records, end the wrong transaction or repeat a change to a topic. " +
+	"Behind a proxy, set iggy.standby on a lone gateway, which protects records, but not changes to topics"

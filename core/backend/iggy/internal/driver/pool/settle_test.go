@@ -29,7 +29,7 @@ func TestSettleBlind(t *testing.T) {
 		s, list, logs := listing(nil, ierror.ErrUnauthorized)
 		began := time.Now()
 		for range 2 {
-			require.NoError(t, s.Await(t.Context(), list, "10.0.0.1:1", false))
+			require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:1", List: list}))
 		}
 		require.Equal(t, 2*blindWait, time.Since(began))
 		require.Equal(t, 1, logs.Len())
@@ -44,14 +44,14 @@ func TestSettleListedForGood(t *testing.T) {
 		s, list, logs := listing([]string{"10.0.0.1:1"}, nil)
 		ctx, cancel := context.WithTimeout(t.Context(), s.Timeout)
 		defer cancel()
-		require.ErrorIs(t, s.Await(ctx, list, "10.0.0.1:1", false), context.DeadlineExceeded)
-		require.NoError(t, s.Await(t.Context(), list, "10.0.0.1:1", false))
+		require.ErrorIs(t, s.Await(ctx, ClosedConn{Peer: "10.0.0.1:1", List: list}), context.DeadlineExceeded)
+		require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:1", List: list}))
 		require.Equal(t, 1, logs.Len())
 
 		began := time.Now()
-		require.NoError(t, s.Await(t.Context(), list, "10.0.0.1:2", false))
+		require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:2", List: list}))
 		require.Zero(t, time.Since(began), "a connection that is not listed needs no wait")
-		require.NoError(t, s.Await(t.Context(), list, "10.0.0.1:2", true))
+		require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:2", TimedOut: true, List: list}))
 		require.Equal(t, silenceWait, time.Since(began), "except after a timeout")
 	})
 }
@@ -71,7 +71,47 @@ func TestSettleOutlastsAnOutage(t *testing.T) {
 			}
 			return nil, nil
 		}
-		require.NoError(t, s.Await(t.Context(), list, "10.0.0.1:1", false))
+		require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:1", List: list}))
+		require.Zero(t, logs.Len())
+	})
+}
+
+// A server that ignores evictions must not stop a partition for good.
+func TestSettleLimitsEvictions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, list, logs := listing([]string{"10.0.0.1:1"}, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), s.Timeout+time.Second)
+		defer cancel()
+		hang := func(ctx context.Context) { <-ctx.Done() }
+		require.NoError(t, s.Await(ctx, ClosedConn{Peer: "10.0.0.1:1", List: list, Evict: hang}))
+		require.Equal(t, 1, logs.FilterMessageSnippet("iggy.standby").Len())
+	})
+}
+
+// An eviction that meets a second outage does not use up the timeout.
+func TestSettleEvictsAgainAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, _, logs := listing(nil, nil)
+		clients, evictions, outageEnd := []string{"10.0.0.1:1"}, 0, time.Now()
+		list := func(context.Context) ([]string, error) {
+			if time.Now().Before(outageEnd) {
+				return nil, driver.Unavailable(ErrUnreachable)
+			}
+			return clients, nil
+		}
+		evict := func(ctx context.Context) {
+			evictions++
+			if evictions > 1 {
+				clients = nil
+				return
+			}
+			outageEnd = time.Now().Add(time.Minute)
+			<-ctx.Done()
+		}
+		require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:1", List: list, Evict: evict}))
+		require.Equal(t, 2, evictions)
 		require.Zero(t, logs.Len())
 	})
 }

@@ -64,6 +64,24 @@ type conn struct {
 
 func (c conn) Close() error { return c.socket.Close() }
 
+// SetDiscardOnClose decides what becomes of the bytes that the server has not acknowledged when a connection
+// is closed, or when the process dies. By default, the kernel keeps sending them for minutes. With discard,
+// it drops them and resets the connection.
+func SetDiscardOnClose(c net.Conn, discard bool) {
+	if secure, ok := c.(conn); ok {
+		c = secure.socket
+	}
+	socket, ok := c.(*net.TCPConn)
+	if !ok {
+		return
+	}
+	linger := -1
+	if discard {
+		linger = 0
+	}
+	_ = socket.SetLinger(linger) // fails only if the connection has ended
+}
+
 // Observer is a Network that also sees what its connections carry inside TLS.
 type Observer interface {
 	Observe(net.Conn) net.Conn

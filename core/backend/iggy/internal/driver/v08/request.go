@@ -110,7 +110,7 @@ func (d *Driver) Settle(ctx context.Context, cause error) error {
 	} else if WriteFailure(cause) != driver.NoWriteFailure {
 		return nil // the server has finished with the request
 	}
-	return d.settler.Await(ctx, d.Clients, peer, errors.Is(cause, transport.ErrTimeout))
+	return d.settler.Await(ctx, pool.ClosedConn{Peer: peer, TimedOut: errors.Is(cause, transport.ErrTimeout), List: d.Clients})
 }
 
 // call is do with a decoder. If missing is not nil, it is the error for an empty response.

@@ -8,8 +8,8 @@
 //   - node: the connections and sessions of one server.
 //   - cluster: the nodes and their metadata leader.
 //   - This package: the driver's methods. Driver.exchange chooses the node for a request.
-//     barrier.go and leader.go guard against the stale reads of a cluster. version.go has what
-//     the two servers do differently.
+//     barrier.go and leader.go guard against the stale reads of a cluster, and revoke.go against late
+//     writes. version.go has what the two servers do differently.
 //
 // # Server versions
 //

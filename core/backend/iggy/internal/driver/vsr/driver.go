@@ -40,6 +40,7 @@ type Driver struct {
 	emptyLogs  emptyLogs
 	checks     sessionBudget // of passwords
 	settler    pool.Settler
+	revoker    *revoker // idle with server 0.10
 	stalls     *stallReporter
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
@@ -80,6 +81,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.revoker = newRevoker(d.nodes, &d.leader, &d.settler)
 	return d, nil
 }
 

@@ -40,15 +40,16 @@ func (d *Driver) unanswered(target partition, cause error) error {
 //
 // That suffices only for a single server.
 func (d server09) settle(ctx context.Context, target partition, lost *pool.LostError) error {
-	var peer string
-	if lost != nil {
-		peer = lost.Peer
+	if target == metadata {
+		if err := untilReachable(ctx, d.revoker.revokeChanges); err != nil {
+			return err
+		}
 	}
 	if d.nodes.Replicated() {
-		return d.settleReplicated(ctx, target, peer)
+		return d.settleReplicated(ctx, target, lost)
 	}
-	if peer != "" {
-		if err := d.awaitDisconnect(ctx, target, peer); err != nil {
+	if lost != nil {
+		if err := d.awaitDisconnect(ctx, target, lost); err != nil {
 			return err
 		}
 	}
@@ -83,26 +84,29 @@ func (d *Driver) barrier(ctx context.Context, target partition) error {
 // settleReplicated is settle for a cluster. A first barrier finds the primary, the only node
 // that can still commit the write, and a second one follows whatever that node has read.
 // An empty log has no barrier, so a send can still commit later: writer epochs hide it.
-func (d server09) settleReplicated(ctx context.Context, target partition, peer string) error {
+func (d server09) settleReplicated(ctx context.Context, target partition, lost *pool.LostError) error {
 	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
-	if err := untilReachable(ctx, barrier); err != nil || peer == "" {
+	if err := untilReachable(ctx, barrier); err != nil || lost == nil {
 		return err
 	}
-	if err := d.awaitDisconnect(ctx, target, peer); err != nil {
+	if err := d.awaitDisconnect(ctx, target, lost); err != nil {
 		return err
 	}
 	return untilReachable(ctx, barrier)
 }
 
-// awaitDisconnect waits until a target's primary no longer lists a connection.
-func (d server09) awaitDisconnect(ctx context.Context, target partition, peer string) error {
-	return d.settler.Await(ctx, func(ctx context.Context) ([]string, error) { return d.clientsAt(ctx, target) }, peer, false)
+// awaitDisconnect waits until a target's primary no longer lists the connection of a lost write, and evicts
+// that connection while it does.
+func (d server09) awaitDisconnect(ctx context.Context, target partition, lost *pool.LostError) error {
+	list := func(ctx context.Context) ([]string, error) { return d.clientsAt(ctx, target) }
+	evict := func(ctx context.Context) { d.revoker.evict(ctx, lost, list) }
+	return d.settler.Await(ctx, pool.ClosedConn{Peer: lost.Peer, List: list, Evict: evict})
 }
 
 // errPartialList means that a list of clients proves nothing about those that it lacks.
 var errPartialList = driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
 
-// clientsAt lists the connections of a target's likely primary. The server silently omits
+// clientsAt lists the authenticated connections of a target's likely primary. The server silently omits
 // those of a shard that is too slow or whose inbox is full, and such a shard may still execute
 // their requests. A list is therefore rejected if it took that long, or lacks one of the driver's
 // own connections.
@@ -112,7 +116,7 @@ func (d server09) clientsAt(ctx context.Context, target partition) ([]string, er
 		before = append(before, n.Locals()...)
 	}
 	body, from, err := d.route(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
-	clients, err := decoded(d.Driver, body, err, codec.DecodeClients, nil)
+	clients, err := decoded(d.Driver, body, err, codec.DecodeAuthenticatedClients, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 )
 
 // A list that took as long as the server waits for its shards does not prove that a
@@ -43,12 +44,13 @@ func TestListWithoutOwnConnectionIsRejected(t *testing.T) {
 	_, err := peers.Clients(t.Context())
 	require.ErrorIs(t, err, errPartialList)
 
+	closed := &pool.LostError{Peer: "closed"}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, server09{f.Driver}.awaitDisconnect(ctx, metadata, "closed"), context.DeadlineExceeded)
+	require.ErrorIs(t, server09{f.Driver}.awaitDisconnect(ctx, metadata, closed), context.DeadlineExceeded)
 
 	server.OmitClients()
-	require.NoError(t, server09{f.Driver}.awaitDisconnect(t.Context(), metadata, "closed"))
+	require.NoError(t, server09{f.Driver}.awaitDisconnect(t.Context(), metadata, closed))
 }
 
 // The journal keeps sends off a new connection until its lease names it.

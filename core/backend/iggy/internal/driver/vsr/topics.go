@@ -29,6 +29,9 @@ const (
 // change sends a metadata write that creates or deletes a number of partitions.
 func (d *Driver) change(ctx context.Context, name pool.Name, r codec.Request, partitions uint32) error {
 	defer d.lists.invalidate()
+	if err := d.revoker.revokeChanges(ctx); err != nil {
+		return err
+	}
 	request := node.Request{Request: r, Lane: pool.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition}
 	_, err := d.exchange(ctx, metadata, request)
 	if lost, ok := errors.AsType[*pool.LostError](err); ok {
@@ -190,8 +193,17 @@ func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, cause error) er
 	return cause
 }
 
+var errStaleCount = driver.Unavailable(errors.New("an earlier, unanswered request may just have added partitions"))
+
 // AddPartitions implements driver.Topics.
 func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32) error {
+	if d.revoker.hasChange(pool.NameCreatePartitions) { // it may have arrived since the caller counted the partitions
+		if err := d.revoker.revokeChanges(ctx); err != nil {
+			return err
+		}
+		d.lists.invalidate()
+		return errStaleCount
+	}
 	topic, err := d.describe(ctx, t)
 	if err != nil {
 		return err

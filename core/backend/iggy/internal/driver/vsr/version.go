@@ -52,7 +52,8 @@ func (d server09) exchangeWith(ctx context.Context, p partition, r node.Request)
 	return payload, err
 }
 
-func (server09) recoverChange(_ context.Context, _ node.Request, _ *pool.LostError, unanswered error) error {
+func (d server09) recoverChange(_ context.Context, r node.Request, lost *pool.LostError, unanswered error) error {
+	d.revoker.addChange(r.Name, lost)
 	return unanswered
 }
 

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"fmt"
+	"math"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -84,7 +85,7 @@ func GetMe() Request { return read(codeGetMe, frame.New(0)) }
 // DecodeMe returns the address by which the server knows the connection.
 func DecodeMe(body []byte) (string, error) {
 	r := reader{rest: body}
-	address := r.client()
+	address, _ := r.client()
 	return address, r.err
 }
 
@@ -101,19 +102,34 @@ func GetClients() Request { return read(codeGetClients, frame.New(0)) }
 
 // DecodeClients returns their addresses.
 func DecodeClients(body []byte) ([]string, error) {
+	return decodeClients(body, func(uint32) bool { return true })
+}
+
+// DecodeAuthenticatedClients omits the connections that have not logged in, or have lost their session.
+func DecodeAuthenticatedClients(body []byte) ([]string, error) {
+	const noUser = math.MaxUint32
+	return decodeClients(body, func(user uint32) bool { return user != noUser })
+}
+
+func decodeClients(body []byte, include func(user uint32) bool) ([]string, error) {
 	r := reader{rest: body}
 	var addresses []string
 	for r.more() {
-		addresses = append(addresses, r.client())
+		address, user := r.client()
+		if include(user) {
+			addresses = append(addresses, address)
+		}
 	}
 	return addresses, r.err
 }
 
-func (r *reader) client() (address string) {
-	r.take(4 + 4 + 1) // client ID, user ID, transport
+func (r *reader) client() (address string, user uint32) {
+	r.u32() // client ID
+	user = r.u32()
+	r.take(1) // transport
 	address = string(r.bytes32())
 	r.u32() // number of consumer groups
-	return address
+	return address, user
 }
 
 // GetStats asks for the server's statistics.

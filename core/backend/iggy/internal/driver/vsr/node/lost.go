@@ -9,6 +9,25 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
+// Carried reports whether a lost write was sent to this pool's server.
+func (p *Pool) Carried(lost *pool.LostError) bool {
+	pooled, ok := lost.Session.(*pooledSession)
+	return ok && pooled.protocol.cfg.Address == p.cfg.Address
+}
+
+// Revoke logs in to server 0.9 with the client ID of a lost write, which replaces that write's session.
+func (p *Pool) Revoke(ctx context.Context, lost *pool.LostError) error {
+	pooled, ok := lost.Session.(*pooledSession)
+	if !ok {
+		return ErrSessionEnded
+	}
+	successor := p.newSession(p.Credentials())
+	successor.replaces = pooled.sender.Client
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
+	defer cancel()
+	return p.Use(ctx, successor, nil)
+}
+
 // With server 0.10, the session of a lost write can be continued through any node.
 
 // Repeat sends a lost metadata write again. If the server gives its final result, Repeat logs out

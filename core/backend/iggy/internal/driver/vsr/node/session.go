@@ -38,6 +38,8 @@ type session struct {
 	secret      codec.BindSecret
 	// bindOnly is set once the session is kept only for the sake of a lost write.
 	bindOnly bool
+	// replaces is the client ID of the session that this one revokes, or zero.
+	replaces [16]byte
 }
 
 func (p protocol) newSession(credentials codec.Credentials) *session {
@@ -64,7 +66,7 @@ func (s *session) register(roundTrip roundTripper) error {
 	var random [16 + 8]byte
 	_, _ = rand.Read(random[:]) // never fails
 	_, _ = rand.Read(s.secret[:])
-	s.sender = frame.Sender{Client: [16]byte(random[:16])}
+	s.sender = frame.Sender{Client: cmp.Or(s.replaces, [16]byte(random[:16]))}
 	response, err := roundTrip.ask(s.dialect.Register(s.secret, s.credentials))
 	if err != nil {
 		return err

@@ -1,0 +1,170 @@
+package vsr
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// revoker makes server 0.9 refuse an unanswered write, however late it arrives.
+//
+// A proxy accepts a write, and cannot pass it on. The gateway times out, closes its connection, finds that the
+// write had no effect, and repeats it. Then the proxy delivers the first one, on a connection that the server
+// still takes for open. That stores a record twice, ends the next transaction, or deletes a recreated topic.
+//
+// A login with the client ID of the old connection prevents that, in two ways:
+//
+//   - It gives that client a new session in the metadata log. From then on, every node refuses the metadata
+//     writes of the old session. One login is enough, and it needs no permission.
+//   - A send is checked only by the shard that has its connection. That shard logs the old connection out
+//     if the new one reaches it too, and the list of clients then shows no user for it.
+//
+// Both were tested on 0.9.0-edge.5. The protocol crate of 0.9.0 documents the first, and the server's later source
+// still has the second. In case a server differs, the gateway goes on after the settler's timeout.
+//
+// Writer epochs would hide late sends without the server's help. A lone gateway has none, because they
+// enlarge every message and delay a restart after a crash.
+type revoker struct {
+	nodes   *cluster.Cluster
+	leader  *cluster.Route
+	settler *pool.Settler
+	// permit lets one revocation run at a time. Hashing a password blocks a shard, and two evictions
+	// that take turns could each keep missing their own shard.
+	permit chan struct{}
+
+	mu      sync.Mutex
+	changes []*lostChange
+}
+
+// lostChange is an unanswered metadata write whose session has not been revoked yet.
+type lostChange struct {
+	name pool.Name
+	lost *pool.LostError
+	// refusedSince is since when a responding server has refused the revocation, or zero. It needs the permit.
+	refusedSince time.Time
+}
+
+func newRevoker(nodes *cluster.Cluster, leader *cluster.Route, settler *pool.Settler) *revoker {
+	return &revoker{nodes: nodes, leader: leader, settler: settler, permit: make(chan struct{}, 1)}
+}
+
+func (r *revoker) acquire(ctx context.Context) error {
+	select {
+	case r.permit <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (r *revoker) release() { <-r.permit }
+
+// evict revokes the session of a lost write until list lacks its connection, a request fails, or ctx ends.
+// The server gives new connections to its shards in turn, so that can take a login for each shard.
+func (r *revoker) evict(ctx context.Context, lost *pool.LostError, list func(context.Context) ([]string, error)) {
+	nodes := r.nodes.Nodes()
+	i := slices.IndexFunc(nodes, func(n *cluster.Node) bool { return n.Carried(lost) && n.Reachable() })
+	if i < 0 || r.acquire(ctx) != nil {
+		return
+	}
+	defer r.release()
+	pacing := backoff.Policy{First: time.Millisecond, Max: 10 * time.Millisecond}
+	for range pacing.Attempts(ctx) {
+		if err := nodes[i].Revoke(ctx, lost); err != nil {
+			return
+		}
+		clients, err := list(ctx)
+		if err != nil || !slices.Contains(clients, lost.Peer) {
+			return
+		}
+	}
+}
+
+// addChange records an unanswered metadata write. Its caller may give up before the server is back, so
+// the next change has to call revokeChanges too.
+func (r *revoker) addChange(name pool.Name, lost *pool.LostError) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.changes = append(r.changes, &lostChange{name: name, lost: lost})
+}
+
+func (r *revoker) removeChange(c *lostChange) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.changes = slices.DeleteFunc(r.changes, func(other *lostChange) bool { return other == c })
+}
+
+func (r *revoker) pendingChanges() []*lostChange {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.changes)
+}
+
+// hasChange reports whether a metadata write of this kind may still take effect.
+func (r *revoker) hasChange(name pool.Name) bool {
+	return slices.ContainsFunc(r.pendingChanges(), func(c *lostChange) bool { return c.name == name })
+}
+
+// revokeChanges revokes the sessions of all recorded writes. The error is that of ctx, or wraps
+// backend.ErrUnavailable.
+func (r *revoker) revokeChanges(ctx context.Context) error {
+	if len(r.pendingChanges()) == 0 {
+		return nil
+	}
+	if err := r.acquire(ctx); err != nil {
+		return err
+	}
+	defer r.release()
+	for _, c := range r.pendingChanges() {
+		if err := r.revokeChange(ctx, c); err != nil {
+			return err
+		}
+		r.removeChange(c)
+	}
+	return nil
+}
+
+// revokeChange makes one attempt. It also returns nil when it gives up.
+func (r *revoker) revokeChange(ctx context.Context, c *lostChange) error {
+	var refusal error
+	for n := range r.nodes.Candidates(r.leader) {
+		if !n.Reachable() {
+			continue
+		}
+		err := n.Revoke(ctx, c.lost)
+		if err == nil {
+			return nil
+		}
+		if responds(ctx, n) {
+			refusal = err
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case refusal == nil, r.nodes.Replicated() && !r.nodes.Up():
+		c.refusedSince = time.Time{}
+		return driver.Unavailable(pool.ErrUnreachable)
+	case c.refusedSince.IsZero():
+		c.refusedSince = time.Now()
+	case time.Since(c.refusedSince) > r.settler.Timeout:
+		r.settler.GiveUp(c.lost.Peer, refusal)
+		return nil
+	}
+	// The refusal is not wrapped: to callers, its code would mean that their own request was rejected.
+	return driver.Unavailable(fmt.Errorf("cannot end the session of an unanswered request to the Iggy server: %v", refusal))
+}
+
+func responds(ctx context.Context, n *cluster.Node) bool {
+	_, err := n.Do(ctx, node.Request{Request: codec.Ping(), Lane: pool.Admin, Name: pool.NamePing})
+	return err == nil
+}
