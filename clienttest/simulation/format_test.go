@@ -82,7 +82,7 @@ var displacements = []fault{
 	{"a send arrives behind a fence", fenced, sendBehindFence},
 }
 
-// fenced reports whether messages carry their writer's epoch. Only then can a send outlive its connection.
+// fenced reports whether messages carry their writer's epoch. Only then is a send harmless that Iggy stores after its retry.
 func fenced(p plan) bool { return p.Gateways > 1 || p.Cluster || p.Iggy == iggytest.V010 }
 
 // delaySends closes the connections of sends to the workload's topic, and stores them later. If it holds

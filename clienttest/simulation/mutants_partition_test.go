@@ -19,4 +19,9 @@ var partitionMutants = []mutant{
 		"if at.First != r.PlannedFirst {", "if at.First < r.PlannedFirst {",
 		batchFormat, misread,
 	},
+	{
+		"the session of a late send is not revoked", "Revoke",
+		"successor.replaces = pooled.sender.Client", "_ = pooled",
+		both(recordFormat, revokes), misread,
+	},
 }

@@ -153,7 +153,7 @@ func failRequest(s strike) effect {
 
 // delay holds the step's request back until later rewrites have run. fault may be nil.
 func (s strike) delay(fault func(target) effect) effect {
-	// A single server 0.9 executes nothing of a connection that it no longer lists, and the gateway relies on that for sends.
+	// A lone gateway relies on a single server 0.9 to refuse the sends of a revoked session, which Delayed does not.
 	if s.choices.LosesPins && s.at.request.Code == deleteSegments || s.at.request.Code == wiretest.SendMessages && s.plan.Mode == sim.Single && !s.plan.Cluster {
 		return failRequest(s)
 	}

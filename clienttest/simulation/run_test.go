@@ -239,6 +239,8 @@ func (r *run) inject(random *rand.Rand, controller *sim.Gateway, first bool) eff
 		kinds = storageFaults
 	} else if batchFormat(r.plan) && random.IntN(3) == 0 {
 		kinds = displacements
+	} else if revokes(r.plan) && !r.pair && random.IntN(3) == 0 {
+		kinds = proxyFaults
 	}
 	f := pick(random, slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return !f.applies(r.plan) })...)
 	g := controller
