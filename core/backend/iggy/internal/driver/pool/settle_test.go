@@ -22,15 +22,18 @@ func listing(clients []string, err error) (*Settler, func(context.Context) ([]st
 	return &Settler{Timeout: 10 * time.Second, Log: zap.New(core)}, list, logs
 }
 
-// A user who may not list clients gets a fixed wait, and one warning.
+// A user who may not list clients gets one eviction and a fixed wait for each connection, and one warning.
 func TestSettleBlind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, list, logs := listing(nil, ierror.ErrUnauthorized)
 		began := time.Now()
+		evictions := 0
+		evict := func(context.Context) { evictions++ }
 		for range 2 {
-			require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:1", List: list}))
+			require.NoError(t, s.Await(t.Context(), ClosedConn{Peer: "10.0.0.1:1", List: list, Evict: evict}))
 		}
+		require.Equal(t, 2, evictions)
 		require.Equal(t, 2*blindWait, time.Since(began))
 		require.Equal(t, 1, logs.Len())
 		require.Contains(t, logs.All()[0].Message, "read_servers")

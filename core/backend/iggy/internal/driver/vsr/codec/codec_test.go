@@ -166,7 +166,8 @@ func errorOf[T any](decode func([]byte) (T, error)) func([]byte) error {
 // ErrMalformed, or allocate much more than the body's size.
 func FuzzDecoders(f *testing.F) {
 	decoders := []func([]byte) error{
-		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeOwnUserID), errorOf(DecodeClients), errorOf(DecodeStats), errorOf(DecodeStream),
+		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeOwnUserID), errorOf(DecodeClients), errorOf(DecodeAuthenticatedClients),
+		errorOf(DecodeStats), errorOf(DecodeStream),
 		errorOf(DecodeRoute), errorOf(DecodeWaited), errorOf(PolledIncarnation), errorOf(DecodeTokens),
 		func(b []byte) error { _, _, err := DecodeSent(b); return err },
 		func(b []byte) error { _, _, err := Result(b); return err },
