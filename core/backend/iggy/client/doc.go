@@ -20,6 +20,8 @@
 // buffer when it resumes, even if the client closed the connection long before. The server lists a connection
 // among its clients until it has read it to the end, so Settle waits for the connection to leave that list.
 // This requires the global permission read_servers. Without it, Settle waits one second and logs a warning.
+// It also warns and returns if the connection stays listed for twice the request timeout. In both cases, a proxy
+// may still deliver the request.
 //
 // Tail.Unsaved finds messages that the server serves but failed to save. After a failed write, a poll proves
 // nothing, and the partition must not be written until the server restarts. Call it after Settle, with

@@ -116,7 +116,8 @@
 //   - The response, or the message and the end offset, are as expected. The commits are stored. Only now are
 //     they applied to memory, in order.
 //   - Anything else, including an error or a lost response (after Settle). Read the log forward. Valid records
-//     found by message id are stored; the others are resent. Nothing is stored twice.
+//     found by message id are stored; the others are resent. Nothing is applied twice. After a lost response,
+//     they are resent until they are stored, so that a late arrival is a duplicate by its sequence number.
 //   - The server failed to write to its disk, and serves the records from memory. Neither read nor write until
 //     the server has restarted, also in Open.
 //   - The message is unreadable after a torn write. Write it again.
