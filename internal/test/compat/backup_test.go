@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,5 +55,34 @@ func TestBackupFixtures(t *testing.T) {
 	t.Parallel()
 	eachRecording(t, "backup", func(t *testing.T, fixture string) {
 		requireUnchanged(t, fixture, embeddedFlags(restoreBackup(t, current(), fixture)))
+	})
+}
+
+// recordRestored records a store that has a restore ID, and on which no gateway has started yet.
+func recordRestored(t *testing.T, p program, fixture string) {
+	if !hasBackups(t, p) || !strings.Contains(p.run(t, "storage", "restore", "--help"), "--fence-clients") {
+		t.Skip("this release fences no clients")
+	}
+	dir, restored, saved := shortTempDir(t), t.TempDir(), filepath.Join(t.TempDir(), backupFile)
+	serveRegistry(t, p, dir).register("orders-value", avroRecord("Order", ""))
+	p.run(t, "storage", "backup", saved, "--storage.dir="+dir)
+	p.run(t, "storage", "restore", saved, "--fence-clients", "--storage.dir="+restored)
+	zipDir(t, restored, filepath.Join(fixture, dataFile))
+	writeFile(t, filepath.Join(fixture, expectedFile), observeRestored(t, p, fixture))
+}
+
+// observeRestored shows how many schema IDs the registry skips, which depends on the restore ID.
+func observeRestored(t *testing.T, p program, fixture string) string {
+	r := serveRegistry(t, p, openEmbedded(t, fixture))
+	saved := r.register("orders-value", avroRecord("Order", ""))
+	next := r.register("new-value", avroRecord("New", ""))
+	require.Greater(t, next, saved+1)
+	return fmt.Sprintf("saved schema id=%d\nnew schema id=%d\n", saved, next)
+}
+
+func TestRestoredFixtures(t *testing.T) {
+	t.Parallel()
+	eachRecording(t, "restored", func(t *testing.T, fixture string) {
+		require.Equal(t, readFile(t, fixture, expectedFile), observeRestored(t, current(), fixture))
 	})
 }

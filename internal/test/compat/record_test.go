@@ -62,6 +62,7 @@ func TestRecord(t *testing.T) {
 		"registry-spellings": recordSpellings,
 		"replica-embedded":   recordEmbeddedReplica,
 		"replica-0.9":        recordIggyReplica,
+		"restored":           recordRestored,
 		"surface":            recordSurface,
 	} {
 		t.Run(name, func(t *testing.T) {
