@@ -82,6 +82,16 @@ func TestCredentialsNeverRestoreOldSecrets(t *testing.T) {
 	}
 }
 
+func TestCredentialsForSecretsKeepOneUsersFile(t *testing.T) {
+	t.Parallel()
+	const create = "sh credentials.sh --names kafka localhost; sh credentials.sh --names iggy\n"
+	output, err := shell(t)(create + `test "$(find . -name users -o -name gateways.secret | sort | xargs)" = "./gateways.secret ./users"
+		cp users kafka # as earlier releases did
+		echo changed >users; rm kafka/tls.crt;` + create + "grep -x changed users; test -s kafka/tls.crt")
+	require.NoError(t, err, output)
+	require.NotContains(t, output, "users")
+}
+
 // The page's certificates pass strict clients, and so do the renewed ones.
 func TestCertificatesPagePassesStrictClients(t *testing.T) {
 	t.Parallel()

@@ -9,6 +9,7 @@
 # The first form is for a single gateway. The second takes the name that all gateways share, the
 # Iggy server's name, and each gateway's own name. The third adds a client certificate from the same
 # CA. The fourth issues one certificate for all of its names, into a directory with the first.
+# It is for Secrets, so it puts no copy of the users or the secret there.
 # Each host or client gets a directory with its files. Existing files are kept, so run it again
 # to add a gateway, or after you delete a tls.crt or ca.crt to renew it. A renewed CA keeps its key,
 # so the other certificates stay valid. It needs kafka-gateway and openssl.
@@ -58,7 +59,7 @@ if [ "$1" = --client ]; then
 	certificate "$2" extendedKeyUsage=clientAuth
 	exit
 fi
-more=
+form=$1 more=
 if [ "$1" = --names ]; then
 	host=$2
 	shift 2
@@ -91,6 +92,8 @@ for host; do
 	certificate "$host" "$server subjectAltName=DNS:$host,DNS:$shared$more"
 	cp ca.crt "$host"
 done
+
+[ "$form" != --names ] || exit 0
 
 # A host's copy differs once a password or the secret has been changed. Either file may be the outdated
 # one, so neither replaces the other, and a new host gets none. The hosts of earlier runs count too.
