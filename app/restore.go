@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -62,11 +63,15 @@ func (p program) restore(ctx context.Context, l loaded, file string, flags resto
 	defer progress.Stop()
 	p.out, p.err = progress.Above(p.out), progress.Above(p.err)
 	from = backup.Input(ctx, from, func(read int64) { progress.Note(humanize.IBytes(uint64(read))) })
+	if err := l.requireBackups("restore"); err != nil && !flags.dryRun {
+		return err
+	}
+	from, err := requireContent(from, file)
+	if err != nil {
+		return err
+	}
 	if flags.dryRun {
 		return p.checkArchive(from, flags.strict)
-	}
-	if err := l.requireBackups("restore"); err != nil {
-		return err
 	}
 	fence, nextSteps := host.Fence, stepsAfterFencing
 	if !flags.fenceClients {
@@ -86,11 +91,13 @@ func (p program) restore(ctx context.Context, l loaded, file string, flags resto
 
 const (
 	stepsWithoutFencing = "If this store replaces one that clients have used since the backup, restore it with --fence-clients instead."
-	stepsAfterFencing   = `Start the gateway on this store, and then:
+	stepsAfterFencing   = `Before you start the gateway on this store, stop whatever keeps its own state or offsets:
+  - Stop Kafka Streams, Flink and Kafka Connect, and reset their state.
+  - Stop consumers that store offsets, assign partitions themselves, or use aiokafka.
+After the start:
   - Repeat later changes to users and ACLs, because old passwords and revoked ACLs are back.
   - Restart transactional producers, and librdkafka's idempotent ones.
-  - Move back consumers that store offsets, or assign partitions themselves.
-  - Reset the state of Kafka Streams, Flink and Kafka Connect.
+  - Move back the offsets that consumers have stored, and only then start what you have stopped.
 docs/tasks/back-up.md#restore also covers newer topics, groups and schemas.`
 )
 
@@ -110,6 +117,20 @@ func openArchive(file string) (*os.File, error) {
 		return nil, fmt.Errorf("%s is a directory, and not an archive: to restore a copy of a store, copy it back with cp -a", file)
 	}
 	return os.Open(file)
+}
+
+// requireContent refuses empty input, which more often means a wrong command than a damaged archive.
+func requireContent(from io.Reader, file string) (io.Reader, error) {
+	buffered := bufio.NewReader(from)
+	_, err := buffered.Peek(1)
+	switch {
+	case !errors.Is(err, io.EOF):
+		return buffered, err
+	case file == "-":
+		return nil, errors.New("standard input is empty: with docker and kubectl, add -i; otherwise check the file or command that feeds it")
+	default:
+		return nil, fmt.Errorf("%s is empty", file)
+	}
 }
 
 // checkArchive only warns of damaged records by default, because scripts discard an archive that fails, and it may be

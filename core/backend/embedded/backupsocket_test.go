@@ -48,7 +48,7 @@ func TestStalledBackupDelaysNeitherAReopenNorAStop(t *testing.T) {
 	second := requestBackup(b)
 	_, err := io.Copy(io.Discard, second.Body)
 	require.NoError(t, err)
-	require.Equal(t, "another backup is running", second.Trailer.Get(archive.ErrorTrailer))
+	require.Equal(t, "another backup is running; if it was interrupted, it ends after 5 minutes without progress", second.Trailer.Get(archive.ErrorTrailer))
 
 	require.NoError(t, b.store.Reopen())
 	require.Error(t, checkArchive(stalled.Body))

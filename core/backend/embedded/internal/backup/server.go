@@ -26,6 +26,7 @@ const (
 
 var (
 	errStalled = fmt.Errorf("it has made no progress for %v", stallTimeout)
+	errRunning = fmt.Errorf("another backup is running; if it was interrupted, it ends after %.0f minutes without progress", stallTimeout.Minutes())
 	errClosing = errors.New("the gateway is stopping, or is reopening its store")
 )
 
@@ -85,7 +86,7 @@ func (s *server) backUp(w http.ResponseWriter, r *http.Request) {
 
 func (s *server) send(ctx context.Context, w http.ResponseWriter) error {
 	if !s.running.TryLock() {
-		return errors.New("another backup is running")
+		return errRunning
 	}
 	defer s.running.Unlock()
 	ctx, abort := context.WithCancelCause(ctx)
