@@ -7,6 +7,12 @@ spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
   terminationGracePeriodSeconds: 1
+  # Keeps this pod and a gateway off each other's node, and so off a volume that attaches to one node.
+  affinity:
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - topologyKey: kubernetes.io/hostname
+          labelSelector: {matchLabels: {statefulset.kubernetes.io/pod-name: kafka-0}}
   # The IDs must be those of the chart's podSecurityContext.
   securityContext:
     runAsNonRoot: true
@@ -21,7 +27,7 @@ spec:
       args: [ready, --wait=720h] # the image has no other way to sleep
       <<: &volume
         workingDir: /var/lib/kafka-gateway
-        volumeMounts: [{name: data, mountPath: /var/lib/kafka-gateway}]
+        volumeMounts: [{name: data, mountPath: /var/lib/kafka-gateway}, {name: backups, mountPath: /backups}]
         securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
     - name: shell
       image: busybox:1.37
@@ -30,3 +36,5 @@ spec:
   volumes:
     - name: data
       persistentVolumeClaim: {claimName: kafka}
+    - name: backups
+      emptyDir: {} # the manual's command puts the claim of backup.yaml here

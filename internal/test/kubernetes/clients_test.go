@@ -17,6 +17,9 @@ const (
 	secured = " -b kafka.$domain:9093"
 	// client begins a command in the pod of startClient.
 	client = "kubectl exec -i client -- kafka-gateway "
+
+	produce = client + "produce orders" + secured + asAdmin
+	consume = client + "consume orders -o :end -f '%v\\n'" + asAdmin
 )
 
 // startPod runs a command of the gateway in a pod, for which kafka.example.com is at the address outside.

@@ -10,7 +10,7 @@
 //	KAFKA_GATEWAY_TEST_RELEASE_IMAGE  the image of the latest release
 //	KAFKA_GATEWAY_TEST_0_8_0_IMAGE    the image of release 0.8.0
 //	KAFKA_GATEWAY_TEST_IGGY_IMAGE     an image of Iggy 0.9
-//	KAFKA_GATEWAY_TEST_STORAGE_CLASS  a class that allows expansion, and provides six volumes of 1Gi
+//	KAFKA_GATEWAY_TEST_STORAGE_CLASS  a class that allows expansion, and provides eight volumes of 1Gi
 //
 // The cluster must also have busybox:1.37, or be able to pull it. Each test creates a namespace, and deletes it.
 // scripts/test-kubernetes-kind.sh provides all this with kind.

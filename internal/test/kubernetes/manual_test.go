@@ -17,6 +17,9 @@ const (
 	upgrade      = "--reuse-values --set image="
 	rollback     = "helm rollback"
 	checklist    = "doctor --production"
+	stopGateway  = "maintenance.yaml"
+	restore      = "mv restored data"
+	endRestore   = "delete pod kafka-maintenance"
 )
 
 // impatient shortens a step that can only time out.
@@ -88,21 +91,23 @@ func TestBackupRepairAndReplica(t *testing.T) {
 	o.follow(rollback)
 	o.run("kubectl delete quota memory")
 	o.startClient()
-	const produce, consume = client + "produce orders" + secured + asAdmin, client + "consume orders -o :end -f '%v\\n'" + asAdmin
 	o.run(client + "topics create orders --partitions 1" + secured + asAdmin)
 	saved := o.run("seq 1000")
 	o.run("seq 1000 | " + produce)
 	require.Contains(t, o.follow("storage backup"), "The archive is complete")
 	o.run("echo later | " + produce)
 
-	o.follow("maintenance.yaml")
-	o.follow("maintenance.yaml")
-	o.run(`kubectl exec kafka-maintenance -c shell -- sh -ec 'for f in $(find data/topics -name "*.log" ! -path "*/wal/*"); do echo damage | dd of=$f bs=1 seek=100 conv=notrunc; done'`)
+	stopWithoutClaim := regexp.MustCompile(`-e '.*'`).ReplaceAllString(o.step(stopGateway), "")
+	o.run(stopWithoutClaim)
+	o.run(stopWithoutClaim)
+	o.run(damageStore)
 	require.Contains(t, o.follow("storage repair"), "Nothing has been changed.")
 	require.Contains(t, o.run(o.step("storage repair")+" --execute"), "Repaired")
-	o.fails("(backup=mistyped\n"+o.step("mv restored data")+")", "mistyped")
-	o.follow("mv restored data")
-	o.follow("delete pod kafka-maintenance")
+	restoreOwnFile := strings.Replace(o.step(restore), "/backups/$backup", "- < $backup", 1)
+	o.fails("(backup=mistyped\n"+restoreOwnFile+")", "mistyped")
+	o.fails(strings.Replace(restoreOwnFile, "exec -i", "exec", 1), "add -i")
+	o.run(restoreOwnFile)
+	o.follow(endRestore)
 	require.Equal(t, saved, o.await(consume+secured+" 2> /dev/null"))
 
 	o.manual.Save(t, o.dir, "replica.yaml")

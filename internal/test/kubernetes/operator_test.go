@@ -56,8 +56,9 @@ func newOperator(t *testing.T) *operator {
 	o.run(`kubectl config set-context --current --namespace $namespace
 		cp -R "$root/deploy" "$root"/internal/test/kubernetes/testdata/* .`)
 	o.lowerRequests("deploy")
+	o.follow("secret()")
 	o.follow("credentials.sh --names")
-	o.follow("secret kafka-tls")
+	o.follow("secret kafka-users")
 	o.run(`echo alice-secret > alice.password; secret client --from-file=ca.crt --from-file=admin.password --from-file=alice.password`)
 	return o
 }
@@ -123,13 +124,7 @@ func (o *operator) await(script string) string {
 // step returns the manual's first block of commands that contains a text.
 func (o *operator) step(text string) string {
 	o.t.Helper()
-	for _, block := range o.manual.Blocks() {
-		if strings.Contains(block, text) {
-			return strings.TrimSpace(block)
-		}
-	}
-	require.FailNow(o.t, "the manual has no such command", text)
-	return ""
+	return o.manual.Block(o.t, text)
 }
 
 func (o *operator) follow(text string) string {
@@ -148,7 +143,7 @@ func (o *operator) restrict() {
 
 // startIggy starts a server with the production settings, and writes iggy.token.
 func (o *operator) startIggy() {
-	o.run(fmt.Sprintf(`deploy/production/credentials.sh iggy
+	o.run(fmt.Sprintf(`deploy/production/credentials.sh --names iggy
 		secret iggy-tls --from-file=iggy/tls.crt --from-file=iggy/tls.key
 		kubectl create configmap iggy --from-env-file deploy/production/iggy-0.9.env
 		sed 's|IMAGE|%s|' iggy.yaml | kubectl apply -f -

@@ -20,13 +20,14 @@ import (
 const onThisMachine = `
 sudo() { [ "$1" = chown ] || "$@"; }
 sync() { :; }
+systemctl() { false; }
 kubectl() { while [ "$1" != -- ]; do shift; done; shift; (cd volume; "$@"); }
 `
 
 // backupSection returns a section of a page, with a terminal's paths.
 func backupSection(t *testing.T, page, title string) pagetest.Page {
 	text := pagetest.Read(t, repository.Path("docs/tasks/"+page+".md")).Section(t, title)
-	return pagetest.Page(strings.NewReplacer("/var/lib/kafka-gateway", "volume", "/mnt/backups", ".").Replace(text))
+	return pagetest.Page(strings.NewReplacer("/var/lib/kafka-gateway", "volume", "/mnt/backups", ".", "/backups", "..").Replace(text))
 }
 
 func checkBackups(t *testing.T, binary string) {
@@ -40,7 +41,7 @@ func checkBackups(t *testing.T, binary string) {
 		return s, gateway
 	}
 	for page, sections := range map[string][2]string{
-		"back-up": {"Back up the embedded store", "Restore"}, "kubernetes-data": {"Back up", "Restore or repair"},
+		"back-up": {"Back up the embedded store", "Restore"}, "kubernetes-data": {"Other ways to back up", "Restore or repair"},
 	} {
 		t.Run(page, func(t *testing.T) {
 			if page == "back-up" && runtime.GOOS != "linux" {
@@ -51,12 +52,15 @@ func checkBackups(t *testing.T, binary string) {
 			s.run(later)
 			gateway.Terminate()
 
-			restore := onThisMachine + "backup=backup.tar\n" + backupSection(t, page, sections[1]).Blocks()[1]
+			steps := backupSection(t, page, sections[1]).Block(t, "--fence-clients")
+			restore := onThisMachine + "backup=backup.tar\n" + steps
 			s.run("mv backup*.tar whole; head -c 3072 whole > backup.tar")
 			require.Error(t, s.shell(restore).Run())
 			s.run("kafka-gateway storage verify --storage.dir volume/data | grep '6 intact records'")
 
 			s.run("mv whole backup.tar" + restore)
+			swap := steps[strings.LastIndex(steps, "\n "):]
+			require.Error(t, s.shell(onThisMachine+swap).Run(), "a repeated swap must leave the restored store in place")
 			s.serveStore("volume/data")
 			s.run(`kafka-gateway cluster health; test "$(kafka-gateway consume orders -o :end)" = "$(seq 3)"`)
 		})
@@ -95,6 +99,8 @@ func checkBackups(t *testing.T, binary string) {
 			echo Saved. >> backup.tar
 			kafka-gateway storage restore backup.tar --storage.dir clone 2> said; grep 'ignored 7 B' said; grep -e --fence-clients said
 			kafka-gateway storage restore backup.tar --storage.dir fenced --fence-clients 2> said; grep 'revoked ACLs' said
+			kafka-gateway storage restore - --storage.dir none < /dev/null 2>&1 | grep 'input is empty.* add -i'; test ! -e none
+			touch empty.tar; kafka-gateway storage restore empty.tar --dry-run 2>&1 | grep 'empty.tar is empty'
 			mkdir data; tar -xf backup.tar -C data
 			for command in verify 'repair --execute' 'restore data'; do kafka-gateway storage $command 2>&1 | grep 'unpacked with tar'; done`)
 	})

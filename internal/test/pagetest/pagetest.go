@@ -61,6 +61,18 @@ func (p Page) Blocks() []string {
 	return indented.FindAllString(fenced.ReplaceAllString(string(p), ""), -1)
 }
 
+// Block returns the first indented code block that contains a text.
+func (p Page) Block(t testing.TB, text string) string {
+	t.Helper()
+	for _, block := range p.Blocks() {
+		if strings.Contains(block, text) {
+			return strings.TrimSpace(block)
+		}
+	}
+	require.FailNow(t, "the manual has no such command", text)
+	return ""
+}
+
 // Follow runs the blocks that isCommand selects, in order, each with the shell that it gets from
 // shell. A block that follows a command and is none itself is that command's output, in which "..."
 // stands for any text. A command may fail only if the page shows its output.
