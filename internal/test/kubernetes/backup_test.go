@@ -72,7 +72,7 @@ func (o *operator) keepsSevenArchives() {
 // keepsNoDamagedArchive damages the store, whose backup must then fail and replace nothing.
 func (o *operator) keepsNoDamagedArchive() {
 	o.follow(stopGateway)
-	const list = "sh -c 'cksum /backups/kafka-*'"
+	const list = "sh -c 'sha256sum /backups/kafka-*'"
 	before := o.run(inMaintenance + list)
 	o.run(damageStore)
 	o.follow(endRestore)
