@@ -21,52 +21,8 @@
 //
 // Add jsonschema.Module and schemaregistry.Module to keep the two plugins that validate records.
 //
-// # Packages for plugin authors
-//
-// Most plugins need only a few of these. Each package in the directory handlers serves one Kafka
-// API, and every other public package says in its comment who it is for.
-//
-// To run a gateway:
-//
-//   - [github.com/iggykafka/gateway/app] turns a list of modules into a program.
-//   - [github.com/iggykafka/gateway/app/gatewaytest] starts a gateway in a test.
-//
-// To filter records, intercept requests or storage calls, and add settings or pages:
-//
-//   - [github.com/iggykafka/gateway/plugin] has filters, middleware and decorators. Start here.
-//   - [github.com/iggykafka/gateway/core/pluginconfig] adds configuration keys.
-//   - [github.com/iggykafka/gateway/admin] adds a route to the admin listener.
-//
-// To add or replace the handler of an API:
-//
-//   - [github.com/iggykafka/gateway/core/handler] is the contract of a handler.
-//   - [github.com/iggykafka/gateway/core/guard] derives the schema of its requests.
-//   - [github.com/iggykafka/gateway/core/errcode] maps backend errors to Kafka's error codes.
-//   - [github.com/iggykafka/gateway/core/handlertest] tests a handler.
-//
-// To decorate or write a storage backend:
-//
-//   - [github.com/iggykafka/gateway/core/backend] is the contract of a backend.
-//   - [github.com/iggykafka/gateway/core/record] reads and builds record batches.
-//   - [github.com/iggykafka/gateway/core/backend/chosen] registers one for storage.backend.
-//   - [github.com/iggykafka/gateway/core/backend/backendtest] tests a backend.
-//
-// To wrap or write a group coordinator:
-//
-//   - [github.com/iggykafka/gateway/coordinator] is the contract of a coordinator.
-//   - [github.com/iggykafka/gateway/coordinator/memory] is a complete one to build on.
-//   - [github.com/iggykafka/gateway/coordinator/chosen] registers one for groups.coordinator.
-//   - [github.com/iggykafka/gateway/coordinator/assignor] adds a server-side assignor.
-//   - [github.com/iggykafka/gateway/coordinator/coordinatortest] tests a coordinator, and has a fake.
-//
-// To authenticate, authorize or throttle clients:
-//
-//   - [github.com/iggykafka/gateway/core/security] has the contracts.
-//   - [github.com/iggykafka/gateway/core/sasl] registers a SASL mechanism.
-//   - [github.com/iggykafka/gateway/security/plain] registers a source of passwords.
-//   - [github.com/iggykafka/gateway/security/authorizer] registers an authorizer.
-//   - [github.com/iggykafka/gateway/security/quotas] registers a quota manager.
-//   - [github.com/iggykafka/gateway/security/securitytest] tests each of them.
+// To write a plugin, begin with [github.com/iggykafka/gateway/plugin], which also lists the other packages
+// that are meant for plugins.
 package gateway
 
 import (

@@ -1,6 +1,32 @@
 // Package handler defines the interface between the gateway and the code that handles one
 // Kafka API.
 //
+// # Registering a handler
+//
+// [New] turns a function into a handler. It takes the range of versions, the request's schema, and the
+// policy for a malformed request: [CloseConnection] or [InvalidRequest]. The API key comes from the
+// function's request type. A plugin's constructor returns the handler in an [Out] to add an API, or in a
+// [Replacement] to take the place of the standard handler:
+//
+//	func main() { app.Main(gateway.Plugins(), plugin.New("mine", replace)) }
+//
+//	func replace(groups coordinator.Coordinator) handler.Replacement {
+//		list := func(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
+//			...
+//		}
+//		schema := guard.SchemaOf(new(kmsg.ListGroupsRequest))
+//		return handler.Replacement{Handler: handler.New(0, 5, schema, handler.CloseConnection, list)}
+//	}
+//
+// fx supplies the constructor's parameters, such as a coordinator.Coordinator, a backend.Backend or a
+// *zap.Logger. To build on the standard handler instead, use [Replace]. The directory examples/listgroups has
+// a whole replacement with its tests, and "kafka-gateway apis" lists each standard handler's versions and policy.
+//
+// # What a handler must do
+//
+// The gateway checks no ACL for a handler, so it must call [Call.Allowed], and should declare those checks
+// with [Authorizes]. Before it builds a response that grows with stored state, it must call [Call.Reserve].
+//
 // # Errors
 //
 // A handler can fail in two ways, which have different effects on the client:
