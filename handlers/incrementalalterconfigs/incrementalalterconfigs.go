@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/configs/alterapi"
 )
 
 // Params are the dependencies of the handler. Later releases may add fields.
@@ -39,22 +40,11 @@ func NewHandler(p Params) handler.Handler {
 type server struct{ alterer topicadmin.Alterer }
 
 func (s server) alter(ctx context.Context, call handler.Call, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
-	resources := resourcesOf(req)
-	// Reserve charges the memory for handling the request to the gateway's memory budget.
-	if err := call.Reserve(ctx, topicadmin.CostOfAlter(resources)); err != nil {
+	results, err := alterapi.Alter[kmsg.IncrementalAlterConfigsResponseResource](ctx, call, s.alterer, resourcesOf(req), req.ValidateOnly)
+	if err != nil {
 		return nil, err
 	}
-	// Alter returns one error code and message for each resource. The code is 0 on success.
-	results := s.alterer.Alter(ctx, call, resources, req.ValidateOnly)
-
-	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
-	resp.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(resources))
-	for i, r := range resources {
-		to := &resp.Resources[i]
-		to.ResourceType, to.ResourceName = r.Type, r.Name
-		to.ErrorCode, to.ErrorMessage = results[i].Code, results[i].Message
-	}
-	return resp, nil
+	return &kmsg.IncrementalAlterConfigsResponse{Resources: results}, nil
 }
 
 func resourcesOf(req *kmsg.IncrementalAlterConfigsRequest) []topicadmin.Resource {
