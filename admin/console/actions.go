@@ -53,7 +53,7 @@ func allActions(topics topicActions, groups groupActions, records recordActions)
 		{menuItem{"send-again", "Send a record again", "topic", ofRecord}, records.loadResend, (*actionPage).resend},
 		{menuItem{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs}, topics.loadConfigs, (*actionPage).editConfigs},
 		{menuItem{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter}, topics.loadTopic, (*actionPage).addPartitions},
-		{menuItem{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete}, topics.loadLeaders, (*actionPage).emptyTopic},
+		{menuItem{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete}, topics.loadEmpty, (*actionPage).emptyTopic},
 		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic},
 		{menuItem{"reset-offsets", "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets},
 		{menuItem{"skip-record", "Skip a record", "group", ofRecord}, groups.loadSkip, (*actionPage).skipRecord},
@@ -72,6 +72,8 @@ type actionPage struct {
 	Done    string
 	Next    choice
 	Problem error
+	// outcome takes the place of Done for an action that must not be repeated; see outcome.go.
+	outcome url.Values
 
 	Topic   backend.Topic
 	Configs topicConfigs
@@ -105,6 +107,9 @@ func (a Actions) form(act action) builder {
 			ctx, cancel := context.WithTimeout(asUser(r), userclient.Timeout) // longer than that of a page
 			defer cancel()
 			p.Problem = act.perform(p, ctx, a.Client)
+		}
+		if p.Problem == nil && p.outcome != nil {
+			return redirect(linkWith(p.Path, p.outcome, "name", p.Name)), nil
 		}
 		return p, nil
 	}

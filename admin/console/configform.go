@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -22,7 +23,27 @@ func editableConfigs(catalog *topicconfig.Catalog, t backend.Topic) topicConfigs
 	configs := configsOf(catalog, t)
 	configs.Effective = slices.DeleteFunc(configs.Effective, isMirrorSource)
 	configs.Inert = slices.DeleteFunc(configs.Inert, isMirrorSource)
+	defaults := map[string]string{}
+	for _, e := range catalog.Entries(nil) {
+		defaults[e.Name] = e.Value
+	}
+	for _, rows := range [][]configRow{configs.Effective, configs.Inert} {
+		for i, row := range rows {
+			rows[i].IfEmpty = row.ifEmpty(defaults[row.Name])
+		}
+	}
 	return configs
+}
+
+// ifEmpty returns the value that the config has after a form with an empty field for it is saved.
+func (row configRow) ifEmpty(defaultValue string) string {
+	if row.Own && row.Value == "" { // the field was empty before, so nothing changes
+		return "empty list"
+	}
+	if row.Own {
+		row.Value = defaultValue
+	}
+	return cmp.Or(row.Readable(), "default")
 }
 
 // configTable is one of the two tables of a form, with what was typed.
@@ -46,6 +67,7 @@ func (ta topicActions) loadNewTopic(_ context.Context, _ *http.Request, p *actio
 	for _, rows := range [][]configRow{p.Configs.Effective, p.Configs.Inert} {
 		for i := range rows {
 			rows[i].Value = ""
+			rows[i].IfEmpty = "default"
 		}
 	}
 	return nil

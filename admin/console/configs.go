@@ -20,7 +20,8 @@ var commonConfigs = []string{"retention.ms", "retention.bytes", "cleanup.policy"
 
 type configRow struct {
 	Name, Value, Source, Documentation string
-	Own                                bool // set on the topic
+	Own                                bool   // set on the topic
+	IfEmpty                            string // what an empty field of a form stands for
 	kind                               kmsg.ConfigType
 }
 

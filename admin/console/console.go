@@ -94,6 +94,8 @@ type parts struct {
 	registries registryAddresses
 	dev        bool
 	faults     *faults.Rules
+	// protected reports whether a topic belongs to the schema registry. It may be nil.
+	protected func(backend.Topic) bool
 	// These are nil if this gateway is the only active one.
 	leaders *browse.Leaders
 	peers   *scaleout.Router

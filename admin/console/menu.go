@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -29,11 +30,12 @@ func (m menuItem) Destructive() bool { return m.op == kmsg.ACLOperationDelete }
 // actionMenu lets pages link to actions. It cannot perform them.
 type actionMenu struct {
 	reasonsOff func() []string
+	protected  func(backend.Topic) bool // may be nil
 	items      []menuItem
 }
 
-func newActionMenu(reasonsOff func() []string, actions []action) actionMenu {
-	return actionMenu{reasonsOff, lists.Map(actions, func(a action) menuItem { return a.menuItem })}
+func newActionMenu(reasonsOff func() []string, protected func(backend.Topic) bool, actions []action) actionMenu {
+	return actionMenu{reasonsOff, protected, lists.Map(actions, func(a action) menuItem { return a.menuItem })}
 }
 
 func (m actionMenu) on() bool { return len(m.reasonsOff()) == 0 }
@@ -48,6 +50,17 @@ func (m actionMenu) only(path string) actionMenu {
 type actionLink struct {
 	Label, Link string
 	Destructive bool
+}
+
+// topicLinks is links for a topic, without the actions that the gateway would refuse for it.
+func (m actionMenu) topicLinks(ctx context.Context, t backend.Topic) []actionLink {
+	switch {
+	case t.Internal:
+		return nil
+	case m.protected != nil && m.protected(t):
+		m = m.only("edit-configs")
+	}
+	return m.links(ctx, "topic", t.Name)
 }
 
 // links returns the actions that a view offers to the user.

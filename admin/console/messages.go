@@ -83,9 +83,7 @@ func (mp messagePages) list(ctx context.Context, r *http.Request) (any, error) {
 		Name: t.Name, LastPartition: t.Partitions - 1, Form: q.values, Plugins: mp.plugins,
 		Formats: q.formatChoices("messages"), Merged: len(q.partitions) > 1 || q.sweeping, NewestFirst: q.start == atNewest,
 	}
-	if !t.Internal {
-		p.Actions = mp.menu.only("produce").links(ctx, "topic", t.Name)
-	}
+	p.Actions = mp.menu.only("produce").topicLinks(ctx, t)
 	for i := 0; i < int(t.Partitions) && t.Partitions <= maxMerged; i++ {
 		p.Partitions = append(p.Partitions, strconv.Itoa(i))
 	}

@@ -36,6 +36,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -74,6 +75,7 @@ var Module = fx.Module("console", fx.Provide(
 			Actions: s.actions(lc, t, d, scaleout.RolesOf(b), opt),
 		}
 		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On, faults: opt.Faults}
+		p.protected = func(t backend.Topic) bool { return store.IsProtected(b, t) }
 		p.registries = registryAddresses{builtin: opt.RegistryURL, configured: s.Admin.SchemaRegistry.URL}
 		if r, fetch := scaleout.RolesOf(b), sources.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
 			p.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})

@@ -30,6 +30,7 @@ func (ra recordActions) loadProduce(ctx context.Context, r *http.Request, p *act
 	if err := p.findTopic(ctx, ra.store); err != nil {
 		return err
 	}
+	p.showStored(ctx, ra.store, r.URL.Query())
 	if source := r.URL.Query().Get("source"); source != "" {
 		p.Source, err = ra.readSource(ctx, r, source)
 		if err != nil {
@@ -134,21 +135,21 @@ func (p *actionPage) send(ctx context.Context, client kmsg.Requestor, r *record.
 		return errNoResult
 	}
 	return resultOf(resp.Topics[0].Partitions, func(stored kmsg.ProduceResponseTopicPartition) (int16, *string) {
-		p.Done = fmt.Sprintf("The record was stored in partition %d at offset %d.", partition, stored.BaseOffset)
-		if viewer.May(ctx, read, viewer.Topic(t.Name)) {
-			p.Next = choice{Label: "Open the record", Link: linkWith("message", recordQuery(t.Name, partition, stored.BaseOffset))}
-		}
+		p.outcome = p.storedAt(partition, stored.BaseOffset)
 		return stored.ErrorCode, stored.ErrorMessage
 	})
 }
 
 // loadResend reads the record that the URL names and, for a POST, looks up the topic in the form.
 func (ra recordActions) loadResend(ctx context.Context, r *http.Request, p *actionPage) (err error) {
+	p.showStored(ctx, ra.store, r.URL.Query())
+	if p.Done != "" {
+		return nil
+	}
 	p.Source, err = ra.readSource(ctx, r, p.Name)
 	if err != nil {
 		return err
 	}
-	p.Next = choice{Label: "Back to the record", Link: p.Source.Link}
 	if !p.Submitted {
 		p.Form.Set("topic", p.Name)
 		if o := p.Source.Origin; o != nil && r.URL.Query().Get("to") == "origin" {

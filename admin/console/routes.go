@@ -37,7 +37,7 @@ func newRoutes(s Sources, p parts) http.Handler {
 		groupActions{store: s.Store, groups: rt.groups},
 		recordActions{store: s.Store, records: rt.records, registry: p.registry},
 	)
-	menu := newActionMenu(s.Actions.reasonsOff, actions)
+	menu := newActionMenu(s.Actions.reasonsOff, p.protected, actions)
 	rt.renderer = renderer{views: newViews(s.Now), menu: menu, hasRegistry: p.registry != nil}
 
 	rt.addClientPages(s, p, menu)

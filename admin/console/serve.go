@@ -76,8 +76,8 @@ func (rn renderer) load(r *http.Request, view string, slots semaphore, build bui
 		defer slots.release()
 	}
 	data, err := build(ctx, r)
-	if file, ok := data.(attachment); ok && err == nil {
-		return file.response(), nil
+	if ready, ok := data.(interface{ response() response }); ok && err == nil { // an attachment or a redirect
+		return ready.response(), nil
 	}
 	return rn.render(r, view, data, err)
 }

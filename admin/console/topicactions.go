@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -116,9 +117,12 @@ func (p *actionPage) deleteTopic(ctx context.Context, client kmsg.Requestor) err
 	return resultOf(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 
-// loadLeaders groups the topic's partitions by their leader, because only that deletes their records.
-func (ta topicActions) loadLeaders(ctx context.Context, r *http.Request, p *actionPage) error {
+// loadEmpty groups the topic's partitions by their leader, because only that deletes their records.
+func (ta topicActions) loadEmpty(ctx context.Context, r *http.Request, p *actionPage) error {
 	err := ta.loadTopic(ctx, r, p)
+	if !p.Submitted && r.URL.Query().Has(emptied) {
+		p.Done = "The topic was emptied."
+	}
 	p.led = map[int32][]int32{}
 	for index := range p.Topic.Partitions {
 		var leader int32
@@ -156,6 +160,6 @@ func (p *actionPage) emptyTopic(ctx context.Context, client kmsg.Requestor) erro
 			}
 		}
 	}
-	p.Done = "The topic was emptied."
+	p.outcome = url.Values{emptied: {"1"}}
 	return results.check(int(p.Topic.Partitions), "emptied")
 }

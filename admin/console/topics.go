@@ -212,9 +212,7 @@ func (tp topicPages) topic(ctx context.Context, r *http.Request) (any, error) {
 	awaitTraffic := tp.deployment.askTraffic(ctx, t.ID)
 	awaitSubjects := tp.subjects.ask(ctx, t.Name)
 	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Several: tp.deployment.gateways != nil}
-	if !t.Internal {
-		p.Actions = tp.menu.links(ctx, "topic", t.Name)
-	}
+	p.Actions = tp.menu.topicLinks(ctx, t)
 	if viewer.May(ctx, describeConfigs, viewer.Topic(t.Name)) {
 		p.Configs = configsOf(tp.catalog, t)
 		p.Compacted = t.Config.Compact

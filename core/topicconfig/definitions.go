@@ -54,7 +54,7 @@ const shownOnly = " Kept and shown; the gateway does not act on it."
 func kafka44() []Definition {
 	return []Definition{
 		define(cleanupPolicy, list, "delete", subsetOf("compact", "delete"), "log.cleanup.policy").
-			effective("What removes old records: delete, by retention.ms and retention.bytes; compact, by key; both; or, when empty, nothing."),
+			effective("What removes old records: delete, by retention.ms and retention.bytes; compact, by key; or compact,delete for both."),
 		define("compression.gzip.level", int32s, "-1", gzipLevel, "compression.gzip.level").
 			shown("Compression level for gzip."),
 		define("compression.lz4.level", int32s, "9", between(1, 17), "compression.lz4.level").

@@ -32,10 +32,19 @@ import (
 
 func acting() fx.Option { return gatewaytest.Config(func(c *app.Config) { c.Admin.Actions = true }) }
 
-// post submits a form, given as a query string, and returns the status and the words of the page.
+// post submits a form, given as a query string, and returns the status and the words of the page that it leads to.
 func (g running) post(t *testing.T, path, form string, changes ...func(*http.Request)) (int, string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, g.url+"/console/"+path, strings.NewReader(form))
+	status, location, body := g.exchange(t, http.MethodPost, "/console/"+path, form, changes...)
+	if status == http.StatusSeeOther {
+		status, _, body = g.exchange(t, http.MethodGet, location, "", changes...)
+	}
+	return status, words("<main " + body)
+}
+
+func (g running) exchange(t *testing.T, method, path, form string, changes ...func(*http.Request)) (status int, location, body string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, g.url+path, strings.NewReader(form))
 	require.NoError(t, err)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Origin", g.url)
@@ -45,9 +54,9 @@ func (g running) post(t *testing.T, path, form string, changes ...func(*http.Req
 	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}).RoundTrip(req)
 	require.NoError(t, err)
 	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
+	content, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	return response.StatusCode, words("<main " + string(body))
+	return response.StatusCode, response.Header.Get("Location"), string(content)
 }
 
 func (g running) submit(t *testing.T, path, form string, status int, want string, changes ...func(*http.Request)) {

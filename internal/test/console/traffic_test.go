@@ -158,7 +158,7 @@ func TestOneOfEverything(t *testing.T) {
 		{Group: "billing", State: coordinator.Stable, Members: make([]coordinator.MemberDescription, 1)},
 	}, func(string) []coordinator.Rebalance { return nil })
 	require.Contains(t, words(pageOf(t, s, "/console/")), "1 topic 1 partition 1 group 1 member ")
-	require.Contains(t, words(pageOf(t, s, "/console/topic?name=orders")), "1 partition 217 B on disk 1 record ")
+	require.Contains(t, words(pageOf(t, s, "/console/topic?name=orders")), "1 partition 217 B stored 1 record ")
 
 	templates, err := filepath.Glob("../../../admin/console/pages/*.html")
 	require.NoError(t, err)

@@ -53,7 +53,17 @@ func (g *guard) RangeReader(self backend.Logs) rangelog.Reader {
 // owns leaves the errors of an unknown topic or a failed store to the call that follows.
 func (g *guard) owns(ctx context.Context, id uuid.UUID) bool {
 	t, err := g.TopicByID(ctx, id)
-	return err == nil && t.Name == TopicName && whyForeign(g.Backend, t) == ""
+	return err == nil && g.protects(t)
+}
+
+func (g *guard) protects(t backend.Topic) bool {
+	return t.Name == TopicName && whyForeign(g.Backend, t) == ""
+}
+
+// IsProtected reports whether a backend has a Guard that refuses to append to a topic, and to grow, empty or delete it.
+func IsProtected(b backend.Backend, t backend.Topic) bool {
+	g, guarded := backend.As[*guard](b)
+	return guarded && g.protects(t)
 }
 
 // refusal also logs the reason, which Kafka's error code does not convey.
