@@ -55,7 +55,7 @@ func (d *Documents) Load(location string) (any, error) {
 	if err := d.checkSize(); err != nil {
 		return nil, err
 	}
-	separateRepeatedIDs(doc, location)
+	normalizeIDs(doc, location)
 	d.byURL[location] = doc
 	return doc, nil
 }

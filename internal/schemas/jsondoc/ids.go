@@ -8,23 +8,59 @@ import (
 	"strings"
 )
 
-// separateRepeatedIDs changes each repetition of an $id that no reference names. Generators that inline
-// a fragment in several places repeat its $id, which the library refuses.
-//
-// A repetition gets a query that makes it unique. To delete the $id would change the meaning of the
-// relative references inside its subschema, and of a $schema beside it.
-func separateRepeatedIDs(doc any, location string) {
+// normalizeIDs rewrites the forms of $id that leave no doubt, but that the library refuses as duplicates.
+func normalizeIDs(doc any, location string) {
 	base, err := url.Parse(location)
 	if err != nil {
 		return // the library reports it
 	}
 	index := idIndex{referenced: map[string]bool{}}
 	index.visit(doc, idScope{base: base, keyword: "$id"})
+	index.resolveUnderURNs()
+	index.shortenAnchors()
+	index.separateRepetitions()
+}
+
+// resolveUnderURNs makes an ID absolute if it is relative to a URN, and also the references to it. A URN
+// has no path, so the library resolves each of them to the URN itself.
+func (x *idIndex) resolveUnderURNs() {
+	declared := map[string]bool{}
+	for _, d := range x.declared {
+		declared[d.id.String()] = true
+	}
+	for _, use := range x.underURNs {
+		resource := use.id
+		resource.Fragment = ""
+		if declared[resource.String()] {
+			use.schema[use.keyword] = use.id.String()
+		}
+	}
+}
+
+// shortenAnchors turns the ID URL#name into #name, if URL is that of the surrounding schema. Later drafts
+// forbid the short form, so an ID that no reference depends on is left to separateRepetitions.
+func (x *idIndex) shortenAnchors() {
+	for i, d := range x.declared {
+		anchored := d.id
+		anchored.Fragment = d.anchor
+		if d.anchor != "" && (x.referenced[anchored.String()] || x.referenced[d.id.String()]) {
+			d.schema[d.keyword] = "#" + anchored.EscapedFragment()
+			x.declared[i].id = anchored
+		}
+	}
+}
+
+// separateRepetitions changes each repetition of an $id that no reference names. Generators that inline
+// a fragment in several places repeat its $id.
+//
+// A repetition gets a query that makes it unique. To delete the $id would change the meaning of the
+// relative references inside its subschema, and of a $schema beside it.
+func (x *idIndex) separateRepetitions() {
 	seen := map[string]bool{}
-	for i, d := range index.declared {
+	for i, d := range x.declared {
 		id := d.id.String()
 		switch {
-		case !seen[id] || index.referenced[id]:
+		case !seen[id] || x.referenced[id]:
 			seen[id] = true
 		case d.id.Fragment != "": // an anchor, as they were written until draft 7
 			delete(d.schema, d.keyword)
@@ -39,12 +75,19 @@ func separateRepeatedIDs(doc any, location string) {
 type idIndex struct {
 	declared   []declaredID // in a fixed order, with the root's first
 	referenced map[string]bool
+	underURNs  []idUse // the IDs and references that are relative to a URN
 }
 
-type declaredID struct {
+// idUse is a keyword that declares an ID, or refers to one.
+type idUse struct {
 	id      url.URL
 	schema  map[string]any
 	keyword string
+}
+
+type declaredID struct {
+	idUse
+	anchor string // the fragment that id lacks, if id is that of the surrounding schema
 }
 
 // idScope is what a subschema inherits.
@@ -101,13 +144,25 @@ func (x *idIndex) addID(schema map[string]any, scope idScope) idScope {
 	if err != nil || text == "" || text == "#" {
 		return scope
 	}
+	x.noteIfUnderURN(idUse{*id, schema, scope.keyword}, scope)
+	anchor := ""
 	if !strings.HasPrefix(text, "#") {
+		fragment := id.Fragment
 		id.Fragment = ""
+		if scope.nested && id.String() == scope.base.String() {
+			anchor = fragment
+		}
 		scope.base = id
 		scope.embedded = scope.nested
 	}
-	x.declared = append(x.declared, declaredID{*id, schema, scope.keyword})
+	x.declared = append(x.declared, declaredID{idUse{*id, schema, scope.keyword}, anchor})
 	return scope
+}
+
+func (x *idIndex) noteIfUnderURN(use idUse, scope idScope) {
+	if scope.base.Opaque != "" && use.id.Opaque == "" && use.id.Scheme == scope.base.Scheme {
+		x.underURNs = append(x.underURNs, use)
+	}
 }
 
 func (x *idIndex) addReferences(schema map[string]any, scope idScope) {
@@ -120,6 +175,7 @@ func (x *idIndex) addReferences(schema map[string]any, scope idScope) {
 		if err != nil {
 			continue
 		}
+		x.noteIfUnderURN(idUse{*target, schema, keyword}, scope)
 		if target.Fragment != "" {
 			x.referenced[target.String()] = true
 		}

@@ -27,11 +27,33 @@ func TestEachCopyOfARepeatedIDApplies(t *testing.T) {
 	require.NoError(t, compile(t, `{"$id":"/f","const":{"$id":"/f"}}`).Validate(t.Context(), map[string]any{"$id": "/f"}), "data stays unchanged")
 }
 
+func TestUnambiguousIDsApply(t *testing.T) {
+	const urn, url = `"$id":"urn:example:root",`, `"$id":"https://example.com/r",`
+	for _, text := range []string{
+		draft7 + urn + `"properties":{"a":{"$id":"A","type":"string"},"b":{"$id":"B","type":"string"}}`,
+		draft7 + urn + `"properties":{"a":{"$id":"A","type":"string"},"b":{"$id":"A","type":"string"}}`,
+		draft7 + urn + `"properties":{"a":{"$id":"A","type":"string"},"b":{"$ref":"A"}}`,
+		urn + `"properties":{"a":{"$id":"A","$ref":"#/$defs/s","$defs":{"s":{"type":"string"}}},"b":{"$ref":"A#/$defs/s"}}`,
+		draft7 + urn + `"properties":{"a":{"$id":"urn:example:root#s","type":"string"},"b":{"$ref":"#s"}}`,
+		draft7 + url + `"properties":{"a":{"$id":"https://example.com/r#s","type":"string"},"b":{"$ref":"#s"}}`,
+		draft7 + url + `"properties":{"a":{"$id":"r#s","type":"string"},"b":{"$ref":"https://example.com/r#s"}}`,
+		draft7 + url + `"properties":{"a":{"$id":"r#/properties/a","allOf":[{"$ref":"#/properties/b"}]},"b":{"type":"string"}}`,
+		url + `"properties":{"a":{"$id":"r#s","type":"string"},"b":{"type":"string"}}`,
+	} {
+		s := compile(t, "{"+text+"}")
+		require.NoError(t, s.Validate(t.Context(), map[string]any{"a": "x", "b": "y"}), text)
+		require.Error(t, s.Validate(t.Context(), map[string]any{"a": true}), text)
+		require.Error(t, s.Validate(t.Context(), map[string]any{"b": true}), text)
+	}
+}
+
 func TestAReferenceToARepeatedIDIsRefused(t *testing.T) {
 	for _, text := range []string{
 		`{"allOf":[{"$id":"/f"},{"$id":"/f"},{"$ref":"f"}]}`,
 		`{"allOf":[{"$id":"/f"},{"$id":"/f","items":{"$ref":"#"}}]}`,
 		`{` + draft7 + `"allOf":[{"$id":"#f"},{"$id":"#f"},{"$ref":"#f"}]}`,
+		`{` + draft7 + `"$id":"/r","allOf":[{"$id":"/r#f"},{"$id":"#f"},{"$ref":"#f"}]}`,
+		`{"$id":"urn:r","allOf":[{"$id":"f"},{"$id":"f"},{"$ref":"f"}]}`,
 	} {
 		_, err := Compile("test:///schema", documents(text), func(*jsonschema.Compiler) {})
 		require.ErrorContains(t, err, "duplicate", text)
