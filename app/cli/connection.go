@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -169,8 +168,9 @@ func (c Connection) resolve() (s connectionSettings, err error) {
 	}
 	s.properties = file.properties
 	if file.usesTLS {
-		if c.Key != "" {
-			c.Certificate = cmp.Or(c.Certificate, file.properties["ssl.certificate.location"])
+		if c.Key != "" && c.Certificate == "" && file.properties.hasCertificate() {
+			file.properties.replaceKey(c.Key)
+			c.Key = ""
 		}
 		s.tls, err = file.properties.without(c.overriddenTLS()).tls()
 		if err != nil {
@@ -191,10 +191,10 @@ func (c Connection) propertiesError(err error) error {
 // overriddenTLS returns the properties that the TLS flags replace.
 func (c Connection) overriddenTLS() (names []string) {
 	if c.CA != "" {
-		names = append(names, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location")
+		names = append(names, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem")
 	}
 	if c.Certificate != "" {
-		names = append(names, "ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.certificate.location")
+		names = append(names, "ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.certificate.location", "ssl.certificate.pem")
 	}
 	return names
 }

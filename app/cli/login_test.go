@@ -27,6 +27,7 @@ func TestPropertiesWithFlags(t *testing.T) {
 		alice = plain + "sasl.username=alice\n"
 	)
 	secret, escaped := " --password-file "+g.write(t, "password", password), "sasl.password="+strings.ReplaceAll(password, `\`, `\\`)
+	inlineCertificate, inlineKey := "ssl.certificate.pem="+continued(g.client.Certificate, "\\\n"), "ssl.key.pem="+continued(g.client.Key, `\n`)
 	toSASL, toSSL := g.saslSSL+" --ca "+g.ca, g.ssl+" --ca "+g.ca+" --key "+g.client.Key
 	for _, test := range []struct{ properties, flags, err string }{
 		{plain, toSASL + " --user alice" + secret, ""},
@@ -38,6 +39,11 @@ func TestPropertiesWithFlags(t *testing.T) {
 		{ssl + "ssl.ca.location=/missing\nssl.certificate.location=" + g.client.Certificate, toSSL, ""},
 		{ssl + "ssl.truststore.certificates=" + continued(g.ca, " \\\n") + "ssl.keystore.key=" + continued(g.client.Key, "\\\n  ") +
 			"ssl.keystore.certificate.chain=" + continued(g.client.Certificate, " \\\r\n"), g.ssl, ""},
+		{ssl + "ssl.ca.pem=" + continued(g.ca, `\n`) + inlineCertificate + inlineKey, g.ssl, ""},
+		{ssl + "ssl.ca.pem=replaced\nssl.key.pem=replaced\n" + inlineCertificate, toSSL, ""},
+		{ssl + inlineKey + "ssl.certificate.location=" + g.client.Certificate, g.ssl + " --ca " + g.ca, ""},
+		{ssl + "ssl.ca.pem=" + continued(g.ca, "\n"), g.ssl, "ssl.ca.pem: contains no PEM certificate"},
+		{ssl + inlineCertificate + "ssl.key.pem=horse", g.ssl, "ssl.certificate.pem and ssl.key.pem"},
 		{alice + "ssl.endpoint.identification.algorithm=", g.saslSSL + secret, "pass the CA that signed"},
 		{alice + "sasl.password=${env:horse}", toSASL, "the password in --command-config refers to a config provider"},
 		{plain + `sasl.jaas.config=a.PlainLoginModule required username="${env:USER}" password="horse";`, toSASL, "the username in --command-config refers"},

@@ -20,10 +20,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// This file reads the client properties file that --command-config names, and converts its TLS and
-// SASL properties to connection settings. It knows Java's keystores, truststores, inline PEM and JAAS
-// modules for PLAIN and SCRAM, and librdkafka's equivalents. An ssl.endpoint.identification.algorithm
-// that is empty or "none" disables host name verification. All other properties are ignored.
+// This file reads the client properties file that --command-config names, and converts its TLS
+// properties to connection settings. It knows Java's keystores, truststores and inline PEM, and
+// librdkafka's equivalents. An ssl.endpoint.identification.algorithm that is empty or "none" disables
+// host name verification. Apart from those in propertieslogin.go, all other properties are ignored.
 
 // clientProperties are the settings of a Java client or of librdkafka.
 type clientProperties map[string]string
@@ -140,14 +140,62 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 			return fmt.Errorf("ssl.ca.location: %w", err)
 		}
 	}
-	if file := p["ssl.certificate.location"]; file != "" {
-		pair, err := loadKeyPair(file, p["ssl.key.location"])
-		if err != nil {
-			return fmt.Errorf("ssl.certificate.location and ssl.key.location: %w", err)
+	if text := p["ssl.ca.pem"]; text != "" { // librdkafka trusts these as well
+		c.RootCAs = cmp.Or(c.RootCAs, x509.NewCertPool())
+		if !c.RootCAs.AppendCertsFromPEM(inlinePEM(text)) {
+			return errors.New("ssl.ca.pem: contains no PEM certificate; end each of its lines but the last with a backslash")
 		}
-		c.Certificates = []tls.Certificate{pair}
 	}
+	if !p.hasCertificate() {
+		return nil
+	}
+	certificate, key := p.inlineOrFile("ssl.certificate"), p.inlineOrFile("ssl.key")
+	pair, err := p.librdkafkaKeyPair(certificate, key)
+	if err != nil {
+		return fmt.Errorf("%s and %s: %w", certificate, key, err)
+	}
+	c.Certificates = []tls.Certificate{pair}
 	return nil
+}
+
+// hasCertificate reports whether librdkafka's properties have a client certificate.
+func (p clientProperties) hasCertificate() bool { return p[p.inlineOrFile("ssl.certificate")] != "" }
+
+// replaceKey takes that certificate's private key from a file.
+func (p clientProperties) replaceKey(file string) {
+	delete(p, "ssl.key.pem")
+	p["ssl.key.location"] = file
+}
+
+// inlineOrFile returns the name of the property that applies: prefix.pem if that is set, or else prefix.location.
+func (p clientProperties) inlineOrFile(prefix string) string {
+	if p[prefix+".pem"] != "" {
+		return prefix + ".pem"
+	}
+	return prefix + ".location"
+}
+
+// librdkafkaKeyPair takes two names from inlineOrFile. If the key's is not set, the key follows the certificate.
+func (p clientProperties) librdkafkaKeyPair(certificateName, keyName string) (tls.Certificate, error) {
+	read := func(name string) ([]byte, error) {
+		if strings.HasSuffix(name, ".pem") {
+			return inlinePEM(p[name]), nil
+		}
+		content, err := readFile(p[name])
+		if keystore.Is(content) && name == certificateName {
+			return nil, fmt.Errorf("%s %w", p[name], errKeystore)
+		}
+		return content, err
+	}
+	if p[keyName] == "" {
+		keyName = certificateName
+	}
+	certificate, certificateErr := read(certificateName)
+	key, keyErr := read(keyName)
+	if err := cmp.Or(certificateErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return smallfile.KeyPair(certificate, key)
 }
 
 // truststore returns the CA certificates of the ssl.truststore.* properties, or nil if none are
@@ -248,42 +296,3 @@ func skipHostnameCheck(c *tls.Config) {
 		return err
 	}
 }
-
-// jaasOption matches one name="value" option of sasl.jaas.config. It captures the name (group 1), and
-// a value that is in double quotes (2), in single quotes (3) or unquoted (4).
-var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
-
-// login returns the settings of the sasl.* properties. content is the file that p was parsed from.
-func (p clientProperties) login(content []byte) *loginSettings {
-	mechanism := strings.ToUpper(cmp.Or(p["sasl.mechanism"], p["sasl.mechanisms"])) // the latter is librdkafka's
-	options := map[string]string{"username": p["sasl.username"], "password": p["sasl.password"]}
-	jaas := p["sasl.jaas.config"]
-	for _, found := range jaasOption.FindAllStringSubmatch(jaas, -1) {
-		quoted := cmp.Or(found[2], found[3])
-		options[found[1]] = cmp.Or(jaasEscape.ReplaceAllString(quoted, "$1"), found[4])
-	}
-	return &loginSettings{
-		mechanism: mechanism, otherModule: jaas != "" && !jaasModule.MatchString(jaas),
-		user: options["username"], userHint: misreadHint(content, "username", options["username"], "--user"),
-		password: options["password"], passwordHint: misreadHint(content, "password", options["password"], "--password-file"),
-	}
-}
-
-// misreadHint returns a hint if the client that a file was written for reads its username or password
-// differently, or else "". It is only a hint, because the value may also be meant as it is read here.
-func misreadHint(content []byte, option, value, flag string) string {
-	backslash := regexp.MustCompile(`(?m)^\s*sasl\.` + option + `\b.*\\`)
-	switch {
-	case configProvider.MatchString(value):
-		return fmt.Sprintf("the %s in --command-config refers to a config provider, as in ${env:NAME}, which is not expanded; use %s", option, flag)
-	case backslash.Match(smallfile.WithLF(content)):
-		return fmt.Sprintf("sasl.%s in --command-config has a backslash, which is read as an escape, as in Java and unlike in kcat; use %s", option, flag)
-	}
-	return ""
-}
-
-var (
-	configProvider = regexp.MustCompile(`\$\{[^}]+:[^}]+\}`)
-	jaasEscape     = regexp.MustCompile(`\\(.)`)
-	jaasModule     = regexp.MustCompile(`^\S+\.(Plain|Scram)LoginModule\b`)
-)
