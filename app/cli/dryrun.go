@@ -77,8 +77,8 @@ func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) 
 	}
 	var report changeReport
 	for _, group := range groups {
-		committed, _, err := groupOffsets(ctx, admin, group)
-		offsetCount := len(committed.Sorted())
+		stored, err := groupOffsets(ctx, admin, group)
+		offsetCount := len(stored.committed.Sorted()) + len(stored.starts.Sorted())
 		switch g, exists := listed[group]; {
 		case err != nil:
 		case exists && g.State != "Empty" && g.State != "Dead":

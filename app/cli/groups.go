@@ -324,41 +324,44 @@ func groupsForget(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: requireOneName("group"),
 		Example:    "  kafka-gateway groups forget billing --topic orders",
 		SuggestFor: []string{"offset-delete", "delete-offsets"},
-		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
-			if len(topicArgs) == 0 {
-				return nil, UsageError{errors.New("groups forget needs --topic")}
-			}
-			// For a share group, committed holds its start offsets.
-			committed, isShareGroup, err := groupOffsets(ctx, admin, args[0])
-			if err != nil {
-				return nil, err
-			}
-			if isShareGroup && !slices.Equal(topicArgs, topicsOf(topicArgs)) {
-				return nil, fmt.Errorf("%s is a share group, whose offsets can be deleted only for whole topics", args[0])
-			}
-			chosen, err := parsePartitions(topicArgs, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
-			if err != nil {
-				return nil, err
-			}
-			if dryRun {
-				return forgetResult(chosen, func(topic string, p int32) (string, error) {
-					return fmt.Sprintf("offset %d would be forgotten", committed[topic][p].At), nil
-				})
-			}
-			if isShareGroup {
-				return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
-			}
-			responses, err := admin.DeleteOffsets(ctx, args[0], chosen)
-			if err != nil {
-				return nil, addNamesIfDenied(err, args[0])
-			}
+	}
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+		if len(topicArgs) == 0 {
+			return nil, UsageError{errors.New("groups forget needs --topic")}
+		}
+		stored, err := groupOffsets(ctx, admin, args[0])
+		if err != nil {
+			return nil, err
+		}
+		isShareGroup := stored.isShare()
+		committed := stored.of(isShareGroup)
+		stored.warnOfOthers(c.ErrOrStderr(), isShareGroup)
+		if isShareGroup && !slices.Equal(topicArgs, topicsOf(topicArgs)) {
+			return nil, fmt.Errorf("%s is a share group, whose offsets can be deleted only for whole topics", args[0])
+		}
+		chosen, err := parsePartitions(topicArgs, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
+		if err != nil {
+			return nil, err
+		}
+		if dryRun {
 			return forgetResult(chosen, func(topic string, p int32) (string, error) {
-				if partitionErr, responded := responses.Lookup(topic, p); responded {
-					return "forgotten", partitionErr
-				}
-				return "", errors.New("no response")
+				return fmt.Sprintf("offset %d would be forgotten", committed[topic][p].At), nil
 			})
-		})}
+		}
+		if isShareGroup {
+			return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
+		}
+		responses, err := admin.DeleteOffsets(ctx, args[0], chosen)
+		if err != nil {
+			return nil, addNamesIfDenied(err, args[0])
+		}
+		return forgetResult(chosen, func(topic string, p int32) (string, error) {
+			if partitionErr, responded := responses.Lookup(topic, p); responded {
+				return "forgotten", partitionErr
+			}
+			return "", errors.New("no response")
+		})
+	})
 	c.Flags().StringArrayVarP(&topicArgs, "topic", "t", nil, "topic whose offsets to delete, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated")
 	addDryRun(c, &dryRun)
 	return c

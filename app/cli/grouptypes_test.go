@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
 
@@ -172,4 +173,25 @@ func TestShareGroup(t *testing.T) {
 			require.Contains(t, f.words("groups describe queue"), "GROUP_ID_NOT_FOUND")
 		})
 	}
+}
+
+func TestIDWithBothKindsOfOffsets(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t, "memory")
+	require.Contains(t, f.words("groups reset both --share --topic orders:0 --to-offset 1 --execute"), "orders 0 - 1 reset")
+	offsets := kadm.Offsets{}
+	offsets.AddOffset("orders", 0, 4, -1)
+	require.NoError(t, kadm.NewClient(f.client).CommitAllOffsets(t.Context(), "both", offsets))
+
+	for _, step := range []struct{ command, result, warning string }{
+		{"reset both --shift-by -1 --execute", "orders 0 4 3 reset", "also has a share group's"},
+		{"reset both --shift-by 1 --execute --share", "orders 0 1 2 reset", "also has a consumer group's"},
+		{"forget both --topic orders", "orders forgotten", "also has a consumer group's"},
+	} {
+		var out, warnings strings.Builder
+		require.NoError(t, cli.RunWithInput(t.Context(), strings.Fields("groups "+step.command+" -b "+f.addr), nil, strings.NewReader(""), &out, &warnings))
+		require.Contains(t, strings.Join(strings.Fields(out.String()), " "), step.result)
+		require.Contains(t, warnings.String(), step.warning)
+	}
+	require.Equal(t, "TOPIC PARTITION COMMITTED NEW STATE orders 0 3 0 would be reset", f.words("groups reset both --to-earliest"))
 }

@@ -100,16 +100,14 @@ func groupsReset(o *options) *cobra.Command {
 		if c.Flags().Changed("by-duration") { // -1h and 1h both mean an hour ago
 			to.at = timeFlag{time.UnixMilli(max(0, time.Now().Add(-to.by.Abs()).UnixMilli()))}
 		}
-		committed, isShareGroup, err := groupOffsets(ctx, admin, args[0])
+		stored, err := groupOffsets(ctx, admin, args[0])
 		if err != nil {
 			return nil, err
 		}
-		// --share is for a share group that does not exist yet. It has no offsets, and setting its
-		// start offsets creates it.
-		if asShare && !isShareGroup {
-			committed, isShareGroup = nil, true
-		}
-		plan, err := planReset(ctx, admin, args[0], committed, topicArgs, to.target(c.Flags()))
+		// A share group that does not exist yet has no offsets, and setting its start offsets creates it.
+		isShareGroup := asShare || stored.isShare() && !stored.hasBothKinds()
+		stored.warnOfOthers(c.ErrOrStderr(), isShareGroup)
+		plan, err := planReset(ctx, admin, args[0], stored.of(isShareGroup), topicArgs, to.target(c.Flags()))
 		if err != nil {
 			return nil, err
 		}
@@ -129,7 +127,7 @@ func groupsReset(o *options) *cobra.Command {
 	f.DurationVar(&to.by, "by-duration", 0, "reset to the first record that is no older than this duration, such as 90m or 7d")
 	f.Int64Var(&to.shift, "shift-by", 0, "move forward by this many offsets, or backward if negative")
 	f.BoolVar(&execute, "execute", false, "commit the new offsets instead of only showing them")
-	f.BoolVar(&asShare, "share", false, "create a missing group as a share group")
+	f.BoolVar(&asShare, "share", false, "reset a share group that is missing, or whose ID also has committed offsets")
 	targetFlags := []string{"to-earliest", "to-latest", "to-offset", "to-time", "by-duration", "shift-by"}
 	c.MarkFlagsMutuallyExclusive(targetFlags...)
 	c.MarkFlagsOneRequired(targetFlags...)

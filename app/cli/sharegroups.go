@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -70,30 +71,59 @@ func shareOffsets(ctx context.Context, admin adminClient, group string) (kadm.Sh
 	return described[group].Offsets, cmp.Or(err, described[group].Err)
 }
 
-// groupOffsets returns a group's committed offsets, or its start offsets if it is a share group.
-// share reports which of the two it is.
-func groupOffsets(ctx context.Context, admin adminClient, group string) (_ kadm.OffsetResponses, share bool, _ error) {
-	committed, err := admin.FetchOffsets(ctx, group)
+// storedOffsets are the offsets under one group ID. With the memory coordinator, a consumer group can take
+// the ID of a stopped share group, and the ID then has both kinds.
+type storedOffsets struct {
+	committed kadm.OffsetResponses
+	starts    kadm.OffsetResponses // nil unless there is a share group
+}
+
+func (s storedOffsets) isShare() bool { return s.starts != nil }
+
+func (s storedOffsets) hasBothKinds() bool { return s.isShare() && len(s.committed) > 0 }
+
+// of returns the start offsets if share is set, and otherwise the committed offsets.
+func (s storedOffsets) of(share bool) kadm.OffsetResponses {
+	if share {
+		return s.starts
+	}
+	return s.committed
+}
+
+// warnOfOthers warns if the ID has other offsets than those of s.of(share).
+func (s storedOffsets) warnOfOthers(to io.Writer, share bool) {
+	switch {
+	case !s.hasBothKinds():
+	case share:
+		fmt.Fprintln(to, "kafka-gateway: warning: this ID also has a consumer group's committed offsets, which stay as they are")
+	default:
+		fmt.Fprintln(to, "kafka-gateway: warning: this ID also has a share group's start offsets, which stay as they are; --share selects those")
+	}
+}
+
+// groupOffsets returns a group's committed offsets, and its start offsets if it is a share group.
+func groupOffsets(ctx context.Context, admin adminClient, group string) (stored storedOffsets, err error) {
+	stored.committed, err = admin.FetchOffsets(ctx, group)
 	if err != nil {
-		return nil, false, err
+		return stored, err
 	}
 	if g, err := findShareGroup(ctx, admin, group); g == nil || err != nil {
-		return committed, false, err
+		return stored, err
 	}
 	offsets, err := shareOffsets(ctx, admin, group)
 	if err != nil {
-		return nil, true, err
+		return stored, err
 	}
-	starts := kadm.OffsetResponses{}
+	stored.starts = kadm.OffsetResponses{}
 	for _, partitions := range offsets {
 		for _, o := range partitions {
 			if o.Err != nil {
-				return nil, true, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, simplifyError(o.Err))
+				return stored, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, simplifyError(o.Err))
 			}
-			starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
+			stored.starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
 		}
 	}
-	return starts, true, nil
+	return stored, nil
 }
 
 // alterShareOffsets carries out "groups reset" for a share group, by setting its start offsets.

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/replication/migrate"
 	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
@@ -162,6 +164,35 @@ func TestShareGroup(t *testing.T) {
 	require.Equal(t, "value 6", string(worker.PollFetches(ctx).Records()[0].Value))
 	moveTo(2)
 	require.Contains(t, text(p.run().Findings), "it is active on the target")
+}
+
+func TestIDWithBothKindsOfOffsets(t *testing.T) {
+	t.Parallel()
+	memory := gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = "memory" })
+	p := ordersBetween(t, start(t, memory), start(t))
+	ctx := t.Context()
+	var starts kadm.Offsets
+	starts.AddOffset("orders", 0, 3, -1)
+	_, err := p.source.Admin.AlterShareGroupOffsets(ctx, "both", starts)
+	require.NoError(t, err)
+	p.source.Commit(t, "both", "orders", 0, 7)
+
+	const finding = "also committed offsets, which are not copied"
+	require.Contains(t, text(p.plan().Findings), finding)
+	require.Contains(t, text(p.run().Findings), finding)
+	status := p.status()
+	require.False(t, status.Safe)
+	require.Contains(t, status.Groups[0].Detail, finding)
+	require.EqualValues(t, 3, status.Groups[0].Offsets[0].Target, "the start offset is still copied")
+
+	_, err = p.source.Admin.DeleteShareGroupOffsets(ctx, "both", "orders")
+	require.NoError(t, err)
+	_, err = p.target.Admin.DeleteGroup(ctx, "both")
+	require.NoError(t, err)
+	p.run()
+	status = p.status()
+	require.True(t, status.Safe)
+	require.EqualValues(t, 7, status.Groups[0].Offsets[0].Target)
 }
 
 func TestRunningGroupOnASourceBeforeKafka26(t *testing.T) {

@@ -175,7 +175,7 @@ func (a *assessor) checkSkipped(group *observe.Group, verdict *Group) {
 	}
 	if group.ActiveOnTarget() {
 		skip(ActiveOnTargetMessage)
-	} else if a.run.Following && (a.hasUnreachableCommit(group, verdict.Detail) || lacksStartOffset(group)) {
+	} else if a.run.Following && (a.hasUnreachableCommit(group, verdict.Detail) || group.Share.WhyIncomplete() != "") {
 		skip(group.WhyNotCommittable())
 	}
 }
@@ -187,11 +187,6 @@ func (a *assessor) hasUnreachableCommit(group *observe.Group, detail string) boo
 	beyondEnd := func(o observe.Offset) bool { return o.BeyondSourceEnd && !o.TopicPromoted }
 	unchanged := func(previous Group) bool { return previous.Name == group.Name && previous.Detail == detail }
 	return slices.ContainsFunc(group.Offsets, beyondEnd) && slices.ContainsFunc(a.PreviousVerdict.Groups, unchanged)
-}
-
-// lacksStartOffset reports whether it is unknown where a share group continues in a partition that has records.
-func lacksStartOffset(g *observe.Group) bool {
-	return g.Share != nil && g.Share.PartitionWithoutStart != ""
 }
 
 // lateCommits describes the offsets that a group has committed on the source after their topic's promotion.

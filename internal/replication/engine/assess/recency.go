@@ -116,7 +116,7 @@ func (a *assessor) commitsAsOf() time.Time {
 		limitTo(previous) // a commit may be missing, or has yet to be removed
 	}
 	for _, group := range a.Snapshot.Groups {
-		if lacksStartOffset(group) && !group.ActiveOnTarget() { // a share group that cannot be copied
+		if group.Share.WhyIncomplete() != "" && !group.ActiveOnTarget() { // a share group that cannot be copied
 			limitTo(previous)
 		}
 		for _, offset := range group.Offsets {

@@ -63,7 +63,10 @@ func IsShare(g kadm.ListedGroup) bool {
 // GroupOffsets are a group's offsets, or why they cannot be read.
 type GroupOffsets struct {
 	kadm.OffsetResponses
-	Err error
+	// AlsoCommitted has the topics for which a share group's ID has committed offsets too, which a gateway with the
+	// memory coordinator allows.
+	AlsoCommitted []string
+	Err           error
 }
 
 // FetchOffsets returns the committed offsets of groups, and the start offsets of those that are listed as share groups.
@@ -94,23 +97,11 @@ const offsetRequests = 8
 func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
 	all, left := make(map[string]GroupOffsets, len(names)), slices.Clone(names)
 	if err := c.Retry(ctx, func() (again error) {
-		var fetched kadm.FetchOffsetsResponses
-		if consumers := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return IsShare(listed[name]) }); len(consumers) > 0 {
-			fetched = c.Admin.FetchManyOffsets(ctx, consumers...)
-		}
+		fetched := c.Admin.FetchManyOffsets(ctx, left...)
 		left = slices.DeleteFunc(left, func(name string) bool {
-			got, responded := fetched[name]
-			switch {
-			case IsShare(listed[name]):
-				got.Fetched, got.Err = c.StartOffsets(ctx, name)
-			case !responded:
-				got.Err = errOmitted
-			default:
-				got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.Err == nil })
-			}
-			err := cmp.Or(got.Err, got.Fetched.Error())
-			if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
-				all[name] = GroupOffsets{OffsetResponses: got.Fetched}
+			offsets, err := c.offsetsOf(ctx, name, fetched, IsShare(listed[name]))
+			if err == nil {
+				all[name] = offsets
 			} else {
 				all[name] = GroupOffsets{Err: c.named(WithPermissionHint(err, "DESCRIBE on the group"))}
 				if IsTemporary(err) {
@@ -124,6 +115,28 @@ func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.
 		return nil, err
 	}
 	return all, nil
+}
+
+// offsetsOf takes a group's committed offsets from a response, and fetches its start offsets if it is a share group.
+func (c *Cluster) offsetsOf(ctx context.Context, name string, fetched kadm.FetchOffsetsResponses, share bool) (GroupOffsets, error) {
+	got, responded := fetched[name]
+	if !responded {
+		return GroupOffsets{}, errOmitted
+	}
+	got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.Err == nil })
+	if err := unlessAbsent(cmp.Or(got.Err, got.Fetched.Error())); err != nil || !share {
+		return GroupOffsets{OffsetResponses: got.Fetched}, err
+	}
+	starts, err := c.StartOffsets(ctx, name)
+	return GroupOffsets{OffsetResponses: starts, AlsoCommitted: got.Fetched.Partitions().Topics()}, unlessAbsent(cmp.Or(err, starts.Error()))
+}
+
+// unlessAbsent drops the error for a group that does not exist, and so has no offsets.
+func unlessAbsent(err error) error {
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	return err
 }
 
 // StartOffsets returns a share group's start offsets in the form of committed offsets.

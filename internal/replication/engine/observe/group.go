@@ -43,6 +43,23 @@ type ShareGroup struct {
 	// PartitionWithoutStart names a partition that has records, but for which the source reports no start offset of the
 	// group. A run cannot tell where the group should continue there. It is empty if there is no such partition.
 	PartitionWithoutStart string
+	// HidesCommits is true if the ID also has committed offsets for a selected topic. A run copies only the start
+	// offsets, because the target may allow only one kind for an ID.
+	HidesCommits bool
+}
+
+// WhyIncomplete returns what the operator has to correct before all of the group can be copied, or "". s may be nil.
+func (s *ShareGroup) WhyIncomplete() string {
+	switch {
+	case s == nil:
+	case s.HidesCommits:
+		return "its ID has a share group's start offsets and also committed offsets, which are not copied; " +
+			"to copy those instead, run groups forget on the source and groups delete on the target; " +
+			"to give them up, run kafka-consumer-groups.sh --delete-offsets on the source"
+	case s.PartitionWithoutStart != "":
+		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there", s.PartitionWithoutStart)
+	}
+	return ""
 }
 
 // Offset is a group's committed offset in a partition, on both sides.
@@ -90,9 +107,8 @@ func (g *Group) Reads(topic string) bool {
 
 // WhyNotCommittable explains why one of the group's offsets cannot be committed on the target yet, or returns "".
 func (g *Group) WhyNotCommittable() string {
-	if g.Share != nil && g.Share.PartitionWithoutStart != "" {
-		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there",
-			g.Share.PartitionWithoutStart)
+	if why := g.Share.WhyIncomplete(); why != "" {
+		return why
 	}
 	for _, offset := range g.Offsets {
 		switch {

@@ -70,6 +70,7 @@ func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name s
 			r.markUnknown(group, fmt.Errorf("its configs cannot be read: %w", err))
 			return group, nil
 		}
+		group.Share.HidesCommits = slices.ContainsFunc(source.AlsoCommitted, func(topic string) bool { return snapshot.Topic(topic) != nil })
 	}
 	for _, commit := range source.Sorted() {
 		group.addOffset(snapshot, commit.Offset, target.OffsetResponses)

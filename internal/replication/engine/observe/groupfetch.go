@@ -112,7 +112,7 @@ func (r *groupReader) relevantGroups(snapshot *Snapshot, groups []string, all ma
 		switch {
 		case slices.ContainsFunc(hiddenTopics, func(t *Topic) bool { return t.HasCopiedCommitsOf(group) }):
 			return true // the source may omit the offsets for such a topic too, so the group may still have them
-		case offsets.Err != nil:
+		case offsets.Err != nil, slices.ContainsFunc(offsets.AlsoCommitted, isSelected):
 			return true
 		case len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listedGroups[group]):
 			return true // a share group without offsets may read any topic

@@ -317,7 +317,7 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 		} else if err := p.groupPermissions(ctx, g); err != nil {
 			return err
 		}
-		if g.Share != nil && g.Share.PartitionWithoutStart != "" {
+		if g.Share.WhyIncomplete() != "" {
 			p.findings.Add(assess.Warning, g.Subject(), "%s", g.WhyNotCommittable())
 		}
 		if len(g.UnselectedTopics) > 0 {
