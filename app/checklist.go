@@ -25,6 +25,9 @@ import (
 // memory_budget and groups.memory_budget.
 const memoryFactor = 3
 
+// minProductionMemory is the least memory for which doctor suggests lower budgets.
+const minProductionMemory = 1 << 30
+
 // checklist returns the findings for the checklist of docs/production.md, in its order. report has
 // the findings of doctor's other checks.
 func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
@@ -46,7 +49,7 @@ func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
 		l.checkDurability().findings("durability", "records, offsets and groups are synced to disk"),
 		l.checkFileSystem(resources.MountOf),
 		l.checkRedundancy().findings("redundancy", ""),
-		checkMemory(uint64(max(s.Memory, 0)), available, known).findings("memory size", "there is enough memory for peak load"),
+		l.checkMemory(available, known).findings("memory size", "there is enough memory for peak load, which takes three times the memory budgets"),
 		checkWarnings(report).findings("warnings", "the other checks found no problem"),
 		checklistItem{unchecked: "the firewall, the stored ACLs, the disk's size, alerts and backups"}.findings("environment", ""),
 	)
@@ -220,16 +223,33 @@ func (l loaded) checkRedundancy() (i checklistItem) {
 	return i
 }
 
-// checkMemory compares the machine's available memory with the need at peak load. budgets is the sum
-// of memory_budget and groups.memory_budget. known is false if the available memory is unknown.
-func checkMemory(budgets, available uint64, known bool) (i checklistItem) {
-	need := memoryFactor * budgets
+// checkMemory compares the machine's available memory with the need at peak load. known is false if
+// the available memory is unknown.
+func (c Config) checkMemory(available uint64, known bool) (i checklistItem) {
+	need := memoryFactor * uint64(max(c.Server.MemoryBudget+c.Groups.MemoryBudget, 0))
 	if !known {
 		return checklistItem{unchecked: "whether " + humanize.IBytes(need) + " of memory are available"}
 	}
-	i.require(available >= need, fmt.Sprintf("peak load needs %s of memory, and %s is available", humanize.IBytes(need), humanize.IBytes(available)),
-		"give the gateway more memory, or lower memory_budget and groups.memory_budget")
+	text := fmt.Sprintf("peak load needs %s of memory, three times the memory budgets, and %s is available", humanize.IBytes(need), humanize.IBytes(available))
+	i.require(available >= need, text, c.memoryRemedy(available))
 	return i
+}
+
+// memoryRemedy names budgets that fit the available memory, if there are sensible ones.
+func (c Config) memoryRemedy(available uint64) string {
+	const moreMemory, mib, step = "give the gateway more memory", 1 << 20, 32 << 20
+	if available < minProductionMemory {
+		return moreMemory + ": production needs at least 1 GiB"
+	}
+	total := int64(available/memoryFactor) / step * step // #nosec G115 -- a third fits
+	// Groups keep a fifth, or more if requests do not need the rest.
+	groups := min(c.Groups.MemoryBudget, max(total/5/step*step, total-c.Server.MemoryBudget))
+	groupsMiB := max(groups/mib, 1)
+	requestsMiB := total/mib - groupsMiB
+	if requestsMiB*mib < c.minMemoryBudget() {
+		return moreMemory + ", or lower max_frame_size and request_memory, which need a large memory_budget"
+	}
+	return fmt.Sprintf("%s, or set memory_budget to %dMiB and groups.memory_budget to %dMiB", moreMemory, requestsMiB, groupsMiB)
 }
 
 func checkWarnings(report doctor.Report) (i checklistItem) {

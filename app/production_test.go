@@ -280,9 +280,9 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		assert.Equal(t, []string{want}, failedChecks(checklist("standby.yaml", settings)), settings)
 	}
 	require.Equal(t, []string{"warnings"}, failedChecks(checklist("standby.yaml", "", doctor.Finding{Check: "iggy", Status: doctor.Warn})))
-	require.NotEmpty(t, checkMemory(1<<30, 3<<30-1, true).failures)
-	require.Empty(t, checkMemory(1<<30, 3<<30, true))
-	require.NotEmpty(t, checkMemory(1<<30, 0, false).unchecked)
+	require.NotEmpty(t, DefaultConfig().checkMemory(2304<<20-1, true).failures)
+	require.Empty(t, DefaultConfig().checkMemory(2304<<20, true))
+	require.NotEmpty(t, DefaultConfig().checkMemory(0, false).unchecked)
 
 	// The page lists the same items, and those that doctor cannot see are never OK.
 	items := map[string]doctor.Finding{}
@@ -322,5 +322,5 @@ func TestChartHasMemoryForPeakLoad(t *testing.T) {
 	limit, err := humanize.ParseBytes(values.Resources.Limits.Memory)
 	require.NoError(t, err)
 	c := DefaultConfig()
-	require.Empty(t, checkMemory(uint64(c.Server.MemoryBudget+c.Groups.MemoryBudget), limit, true)) // #nosec G115 -- positive
+	require.Empty(t, c.checkMemory(limit, true))
 }

@@ -1,8 +1,6 @@
 package app
 
 import (
-	"fmt"
-
 	"github.com/dustin/go-humanize"
 	"go.uber.org/zap"
 
@@ -88,7 +86,7 @@ func (l loaded) fittedToFileLimit() Config {
 	return c
 }
 
-// fitMemoryBudget lowers the default memory_budget to half of a cgroup's memory limit, but not
+// fitMemoryBudget lowers the default memory_budget to half of the process's memory limit, but not
 // below what the largest request and the largest Fetch response need. The memory backend takes one
 // half for its records, which leaves a quarter.
 func (l *loaded) fitMemoryBudget() {
@@ -99,11 +97,24 @@ func (l *loaded) fitMemoryBudget() {
 	if l.Storage.Backend == string(chosen.Memory) {
 		share /= 2
 	}
-	budget := max(share, int64(l.Server.MaxFrameSize)+l.Server.RequestMemory, l.maxFetchMemory())
+	budget := max(share, l.minMemoryBudget())
 	if budget < l.Server.MemoryBudget {
 		l.Server.MemoryBudget = budget
-		l.origin["memory_budget"] = fmt.Sprintf("default for a cgroup memory limit of %s", humanize.IBytes(uint64(l.limits.Memory))) // #nosec G115 -- positive
+		l.origin["memory_budget"] = "default for " + l.describeMemoryLimit()
 	}
+}
+
+func (l loaded) describeMemoryLimit() string {
+	size := humanize.IBytes(uint64(l.limits.Memory)) // #nosec G115 -- positive
+	if l.limits.SmallMachine {
+		return size + ", three quarters of this machine's memory"
+	}
+	return "a cgroup memory limit of " + size
+}
+
+// minMemoryBudget is the lowest valid memory_budget.
+func (c Config) minMemoryBudget() int64 {
+	return max(int64(c.Server.MaxFrameSize)+c.Server.RequestMemory, c.maxFetchMemory())
 }
 
 // maxFetchMemory is the memory that the largest Fetch response needs. It holds its records
@@ -126,8 +137,8 @@ func (l loaded) logLimits(log *zap.Logger) {
 		log.Warn("settings were lowered to fit the limit on open files; raise it (ulimit -n, LimitNOFILE=)", fields...)
 	}
 	if l.limits.Memory > 0 && l.Server.MemoryBudget > l.limits.Memory/2 {
-		log.Warn("memory_budget is more than half of the cgroup memory limit, so a load peak may get the gateway killed; "+
-			"raise the limit, or lower memory_budget, max_frame_size and request_memory",
+		log.Warn("memory_budget is more than half of "+l.describeMemoryLimit()+", so a load peak may get the gateway killed; "+
+			"give it more memory, or lower memory_budget, max_frame_size and request_memory",
 			zap.Int64("limit", l.limits.Memory), zap.Int64("memory_budget", l.Server.MemoryBudget))
 	}
 }

@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"math"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -94,4 +95,26 @@ func TestConfigShowsTheLoweredMemoryBudget(t *testing.T) {
 	p := program{args: []string{"config"}, out: &out, err: &out, limits: resources.Limits{Memory: 512 << 20}}
 	require.Equal(t, exitOK, p.run(t.Context()))
 	require.Regexp(t, `\nmemory_budget +256MiB +default for a cgroup memory limit of 512 MiB\n`, out.String())
+
+	p.limits = resources.Limits{Memory: 384 << 20, SmallMachine: true}
+	require.Equal(t, exitOK, p.run(t.Context()))
+	require.Regexp(t, `\nmemory_budget +192MiB +default for 384 MiB, three quarters of this machine's memory\n`, out.String())
+}
+
+func TestMemoryRemedyNamesValuesThatPass(t *testing.T) {
+	t.Parallel()
+	c := DefaultConfig()
+	require.Contains(t, c.memoryRemedy(1<<30), "memory_budget to 256MiB and groups.memory_budget to 64MiB")
+	require.NotContains(t, c.memoryRemedy(1<<30-1), "memory_budget")
+	values := regexp.MustCompile(`\d+MiB`)
+	for available := uint64(1 << 30); available < 2304<<20; available += 99_999_999 {
+		named := values.FindAllString(c.checkMemory(available, true).failures[0].Remedy, -1)
+		require.Len(t, named, 2)
+		l, err := load("", nil, map[string]string{"memory_budget": named[0], "groups.memory_budget": named[1]})
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, l.Server.MemoryBudget, l.minMemoryBudget())
+		require.Empty(t, l.checkMemory(available, true))
+	}
+	c.Server.MaxFrameSize = 400 << 20
+	require.Contains(t, c.memoryRemedy(1<<30), "lower max_frame_size")
 }

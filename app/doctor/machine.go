@@ -5,10 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -66,32 +62,23 @@ func (s Setup) machine() (findings []Finding) {
 		if uint64(s.Memory) > memory/4*3 {
 			findings = append(findings, found("memory", Warn, text, "lower memory_budget and groups.memory_budget, or give the gateway more memory"))
 		} else {
-			findings = append(findings, ok("memory", "%s", text))
+			findings = append(findings, ok("memory", "%s: the budgets themselves fit (--production also checks the room for peak load)", text))
 		}
 	}
 	return findings
 }
 
 // AvailableMemory returns the memory that this process may use, if that is known.
-func AvailableMemory() (bytes uint64, known bool) { return memoryOf("/", resources.Memory()) }
+func AvailableMemory() (bytes uint64, known bool) { return memoryOf("/", resources.CgroupMemory()) }
 
 // memoryOf returns the memory that a process may use: the smaller of the machine's memory and the
 // cgroup limit (0: none). root is the root of the file system.
 func memoryOf(root string, cgroup int64) (bytes uint64, known bool) {
-	info, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
-	if err != nil {
-		return 0, false
+	memory := resources.MachineMemory(root)
+	if memory == 0 || 0 < cgroup && cgroup < memory {
+		memory = cgroup
 	}
-	for line := range strings.Lines(string(info)) {
-		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "MemTotal:" {
-			kb, err := strconv.ParseUint(fields[1], 10, 50)
-			bytes, known = kb<<10, err == nil
-		}
-	}
-	if n := uint64(cgroup); n > 0 && (!known || n < bytes) { // #nosec G115 -- not negative
-		return n, true
-	}
-	return bytes, known
+	return uint64(memory), memory > 0 // #nosec G115 -- not negative
 }
 
 // clock compares this machine's clock with the Date header of the gateway's admin listener.

@@ -15,7 +15,7 @@ const limitPollInterval = 30 * time.Second
 
 // followCgroupLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
 // garbage collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the
-// program has set is left alone.
+// program has set is left alone. On a small machine, the provider may return a part of its memory instead.
 func followCgroupLimit(cgroup memlimit.Provider) (undo func()) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 { // -1 only reads the limit; MaxInt64 means none
 		return func() {}

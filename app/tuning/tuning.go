@@ -12,7 +12,7 @@ import (
 	"runtime/metrics"
 	"sync"
 
-	"github.com/iggykafka/gateway/internal/util/cgroup"
+	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/internal/util/memdisk"
 )
 
@@ -31,9 +31,10 @@ const (
 // Start tunes the garbage collector until the returned function is called. The heap may grow to
 // limit bytes, including garbage. The heap exceeds limit only if its live part is more than half of
 // limit, because it may always double. The records of the memory backend come on top, and count only
-// once. The memory limit of a cgroup takes precedence.
+// once. The memory limit of a cgroup takes precedence. Without one, three quarters of a machine with
+// less than 2.25 GiB count as that limit.
 func Start(limit int64) (stop func()) {
-	undo := []func(){followCgroupLimit(cgroup.MemoryLimit), tuneGCPercent(limit)}
+	undo := []func(){followCgroupLimit(resources.MemoryLimit), tuneGCPercent(limit)}
 	return func() {
 		for _, f := range undo {
 			f()
