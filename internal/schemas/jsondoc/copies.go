@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 	"weak"
+
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 const (
@@ -18,6 +20,13 @@ const (
 	spareLifetime = time.Minute
 )
 
+// spareMemory is the memory of one copy beyond the first of its schema.
+type spareMemory = workmem.Claim[weak.Pointer[copies]]
+
+func newSpares() *workmem.Pool[weak.Pointer[copies]] {
+	return workmem.New[weak.Pointer[copies]](workmem.Options{Size: maxSpareBytes, Spare: 1})
+}
+
 // processSpares is shared by all schemas, so that the bound does not depend on their number.
 var processSpares = newSpares()
 
@@ -26,13 +35,14 @@ var processSpares = newSpares()
 type copies struct {
 	compile func() (*instance, error)
 	size    int // of each, in bytes
-	spares  *spares
+	spares  *workmem.Pool[weak.Pointer[copies]]
 
 	// available has a token for each idle copy that nobody has claimed.
 	available chan struct{}
 	mu        sync.Mutex
 	// idle is a stack, because the copy that was used last is still in the CPU's cache.
-	idle []*instance
+	idle       []*instance
+	spareCount int // the copies beyond the first, idle or not
 }
 
 // take returns a copy, which the caller must give to put.
@@ -42,8 +52,8 @@ func (c *copies) take(ctx context.Context) (*instance, error) {
 		return c.pop(), nil
 	default:
 	}
-	if c.spares.reserve(c) {
-		return c.add()
+	if memory := c.reserve(); memory != nil {
+		return c.add(memory)
 	}
 	select {
 	case <-c.available:
@@ -71,53 +81,41 @@ func (c *copies) pop() *instance {
 }
 
 // add compiles a copy whose memory is reserved. Its timer does not keep a schema that has left the cache.
-func (c *copies) add() (*instance, error) {
-	owner, spares, size := weak.Make(c), c.spares, c.size
+func (c *copies) add(memory *spareMemory) (*instance, error) {
 	in, err := c.compile()
 	if err != nil {
-		spares.release(owner, size)
+		c.forgetSpare()
+		memory.Release()
 		return nil, fmt.Errorf("compile the schema again: %w", err)
 	}
 	time.AfterFunc(spareLifetime, func() {
-		if c := owner.Value(); c != nil {
+		if c := memory.Key().Value(); c != nil {
 			<-c.available
 			c.pop() // the copies are all alike
+			c.forgetSpare()
 		}
-		spares.release(owner, size)
+		memory.Release()
 	})
 	return in, nil
 }
 
-// spares is the memory for the copies of schemas beyond their first.
-type spares struct {
-	mu     sync.Mutex
-	free   int
-	counts map[weak.Pointer[copies]]int
-}
-
-func newSpares() *spares { return &spares{free: maxSpareBytes, counts: map[weak.Pointer[copies]]int{}} }
-
-// reserve reports whether a schema may have another copy. It must leave as much memory as it then
+// reserve returns the memory for another copy, or nil. A schema must leave as much memory as it then
 // holds, so that lighter schemas still get theirs.
-func (s *spares) reserve(c *copies) bool {
-	owner := weak.Make(c)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	count := s.counts[owner] + 1
-	if count >= maxCopies || count*c.size > s.free-c.size {
-		return false
+func (c *copies) reserve() *spareMemory {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	memory, size := c.spares.Claim(), int64(c.size)
+	// The pool leaves as much as the earlier copies hold. Asking for twice the size does that for this one.
+	if c.spareCount+1 >= maxCopies || !memory.TryGrow(weak.Make(c), 2*size) {
+		return nil
 	}
-	s.counts[owner] = count
-	s.free -= c.size
-	return true
+	memory.Shrink(size)
+	c.spareCount++
+	return memory
 }
 
-func (s *spares) release(owner weak.Pointer[copies], size int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.free += size
-	s.counts[owner]--
-	if s.counts[owner] == 0 {
-		delete(s.counts, owner)
-	}
+func (c *copies) forgetSpare() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.spareCount--
 }

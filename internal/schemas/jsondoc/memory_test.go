@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/stretchr/testify/require"
@@ -29,7 +30,10 @@ func TestCopiesAreBoundedByTheirSize(t *testing.T) {
 					require.ErrorIs(t, err, context.DeadlineExceeded)
 					return count
 				}
-				t.Cleanup(func() { require.Len(t, c.idle, 1) })
+				t.Cleanup(func() {
+					require.Len(t, c.idle, 1)
+					require.Zero(t, c.spareCount)
+				})
 				time.AfterFunc(spareLifetime/2, func() { c.put(in) })
 			}
 		}
@@ -38,8 +42,7 @@ func TestCopiesAreBoundedByTheirSize(t *testing.T) {
 		}
 		time.Sleep(2 * spareLifetime)
 		synctest.Wait()
-		require.Equal(t, maxSpareBytes, spares.free)
-		require.Empty(t, spares.counts)
+		require.True(t, spares.Claim().TryGrow(weak.Pointer[copies]{}, maxSpareBytes), "all memory is free again")
 	})
 }
 

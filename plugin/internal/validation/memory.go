@@ -3,7 +3,6 @@ package validation
 import (
 	"context"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 const (
@@ -38,14 +38,8 @@ type Memory struct {
 	// minCost keeps a topic to two large checks for each CPU. More would only delay other requests.
 	minCost   int64
 	slowUntil *lru.Cache[*handler.Peer, time.Time]
-
-	mu     sync.Mutex
-	topics map[string]*topicShare
-}
-
-type topicShare struct {
-	bytes  *semaphore.Weighted
-	checks int // that hold bytes or wait for them
+	// topics shares the total among the topics. It cannot replace total, because a pool can be overdrawn.
+	topics *workmem.Pool[string]
 }
 
 // NewMemory returns memory that is all free.
@@ -54,7 +48,7 @@ func NewMemory() *Memory {
 	return &Memory{
 		total: semaphore.NewWeighted(totalBytes), slow: semaphore.NewWeighted(slowBytes),
 		minCost:   int64(topicBytes / (2 * runtime.GOMAXPROCS(0))),
-		slowUntil: slowUntil, topics: map[string]*topicShare{},
+		slowUntil: slowUntil, topics: workmem.New[string](workmem.Options{Size: totalBytes, Spare: 1}),
 	}
 }
 
@@ -89,41 +83,20 @@ func (m *Memory) checkInTurn(ctx context.Context, peer *handler.Peer, topic stri
 		}
 		defer m.slow.Release(min(bytes, slowBytes))
 	}
-	share := m.enter(topic)
-	defer m.leave(topic)
-	if err := share.Acquire(ctx, min(bytes, topicBytes)); err != nil {
+	share, err := m.topics.Take(ctx, topic, min(bytes, topicBytes))
+	if err != nil {
 		return err
 	}
-	defer share.Release(min(bytes, topicBytes))
+	defer share.Release()
 	if err := m.total.Acquire(ctx, min(bytes, totalBytes)); err != nil {
 		return err
 	}
 	defer m.total.Release(min(bytes, totalBytes))
 
 	began := time.Now()
-	err := check()
+	err = check()
 	if time.Since(began) > slowCheck {
 		m.slowUntil.Add(peer, time.Now().Add(slowPeriod))
 	}
 	return err
-}
-
-// enter returns the share of a topic, which exists until its last check leaves.
-func (m *Memory) enter(topic string) *semaphore.Weighted {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.topics[topic] == nil {
-		m.topics[topic] = &topicShare{bytes: semaphore.NewWeighted(topicBytes)}
-	}
-	m.topics[topic].checks++
-	return m.topics[topic].bytes
-}
-
-func (m *Memory) leave(topic string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.topics[topic].checks--
-	if m.topics[topic].checks == 0 {
-		delete(m.topics, topic)
-	}
 }

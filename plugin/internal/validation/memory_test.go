@@ -41,7 +41,7 @@ func withMemory(t *testing.T, test func(*testing.T, *Memory, holdFunc)) {
 		})
 		close(release)
 		synctest.Wait()
-		require.Empty(t, m.topics)
+		require.True(t, m.topics.Claim().TryGrow("", totalBytes))
 		require.Zero(t, m.small.Load())
 		require.True(t, m.total.TryAcquire(totalBytes) && m.slow.TryAcquire(slowBytes))
 	})
@@ -49,8 +49,8 @@ func withMemory(t *testing.T, test func(*testing.T, *Memory, holdFunc)) {
 
 func TestChecksAreBoundedByTheirCost(t *testing.T) {
 	withMemory(t, func(t *testing.T, m *Memory, hold holdFunc) {
-		for topic, want := range []int{96 << 20, 96 << 20, 0} {
-			require.Equal(t, want, hold(nil, fmt.Sprint(topic), 200, 2<<20))
+		for topic, want := range []int{96, 48, 24, 12, 6, 4, 2, 0} { // MiB, which add up to the total
+			require.Equal(t, want<<20, hold(nil, fmt.Sprint(topic), 200, 2<<20))
 		}
 		require.Equal(t, 32<<20, hold(nil, "0", 200, 1<<20), "small checks have memory of their own")
 
