@@ -8,6 +8,7 @@
 //	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
 //	go run ./bench backup -gateway bin/kafka-gateway
 //	go run ./bench validated -gateway bin/kafka-gateway
+//	go run ./bench filtered -gateway bin/recordfilter
 //	go run ./bench disk /mnt/slow
 //
 // With two or three addresses every measurement alternates between them, round by
@@ -100,13 +101,16 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == validatedCommand {
 		return runValidated(ctx, args[1:], os.Stdout)
 	}
+	if len(args) > 0 && args[0] == filteredCommand {
+		return runFiltered(ctx, args[1:], os.Stdout)
+	}
 	if len(args) > 0 && args[0] == diskCommand {
 		return runDisk(ctx, args[1:], os.Stdout)
 	}
 	o := defaults()
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.Usage = func() {
-		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench formats [flags]\n       bench clients [flags]\n       bench scaleout [flags]\n       bench backup [flags]\n       bench validated [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
+		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench formats [flags]\n       bench clients [flags]\n       bench scaleout [flags]\n       bench backup [flags]\n       bench validated [flags]\n       bench filtered [flags]\n       bench disk [flags] DIRECTORY\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
 	only := flags.String("only", "", "comma-separated measurements to run (default: throughput, latency and idle)")

@@ -58,10 +58,7 @@ func runValidated(ctx context.Context, args []string, out io.Writer) error {
 	case min(load.producers, load.batchBytes, *rounds) < 1:
 		return errors.New("-producers, -batch and -rounds must be positive")
 	}
-	programs := []*target{{name: "A", shown: *gateway}}
-	if *baseline != "" {
-		programs = append(programs, &target{name: "B", shown: *baseline})
-	}
+	programs := programsToCompare(*gateway, *baseline)
 	rep := newReport(programs, *rounds)
 	defer rep.print(out)
 	for _, n := range cores {
@@ -76,22 +73,37 @@ func runValidated(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// measureProgram runs the load on a new gateway.
-func (l validatedLoad) measureProgram(ctx context.Context, program string, cores int, put sink) error {
+// programsToCompare returns the columns of a report. baseline may be empty.
+func programsToCompare(gateway, baseline string) []*target {
+	programs := []*target{{name: "A", shown: gateway}}
+	if baseline != "" {
+		programs = append(programs, &target{name: "B", shown: baseline})
+	}
+	return programs
+}
+
+// startValidating starts a gateway that validates some topics with a JSON schema.
+func startValidating(ctx context.Context, program, topics, schema string, env ...string) (*localServer, error) {
 	g, err := newLocalServer("gateway", program)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	schema := filepath.Join(g.dir, "log.json")
-	if err := os.WriteFile(schema, []byte(logLineSchema), 0o600); err != nil {
+	file := filepath.Join(g.dir, "schema.json")
+	if err := os.WriteFile(file, []byte(schema), 0o600); err != nil {
 		g.stop()
-		return err
+		return nil, err
 	}
-	label := fmt.Sprint("GOMAXPROCS=", cores)
-	g.cmd.Env = append(os.Environ(), label)
+	g.cmd.Env = append(os.Environ(), env...)
 	g.cmd.Args = append(g.cmd.Args, "--listen", g.addr, "--admin.listen=",
-		"--plugins.jsonschema.rules.log.topics", validatedPrefix+"*", "--plugins.jsonschema.rules.log.schema", schema)
-	if err := g.run(ctx, func() error { return g.ping(ctx) }); err != nil {
+		"--plugins.jsonschema.rules.bench.topics", topics, "--plugins.jsonschema.rules.bench.schema", file)
+	return g, g.run(ctx, func() error { return g.ping(ctx) })
+}
+
+// measureProgram runs the load on a new gateway.
+func (l validatedLoad) measureProgram(ctx context.Context, program string, cores int, put sink) error {
+	label := fmt.Sprint("GOMAXPROCS=", cores)
+	g, err := startValidating(ctx, program, validatedPrefix+"*", logLineSchema, label)
+	if err != nil {
 		return err
 	}
 	defer g.stop()
@@ -155,9 +167,7 @@ type logShippers struct {
 
 // ship is one producer. It connects again whenever the gateway has closed its connection.
 func (s *logShippers) ship(ctx context.Context, topic string, batch []byte) error {
-	req := &kmsg.ProduceRequest{Version: 9, Acks: acksAll, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
-	}}
+	req := produceRequestOf(topic, batch)
 	for {
 		if err := s.shipOnConnection(ctx, req); err != nil || s.ended(ctx) {
 			return err
@@ -189,6 +199,13 @@ func (s *logShippers) shipOnConnection(ctx context.Context, req *kmsg.ProduceReq
 
 func (s *logShippers) ended(ctx context.Context) bool {
 	return ctx.Err() != nil || time.Now().After(s.until)
+}
+
+// produceRequestOf returns the request that writes a batch to a topic's first partition.
+func produceRequestOf(topic string, batch []byte) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 9, Acks: acksAll, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+	}}
 }
 
 // logLines returns a batch of JSON values that has about size bytes before compression.

@@ -67,16 +67,13 @@ func (e filterError) Unwrap() error { return e.error }
 func (e *editor) edit(
 	ctx context.Context, topic string, partition int32, b record.Batch, rejected func(index int32, reason error),
 ) ([]byte, error) {
-	if err := e.begin(ctx, topic, b); err != nil {
+	if err := e.begin(ctx, queueOf(topic, b, e.produced), b); err != nil {
 		return nil, err
 	}
 	e.rewriter.Limit, e.rewriter.Shorten = maxBatchBytes, e.marksGaps
 	index, firstRejection := int32(-1), time.Time{}
 	out, err := e.rewriter.Rewrite(ctx, b, func(r *record.Record) (record.Edit, error) {
 		index++
-		if index == 0 { // the whole batch has been decompressed
-			e.endDecoding()
-		}
 		if !firstRejection.IsZero() && time.Since(firstRejection) > listingTime {
 			return 0, errListedEnough
 		}

@@ -23,13 +23,18 @@ import (
 // A gap marker takes the consumer past rejected records at the end of a batch. In versions that
 // cannot have one, the batch keeps its offsets, as after compaction. Batches that no longer fit
 // the response are cut from the end of their partition, and the consumer fetches them again.
+// So are those that remain when the request's turn is over (turns.go).
 func (f *filter) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) error {
 	run := fetchRun{filter: f, call: call, req: req, resp: resp}
 	defer run.close()
-	for i := range resp.Topics {
-		if err := run.filterTopic(ctx, &resp.Topics[i]); err != nil {
+	topics := f.rotation.order(resp.Topics)
+	for i := range topics {
+		if err := run.filterTopic(ctx, &topics[i]); err != nil {
 			return err
 		}
+	}
+	if run.turn.over {
+		f.rotation.extend()
 	}
 	return nil
 }
@@ -43,6 +48,7 @@ type fetchRun struct {
 	// hasRecords is set once the response has a batch. The first batch is sent whatever
 	// its size (KIP-74), or the consumer could never get past it.
 	hasRecords bool
+	turn       turn
 
 	// The fields below are set at the first filtered topic.
 	editor *editor
@@ -133,7 +139,7 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 	}
 	limit = min(len(stored)+r.spare, limit)
 	out := output{records: stored[:0:0], stored: stored}
-	for rest := stored; len(rest) > 0; {
+	for rest := stored; len(rest) > 0 && r.turn.continues(&r.editor.workspace); {
 		batch, after, err := record.Parse(rest)
 		var edited []byte
 		if err != nil {

@@ -71,6 +71,7 @@ type filter struct {
 	log        *zap.Logger
 	warnings   *rate.Sometimes
 	rejections *rejectionLog
+	rotation   *rotation
 	rejected   struct{ produce, fetch prometheus.Counter }
 }
 
@@ -90,7 +91,7 @@ func newFilter(plugin string, f Filter, store backend.Backend, log *zap.Logger, 
 			return nil, fmt.Errorf("invalid topic pattern %q: use a topic name with the wildcards * and ?, not a regular expression", pattern)
 		}
 	}
-	created := &filter{Filter: f, plugin: plugin, store: store, log: log, warnings: &rate.Sometimes{Interval: time.Minute}}
+	created := &filter{Filter: f, plugin: plugin, store: store, log: log, warnings: &rate.Sometimes{Interval: time.Minute}, rotation: new(rotation)}
 	if !active {
 		return created, nil
 	}

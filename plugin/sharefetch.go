@@ -44,6 +44,7 @@ type shareFetchRun struct {
 	call     handler.Call
 	delivery *share.Delivery
 	editor   *editor
+	turn     turn
 	// hasRecords and spare are as in fetchRun.
 	hasRecords bool
 	spare      int
@@ -93,7 +94,7 @@ type sharePartition struct {
 	removed []window.Range // the offsets that the member does not get
 }
 
-// errResponseFull means that a filtered batch does not fit in the response.
+// errResponseFull means that a filtered batch does not fit in the response, or that the request's turn is over.
 var errResponseFull = errors.New("the response is full")
 
 // filterPartition replaces a partition's batches with filtered ones, up to the first that cannot be delivered.
@@ -130,6 +131,9 @@ func (r *shareFetchRun) addBatches(ctx context.Context, p *sharePartition, store
 
 // addBatch filters a batch, and adds it to the partition's output within a limit on its bytes.
 func (r *shareFetchRun) addBatch(ctx context.Context, p *sharePartition, batch record.Batch, limit int) error {
+	if !r.turn.continues(&r.editor.workspace) {
+		return errResponseFull
+	}
 	edited, rejected, err := r.edit(ctx, p, batch)
 	if err != nil {
 		return err

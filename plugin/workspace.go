@@ -2,62 +2,111 @@ package plugin
 
 import (
 	"context"
+	"math/bits"
 	"sync"
+	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/requests/budget"
 )
 
+// A batch does not say how much memory filtering it takes. That shows only as it is decompressed, and as the filter
+// changes its records. Charging too little lets a burst exhaust the process. Charging too much lets few requests run at
+// once, which is slow if the filter waits for another service. So a workspace keeps a request's charge close to what
+// the request holds at each moment.
+//
+// For example, a filter changes every record of an lz4 batch of 60 KB, which has 1 MB of records. Buffers count twice,
+// because they may double as they grow.
+//
+//	Step                        Charge   What has changed
+//	The batch begins            0.2 MB   The request has waited in its queue, for the decoder's memory.
+//	It has been decompressed    2 MB     The records have a buffer, and the decoder is returned.
+//	The first record changes    6 MB     The whole new batch is reserved, before and after compression.
+//	It is being compressed      8 MB     An encoder runs.
+//	It is done                  6 MB     The buffers stay for the request's next batch.
+//	The workspace closes        0        The buffers are idle, until a request with a similar batch borrows them.
+//
+// Each increase can wait. Package workmem explains why those waits cannot deadlock.
+
 const (
 	// reserveStep is the unit in which memory is reserved, so that few records need to.
 	reserveStep = 16 << 10
-	// maxPooledRecord is the largest memory for one record that idle buffers keep, and maxPooledBatch that for a batch.
-	maxPooledRecord, maxPooledBatch = 1 << 20, 16 << 20
+	// maxPooledRecord is the largest memory for one record that idle buffers keep.
+	maxPooledRecord = 1 << 20
+	// Idle buffers of class n cost at most 2^n bytes, which is from 256 KiB to 16 MiB.
+	minClass, maxClass = 18, 24
 	// smallBatch is the size in bytes up to which a batch does not queue behind the larger ones of its topic.
 	smallBatch = 2 << 10
 )
 
 // buffers are reused from batch to batch, and from request to request.
 type buffers struct {
-	rewriter record.Rewriter
-	copied   []byte
-	headers  []Header
-	encoded  record.Headers
+	rewriter     record.Rewriter
+	rewriterCost int64 // what it has last reported
 
-	// These are the most that a batch and a record have needed, and so cover the fields above.
-	batchCost, recordCost int64
+	// These hold the copy of one record.
+	copied     []byte
+	headers    []Header
+	encoded    record.Headers
+	recordCost int64 // the most that a record has needed
 }
 
-var idleBuffers = sync.Pool{New: func() any { return new(buffers) }}
+func (b *buffers) cost() int64 { return b.rewriterCost + b.recordCost }
+
+// idleBuffers has a pool for each class, so that a small batch is not charged for the buffers of a large one.
+var idleBuffers [maxClass + 1]sync.Pool
+
+// classOf returns the class whose buffers are ample for a batch. A wrong guess only prevents their reuse.
+func classOf(b record.Batch) int {
+	const perPlainByte, perCompressedByte, perCompressedRecord = 8, 128, 4 << 10
+	ample := perPlainByte * int64(len(b.Bytes))
+	if b.Codec() != record.None {
+		ample = max(perCompressedByte*int64(len(b.Bytes)), perCompressedRecord*int64(b.Count))
+	}
+	return min(max(bits.Len64(uint64(ample)), minClass), maxClass) // #nosec G115 -- positive
+}
+
+// queueOf names the queue in which a batch waits for memory. A topic's producers do not wait behind its consumers.
+func queueOf(topic string, b record.Batch, produced bool) string {
+	queue := topic
+	if !produced {
+		queue += " (fetch)"
+	}
+	if len(b.Bytes) <= smallBatch {
+		queue += " (small)"
+	}
+	return queue
+}
 
 // workspace is an editor's memory, and charges it to a request.
 type workspace struct {
 	call     handler.Call
-	*buffers // nil before the first batch
+	*buffers     // nil before the first batch
+	class    int // of the largest batch so far
 
-	queue    string // in which the current batch waits for memory
-	decoder  int64  // the memory of its decoder, while that is in use
+	queue    string // of the current batch
 	reserved int64
+
+	began  time.Time     // when the first batch did
+	waited time.Duration // for memory, since then
 }
 
-// begin waits for the memory with which a batch can be started.
-func (w *workspace) begin(ctx context.Context, topic string, b record.Batch) error {
-	w.queue = topic
-	if len(b.Bytes) <= smallBatch {
-		w.queue += " (small)"
-	}
-	decoder := b.DecoderMemory()
-	w.decoder = decoder
-	if err := w.reserve(ctx); err != nil {
-		return err
-	}
+// begin prepares for a batch.
+func (w *workspace) begin(ctx context.Context, queue string, b record.Batch) error {
+	w.queue = queue
+	w.class = max(w.class, classOf(b))
 	if w.buffers == nil {
+		w.began = time.Now()
+		// The request takes its turn before it borrows buffers, so that it holds none in the queue.
+		if err := w.charge(ctx, b.DecoderMemory()); err != nil {
+			return err
+		}
 		w.buffers = w.borrow()
 	}
 	w.rewriter.Reserve = func(total int64) error {
-		w.batchCost = max(w.batchCost, total-decoder)
-		return w.reserve(ctx)
+		w.rewriterCost = total
+		return w.charge(ctx, w.cost())
 	}
 	return nil
 }
@@ -65,20 +114,12 @@ func (w *workspace) begin(ctx context.Context, topic string, b record.Batch) err
 // borrow returns idle buffers if their memory can be charged at once, and otherwise empty ones. So a request that
 // waits never holds more than it has reserved.
 func (w *workspace) borrow() *buffers {
-	idle := idleBuffers.Get().(*buffers)
-	cost := idle.batchCost + idle.recordCost
-	if !budget.ForFilters(w.call).TryReserve(w.queue, cost) {
+	idle, ok := idleBuffers[w.class].Get().(*buffers)
+	if !ok || !budget.ForFilters(w.call).TryReserve(w.queue, idle.cost()) {
 		return new(buffers)
 	}
-	w.reserved += cost
+	w.reserved += idle.cost()
 	return idle
-}
-
-// endDecoding returns the decoder's memory, which can be ten times that of the batch.
-func (w *workspace) endDecoding() {
-	budget.Return(w.call, w.decoder)
-	w.reserved -= w.decoder
-	w.decoder = 0
 }
 
 // fitRecord reserves the memory for the copy of a record.
@@ -87,37 +128,47 @@ func (w *workspace) fitRecord(ctx context.Context, cost int64) error {
 		return nil
 	}
 	w.recordCost = cost
-	return w.reserve(ctx)
+	return w.charge(ctx, w.cost())
 }
 
-// reserve charges what the decoder and the buffers need beyond the reserved bytes.
-func (w *workspace) reserve(ctx context.Context) error {
-	missing := w.decoder - w.reserved
-	if w.buffers != nil {
-		missing += w.batchCost + w.recordCost
+// charge raises or lowers the reserved bytes to need, or to at most one step more.
+func (w *workspace) charge(ctx context.Context, need int64) error {
+	switch {
+	case need > w.reserved:
+		missing := max(need-w.reserved, reserveStep)
+		if err := w.reserveForRequest(ctx, missing); err != nil {
+			return err
+		}
+		w.reserved += missing
+	case need < w.reserved-reserveStep:
+		budget.Return(w.call, w.reserved-need)
+		w.reserved = need
 	}
-	if missing <= 0 {
-		return nil
-	}
-	missing = max(missing, reserveStep)
-	if err := w.reserveForRequest(ctx, missing); err != nil {
-		return err
-	}
-	w.reserved += missing
 	return nil
 }
 
 // reserveForRequest charges memory that close does not return.
 func (w *workspace) reserveForRequest(ctx context.Context, bytes int64) error {
-	return budget.ForFilters(w.call).Reserve(ctx, w.queue, bytes)
+	before := time.Since(w.began)
+	err := budget.ForFilters(w.call).Reserve(ctx, w.queue, bytes)
+	w.waited += time.Since(w.began) - before
+	return err
+}
+
+// timeInUse returns the time since the first batch began, without the waits for memory.
+func (w *workspace) timeInUse() time.Duration {
+	if w.buffers == nil {
+		return 0
+	}
+	return time.Since(w.began) - w.waited
 }
 
 // close returns the memory. Another batch may begin afterwards.
 func (w *workspace) close() {
-	if b := w.buffers; b != nil && b.batchCost <= maxPooledBatch && max(b.recordCost, int64(b.encoded.Bytes())) <= maxPooledRecord {
+	if b := w.buffers; b != nil && b.cost() <= 1<<w.class && max(b.recordCost, int64(b.encoded.Bytes())) <= maxPooledRecord {
 		b.rewriter.Reserve = nil
 		clear(b.headers[:cap(b.headers)])
-		idleBuffers.Put(b)
+		idleBuffers[w.class].Put(b)
 	}
 	budget.Return(w.call, w.reserved)
 	*w = workspace{call: w.call}

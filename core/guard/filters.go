@@ -33,18 +33,16 @@ type sparing struct {
 	reserve int64
 }
 
-func (s sparing) TryAcquire(n int64) bool {
-	if !s.Semaphore.TryAcquire(n + s.reserve) {
-		return false
-	}
-	s.Release(s.reserve)
-	return true
-}
+func (s sparing) TryAcquire(n int64) bool { return s.TryAcquireLeaving(n, s.reserve) }
 
 // ForFilters returns the lease's access to the record filters' share of the budget.
 func (l *Lease) ForFilters() filtermem.Memory { return filterLease{l} }
 
 type filterLease struct{ *Lease }
+
+var _ filtermem.Queued = filterLease{}
+
+func (l filterLease) BlocksQueue() bool { return l.filtered.BlocksKey() }
 
 func (l filterLease) TryReserve(queue string, n int64) bool {
 	b := l.budget
@@ -74,17 +72,15 @@ func (l filterLease) Reserve(ctx context.Context, queue string, n int64) error {
 	if total := l.held + l.filtered.Held() + n; total > b.onTime {
 		return b.refuseTooLarge(total)
 	}
-	if l.filtered.GrowAtOnce(queue, n) {
-		b.used.Add(n)
-		return nil
-	}
 	began := time.Now()
 	ctx, end := grace.WithTimeout(ctx, filterWait)
 	defer end()
-	err := l.filtered.Grow(ctx, queue, n)
+	queued, err := l.filtered.Grow(ctx, queue, n)
 	waited := time.Since(began)
 	refused := errors.Is(err, context.DeadlineExceeded)
-	b.RecordWait(waited, refused)
+	if queued {
+		b.RecordWait(waited, refused)
+	}
 	if refused {
 		return fmt.Errorf("%w: clients send or fetch more than the record filters can process, and a request has waited for %v",
 			ErrBudget, waited.Round(time.Millisecond))

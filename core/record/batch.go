@@ -20,6 +20,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 )
 
 // HeaderSize is the length in bytes of a batch header, from the base offset to
@@ -80,11 +82,11 @@ const (
 
 // Where the header fields lie.
 const (
-	atLength        = 8
+	atLength        = batchformat.AtLength
 	atLeaderEpoch   = 12
-	atMagic         = 16
-	atCRC           = 17
-	atAttributes    = 21
+	atMagic         = batchformat.AtMagic
+	atCRC           = batchformat.AtCRC
+	atAttributes    = batchformat.AfterCRC
 	atLastDelta     = 23
 	atBaseTimestamp = 27
 	atMaxTimestamp  = 35
@@ -93,7 +95,7 @@ const (
 	atBaseSequence  = 53
 	atCount         = 57
 	// lengthOverhead is what comes before the bytes that the length counts.
-	lengthOverhead = 12
+	lengthOverhead = batchformat.AfterLength
 )
 
 // Codec returns how the records are compressed.

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 )
 
 // Edit says what happens to one record of a batch that is rewritten.
@@ -18,25 +20,26 @@ const (
 	Removed
 )
 
-// encoderMemory is about what an encoder of any codec holds, in bytes.
-const encoderMemory = 2 << 20
-
 // Rewriter changes or removes the records of batches. It keeps memory from one batch to
 // the next; one goroutine at a time may use it.
 type Rewriter struct {
 	// Limit bounds the decompressed records of a batch, and how much a batch may grow.
 	Limit int
 	// Reserve is told the total memory that the current batch needs, before that memory
-	// is allocated. Its error ends the rewrite.
+	// is allocated. That includes the buffers that are kept from earlier batches. The total
+	// falls when a decoder or an encoder has ended. Its error ends the rewrite.
 	Reserve func(total int64) error
 	// Shorten makes a new batch end with its last record, instead of spanning the old offsets. A
 	// batch without records still spans them.
 	Shorten bool
 
-	plain    []byte // a header and the decompressed records
-	out      []byte
-	build    Builder
-	readCost int64 // the memory needed to read the current batch
+	plain []byte // a header and the decompressed records
+	out   []byte
+	build Builder
+
+	bufferCost   int64 // the most that a batch has needed for the fields above
+	readCost     int64 // what the current batch needs for plain
+	reservedSize int   // the size that the new batch may reach without more memory
 }
 
 // Rewrite calls edit for each record of b. If edit changes or removes any, Rewrite
@@ -79,41 +82,71 @@ func (w *Rewriter) Rewrite(ctx context.Context, b Batch, edit func(*Record) (Edi
 	if err != nil || !building {
 		return nil, err
 	}
+	if b.Codec() != None && w.build.Count() > 0 {
+		if err := w.reserve(0, batchformat.EncoderBytes); err != nil {
+			return nil, err
+		}
+	}
 	w.out = w.finish(b)
+	if err := w.releaseCodec(); err != nil {
+		return nil, err
+	}
 	return w.out, nil
 }
 
+// reserve asks for buffers of a size, unless it has larger ones, and for the memory of a decoder or an encoder.
+func (w *Rewriter) reserve(buffers, codec int64) error {
+	buffers = max(buffers, w.bufferCost)
+	if err := w.Reserve(buffers + codec); err != nil {
+		return err
+	}
+	w.bufferCost = buffers
+	return nil
+}
+
+// releaseCodec reports that only the buffers are still in use.
+func (w *Rewriter) releaseCodec() error { return w.Reserve(w.bufferCost) }
+
 // Trim drops buffers that are too large to keep for the next batch.
+//
+// Deprecated: Use a new Rewriter once Reserve has been told more than you want to keep.
 func (w *Rewriter) Trim() {
 	if max(cap(w.plain), cap(w.out), cap(w.build.out), cap(w.build.plain)) > keptPlain {
 		w.plain, w.out, w.build = nil, nil, Builder{}
+		w.bufferCost = 0
 	}
 }
 
 // decompress returns a batch that is good only for reading b's records without a decoder.
 func (w *Rewriter) decompress(ctx context.Context, b Batch) (Batch, error) {
-	decoder := b.DecoderMemory()
-	w.readCost = decoder
+	w.readCost = 0
 	if b.Codec() == None {
 		return b, nil
 	}
-	if err := w.Reserve(decoder); err != nil {
+	decoder, err := b.plan()
+	if err != nil {
+		return b, err
+	}
+	if err := w.reserve(0, decoder.memory); err != nil {
 		return b, err
 	}
 	w.plain = append(w.plain[:0], b.Bytes[:HeaderSize]...)
-	err := b.writeRecords(ctx, writerFunc(func(p []byte) (int, error) {
+	err = decoder.writeTo(ctx, writerFunc(func(p []byte) (int, error) {
 		size := len(w.plain) + len(p)
 		if size-HeaderSize > w.Limit {
 			return 0, ErrTooLong
 		}
-		w.readCost = decoder + 2*int64(size) // append may double the capacity
-		if err := w.Reserve(w.readCost); err != nil {
+		w.readCost = 2 * int64(size) // append may double the capacity
+		if err := w.reserve(w.readCost, decoder.memory); err != nil {
 			return 0, err
 		}
 		w.plain = append(w.plain, p...)
 		return len(p), nil
 	}))
-	return Batch{Bytes: w.plain, Count: b.Count}, err
+	if err != nil {
+		return b, err
+	}
+	return Batch{Bytes: w.plain, Count: b.Count}, w.releaseCodec()
 }
 
 type writerFunc func([]byte) (int, error)
@@ -124,6 +157,7 @@ var errCopied = errors.New("the leading records are copied")
 
 // begin starts the new batch with the first n records of the old one.
 func (w *Rewriter) begin(ctx context.Context, b, plain Batch, n int) error {
+	w.reservedSize = 0
 	w.build.Begin(w.out[:0], Start{BaseOffset: b.BaseOffset, BaseTimestamp: b.BaseTimestamp, Codec: b.Codec()})
 	err := plain.Read(ctx, math.MaxInt32, func(r *Record) error {
 		if w.build.Count() == n {
@@ -139,19 +173,36 @@ func (w *Rewriter) begin(ctx context.Context, b, plain Batch, n int) error {
 
 func (w *Rewriter) add(b Batch, r *Record) error {
 	size := w.build.Size() + RecordSize(r)
-	original, cost := len(b.Bytes), 2*int64(size)
+	original, copies := len(b.Bytes), int64(1)
 	if b.Codec() != None {
 		// The records exist twice: before and after compression.
-		original, cost = len(w.plain), 2*cost+encoderMemory
+		original, copies = len(w.plain), 2
 	}
 	if size-original > w.Limit {
 		return ErrTooLong
 	}
-	if err := w.Reserve(w.readCost + cost); err != nil {
-		return err
+	if size > w.reservedSize {
+		w.reservedSize = size + w.expectedRest(b, size, original)
+		if err := w.reserve(w.readCost+2*copies*int64(w.reservedSize), 0); err != nil {
+			return err
+		}
 	}
 	w.build.Add(r)
 	return nil
+}
+
+// expectedRest estimates how many bytes will follow the record that brings the new batch to a size.
+//
+// They are reserved in one step. If concurrent rewrites grew record by record, they would all run out of memory
+// halfway, and then have to finish one at a time.
+func (w *Rewriter) expectedRest(b Batch, size, original int) int {
+	const most = 2 << 20 // so that a huge batch is not refused for records that may yet be removed
+	if size <= original {
+		return min(original-size, most)
+	}
+	added := int64(w.build.Count() + 1)
+	left := max(int64(b.Count)-added, 0)
+	return int(min(left*int64(size)/added, most))
 }
 
 func (w *Rewriter) finish(b Batch) []byte {

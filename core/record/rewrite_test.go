@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 )
 
 // transactionalBatch returns a batch of a transaction at offset 100, with one record for
@@ -106,6 +108,29 @@ func TestRewriteIsBounded(t *testing.T) {
 		return record.Changed, nil
 	})
 	require.ErrorIs(t, err, record.ErrTooLong)
+}
+
+func TestRewriteReservesInFewSteps(t *testing.T) {
+	const records = 1000
+	b := transactionalBatch(t, record.LZ4, slices.Repeat([][]byte{make([]byte, 500)}, records)...)
+	for _, size := range []int{100, 500, 1000} {
+		var totals []int64 // from the first record on
+		w := unlimitedRewriter()
+		_, err := w.Rewrite(t.Context(), b, func(r *record.Record) (record.Edit, error) {
+			w.Reserve = func(total int64) error {
+				totals = append(totals, total)
+				return nil
+			}
+			r.Value = make([]byte, size)
+			return record.Changed, nil
+		})
+		require.NoError(t, err)
+		require.LessOrEqual(t, len(totals), 5)
+		slices.Reverse(totals)
+		buffers := totals[0]
+		require.Greater(t, buffers, int64(records*(2*500+4*size)))
+		require.Equal(t, []int64{buffers, buffers + batchformat.EncoderBytes, buffers}, totals[:3], "the encoder counts only while it runs")
+	}
 }
 
 // A new checksum must not hide that the old one was wrong.

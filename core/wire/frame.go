@@ -178,7 +178,9 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 	at := 0
 	for _, part := range parts {
 		at += copy(f.Payload[at:], part.B)
+		r.pool.Put(part)
 	}
+	clear(parts) // the lease does not cover them beside the whole, and the rest may take long to arrive
 	err := r.fill(f.Payload[at:])
 	r.lastSize, r.lastAt = size, time.Now()
 	return err

@@ -11,13 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/storage/archive"
-)
-
-// These are positions in a record batch. Its length and its CRC each cover all that follows them.
-const (
-	atLength, afterLength = 8, 12
-	atMagic               = 16
-	atCRC, afterCRC       = 17, 21
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -64,17 +58,17 @@ func (c *BatchChecker) readBatch(maxSize int64) (size int64, intact bool, _ erro
 	if maxSize < record.HeaderSize {
 		return 0, false, nil
 	}
-	header, err := c.next(afterCRC)
+	header, err := c.next(batchformat.AfterCRC)
 	if err != nil {
 		return 0, false, err
 	}
-	size = afterLength + int64(binary.BigEndian.Uint32(header[atLength:]))
-	if size < record.HeaderSize || size > maxSize || header[atMagic] != 2 {
+	size = batchformat.AfterLength + int64(binary.BigEndian.Uint32(header[batchformat.AtLength:]))
+	if size < record.HeaderSize || size > maxSize || header[batchformat.AtMagic] != 2 {
 		return 0, false, nil
 	}
-	want := binary.BigEndian.Uint32(header[atCRC:])
+	want := binary.BigEndian.Uint32(header[batchformat.AtCRC:])
 	var sum uint32
-	for left := size - afterCRC; left > 0; {
+	for left := size - batchformat.AfterCRC; left > 0; {
 		piece, err := c.next(left)
 		if err != nil {
 			return 0, false, err

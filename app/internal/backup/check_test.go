@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/storage/archive"
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 )
 
 // The checker must agree with package record.
@@ -19,7 +20,7 @@ func FuzzBatchChecker(f *testing.F) {
 	small := recordtest.Values("a").Batch(f).Bytes
 	whole := slices.Concat(small, recordtest.Values(strings.Repeat("x", 10_000)).Batch(f).Bytes, small)
 	f.Add(whole)
-	for _, i := range []int{0, atLength, afterLength - 1, atMagic, atCRC, len(small), 9000, len(whole) - 1} {
+	for _, i := range []int{0, batchformat.AtLength, batchformat.AfterLength - 1, batchformat.AtMagic, batchformat.AtCRC, len(small), 9000, len(whole) - 1} {
 		changed := bytes.Clone(whole)
 		changed[i] ^= 0x81
 		f.Add(changed)

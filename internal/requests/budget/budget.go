@@ -41,6 +41,12 @@ func ForFilters(call handler.Call) filtermem.Memory {
 	return withoutShare{call}
 }
 
+// BlocksFilterQueue reports whether other requests wait behind this one for the memory of record filters.
+func BlocksFilterQueue(call handler.Call) bool {
+	queued, ok := ForFilters(call).(filtermem.Queued)
+	return ok && queued.BlocksQueue()
+}
+
 // withoutShare makes ordinary reservations, for a handler.Memory that is not the dispatcher's.
 type withoutShare struct{ call handler.Call }
 

@@ -18,6 +18,12 @@ type Memory interface {
 	TryReserve(queue string, bytes int64) bool
 }
 
+// Queued is a Memory that knows who waits for it.
+type Queued interface {
+	// BlocksQueue reports whether the request holds memory while others wait in the queue that it has last named.
+	BlocksQueue() bool
+}
+
 // Source is a handler.Memory whose budget has a share for filters.
 type Source interface {
 	ForFilters() Memory

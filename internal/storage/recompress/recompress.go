@@ -9,14 +9,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
 const (
 	// memoryBytes bounds the conversions of a store, and their results. One conversion may exceed it.
 	memoryBytes = 128 << 20
-	// EncoderBytes is about what an encoder of any codec holds.
-	EncoderBytes = 2 << 20
 	// The size of a copy is unknown in advance. The first attempt allows for usualBytes, which clients do not exceed
 	// by default, or for growth times the batch. Each further attempt allows for growth times as much.
 	usualBytes = 1 << 20
@@ -56,7 +55,7 @@ func (c *Converter) Convert(
 	}
 	attempts := workmem.Attempts{
 		First: max(usualBytes, growth*int64(len(b.Bytes))), Last: int64(limit), Factor: growth,
-		Fixed:    b.DecoderMemory() + EncoderBytes,
+		Fixed:    b.DecoderMemory() + batchformat.EncoderBytes,
 		Copies:   2, // while its buffer grows, the copy exists twice
 		TooSmall: func(err error) bool { return errors.Is(err, record.ErrTooLong) },
 	}

@@ -46,6 +46,13 @@ func (s *Semaphore) TryAcquireSpare(n int64) bool {
 	return s.spare.serveAtOnce(n, s.takeSpare)
 }
 
+// TryAcquireLeaving is TryAcquire, but also fails unless reserve bytes stay free.
+func (s *Semaphore) TryAcquireLeaving(n, reserve int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.takeLeaving(n, reserve)
+}
+
 // Place returns the place of a new request whose parts have size bytes together.
 func (s *Semaphore) Place(size int64) *Place {
 	s.mu.Lock()
@@ -107,10 +114,12 @@ func (s *Semaphore) serveLocked() {
 	s.spare.serve(s.takeSpare)
 }
 
-func (s *Semaphore) takeSpare(n int64) bool {
-	if !s.sem.TryAcquire(n + s.reserve) {
+func (s *Semaphore) takeSpare(n int64) bool { return s.takeLeaving(n, s.reserve) }
+
+func (s *Semaphore) takeLeaving(n, reserve int64) bool {
+	if !s.sem.TryAcquire(n + reserve) {
 		return false
 	}
-	s.sem.Release(s.reserve)
+	s.sem.Release(reserve)
 	return true
 }

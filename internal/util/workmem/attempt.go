@@ -17,7 +17,7 @@ type Attempts struct {
 func (p *Pool[K]) Attempt(ctx context.Context, key K, a Attempts, try func(size int64) error) (*Claim[K], error) {
 	claim := p.Claim()
 	for size := min(a.First, a.Last); ; size = min(size*a.Factor, a.Last) {
-		if err := claim.Grow(ctx, key, a.Fixed+a.Copies*size); err != nil {
+		if _, err := claim.Grow(ctx, key, a.Fixed+a.Copies*size); err != nil {
 			return nil, err
 		}
 		err := try(size)

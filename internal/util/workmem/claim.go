@@ -26,6 +26,17 @@ func (c *Claim[K]) Held() int64 {
 // Key returns the key that the claim counts for.
 func (c *Claim[K]) Key() K { return c.key }
 
+// BlocksKey reports whether the claim holds memory while other tasks of its key wait.
+func (c *Claim[K]) BlocksKey() bool {
+	if c.Held() == 0 {
+		return false
+	}
+	p := c.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.waiting[c.key]) > 0
+}
+
 // TryGrow is Grow, but reports false instead of waiting or overdrawing the pool.
 func (c *Claim[K]) TryGrow(key K, n int64) bool {
 	p := c.pool
@@ -35,36 +46,29 @@ func (c *Claim[K]) TryGrow(key K, n int64) bool {
 	return p.position(c) == 0 && p.grant(c, n)
 }
 
-// GrowAtOnce is Grow, but reports false instead of waiting.
-func (c *Claim[K]) GrowAtOnce(key K, n int64) bool {
-	p := c.pool
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.growAtOnce(c, key, n)
-}
-
-// Grow waits for n more bytes. The whole claim then counts for key. Its only error is that of ctx.
-func (c *Claim[K]) Grow(ctx context.Context, key K, n int64) error {
+// Grow waits for n more bytes, and reports whether it had to queue. The whole claim then counts for key. Its only error
+// is that of ctx.
+func (c *Claim[K]) Grow(ctx context.Context, key K, n int64) (queued bool, _ error) {
 	if n <= 0 {
-		return nil
+		return false, nil
 	}
 	w := c.growOrEnqueue(key, n)
 	if w == nil {
-		return nil
+		return false, nil
 	}
 	select {
 	case <-w.granted:
-		return nil
+		return true, nil
 	case <-ctx.Done():
 	}
 	p := c.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.dequeue(w) { // it was granted meanwhile
-		return nil
+		return true, nil
 	}
 	p.serve()
-	return ctx.Err()
+	return true, ctx.Err()
 }
 
 // growOrEnqueue returns nil if the claim has grown.
@@ -72,7 +76,8 @@ func (c *Claim[K]) growOrEnqueue(key K, n int64) *waiter[K] {
 	p := c.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.growAtOnce(c, key, n) {
+	p.assign(c, key)
+	if p.position(c) == 0 && (p.grant(c, n) || p.overdraw(c, n)) {
 		return nil
 	}
 	return p.enqueue(c, n)

@@ -11,6 +11,8 @@
 //
 // The rejected alternative is to reserve the worst case in advance. That is a hundred times the usual need, so only a
 // few tasks could run at once.
+//
+// core/guard/README.md lists the pools, among the other bounds on memory.
 package workmem
 
 import (
@@ -71,7 +73,7 @@ func (p *Pool[K]) Claim() *Claim[K] { return &Claim[K]{pool: p} }
 // Take waits for a claim of n bytes.
 func (p *Pool[K]) Take(ctx context.Context, key K, n int64) (*Claim[K], error) {
 	c := p.Claim()
-	if err := c.Grow(ctx, key, n); err != nil {
+	if _, err := c.Grow(ctx, key, n); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -111,12 +113,6 @@ func (p *Pool[K]) count(c *Claim[K], n int64) {
 	if p.usedBy[c.key] == 0 {
 		delete(p.usedBy, c.key)
 	}
-}
-
-// growAtOnce gives a claim n bytes, within or beyond the pool, unless it has to wait.
-func (p *Pool[K]) growAtOnce(c *Claim[K], key K, n int64) bool {
-	p.assign(c, key)
-	return p.position(c) == 0 && (p.grant(c, n) || p.overdraw(c, n))
 }
 
 // grant gives a claim n bytes of the pool, if its key may have them.

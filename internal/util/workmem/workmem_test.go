@@ -42,7 +42,7 @@ func TestGrowingTasksFinishWithinTheBound(t *testing.T) {
 					}
 					for range steps {
 						n := 1 + random.Int64N(largestStep)
-						if c.Grow(ctx, random.IntN(3), n) != nil {
+						if _, err := c.Grow(ctx, random.IntN(3), n); err != nil {
 							break
 						}
 						assert.LessOrEqual(t, total.Add(n), min(size, parentSize)+steps*largestStep)

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/storage/recompress"
+	"github.com/iggykafka/gateway/internal/storage/batchformat"
 	"github.com/iggykafka/gateway/internal/util/workmem"
 )
 
@@ -57,7 +57,7 @@ func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error
 func (f *Filter) rebuildCompressed(ctx context.Context, b record.Batch) (record.Batch, error) {
 	attempts := workmem.Attempts{
 		First: usualFilteredBytes, Last: math.MaxInt32, Factor: filterGrowth,
-		Fixed:    b.DecoderMemory() + recompress.EncoderBytes,
+		Fixed:    b.DecoderMemory() + batchformat.EncoderBytes,
 		Copies:   3, // the buffer of the kept records grows by doubling, and the current record has its own
 		TooSmall: func(err error) bool { return errors.Is(err, record.ErrTooLong) },
 	}

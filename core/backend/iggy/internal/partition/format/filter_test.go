@@ -38,7 +38,8 @@ func TestFilterWaitsForTheMemoryOfLargeBatches(t *testing.T) {
 		}
 		other, err := shared.filters.Take(t.Context(), backend.Partition{Index: 1}, maxFilterBytes-8<<20)
 		require.NoError(t, err)
-		require.NoError(t, other.Grow(t.Context(), other.Key(), maxFilterBytes)) // it also has the overdraft
+		_, err = other.Grow(t.Context(), other.Key(), maxFilterBytes) // it also has the overdraft
+		require.NoError(t, err)
 
 		require.NoError(t, apply(small))
 		require.ErrorIs(t, apply(largeTogether), context.DeadlineExceeded)
