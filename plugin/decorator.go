@@ -9,15 +9,19 @@ import (
 // some methods. Everything in the gateway then uses the result. A nil decorator does nothing.
 //
 // The optional capabilities of next, such as backend.Health, remain available through
-// backend.As. A decorator overrides a capability by implementing it.
+// backend.As. A decorator overrides a capability by implementing it, and only then intercepts its
+// calls. Fetch without copying is lost, and so is backend.Concurrent without the part [Concurrent].
 //
-// After a call has failed, the gateway probes the backend through its decorators. It repeats reads,
-// and appends a transactional batch without a guard, which the backend refuses. Its producer ID is
-// math.MaxInt64, and it has one empty record or none. Pass it on like any other batch.
+// After a call has failed, the gateway probes the backend through its decorators every five seconds.
+// It repeats reads, and appends a transactional batch without a guard, which the backend refuses. Its
+// producer ID is math.MaxInt64, and it has one empty record or none. Pass it on like any other batch.
 //
 // To report an outage, wrap backend.ErrUnavailable: clients then retry, and `cluster health` lists
 // it. An error that the backend package does not define counts as a refusal of the client's
 // request, unless a probe without records gets the same error.
+//
+// With several active gateways, a decorator sees a call on the gateway where it is made. backend.Gateways
+// says what else differs.
 type BackendDecorator func(next backend.Backend) backend.Backend
 
 // CoordinatorDecorator is like [BackendDecorator], for the group coordinator and

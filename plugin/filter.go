@@ -27,15 +27,45 @@ import (
 //
 // The gateway handles compression, checksums and size limits. It preserves offsets,
 // producer sequences and transactions, and does not decode the records of other topics.
+//
+// # What a function sees
+//
+// It sees only topics that the caller may write to or read. It sees aborted records, but never
+// transaction markers. Searches by timestamp and consumer lag refer to the stored records.
+//
+// In the console, the caller is the user who has logged in. Without a login, it is User:ANONYMOUS at
+// /0.0.0.0, with only READ and DESCRIBE on the topic. The console's actions pass through Produce
+// functions and middleware too.
+//
+// # Limits
+//
+// A filter may add 32 MiB to a batch. To keep batches that are too large for a Fetch function out of
+// a topic, add a Produce function that returns nil.
+//
+// All filters together get half of memory_budget. One Produce request has 30 seconds in each filter,
+// including its wait for that memory, and two minutes more with acks=0. Then the function's context
+// ends. A fetch that has filtered for half a second ends after its current batch if other fetches of
+// the topic wait for memory, and its consumer fetches the rest again.
+//
+// # Share groups
+//
+// Fetch filters apply to share groups too. A record that a filter rejects for one member counts as delivered,
+// and is kept from that member for a second. Set the delivery limit above the number of such members.
+//
+// If a Fetch filter covers the source of a dead letter, a client sees the copied key, value and headers only if it may
+// read the source and would get the same there. Otherwise they are left out, as they are in the console and once
+// the original is deleted. While the source is unavailable, consumers wait at the letter.
 type Filter struct {
 	// Topics lists the names of the filtered topics. In a name, * matches any number of
 	// characters and ? matches one. It must not be empty if there is a function. Patterns
-	// also match __consumer_offsets, whose records do not pass through Produce.
+	// also match __consumer_offsets, whose records are binary and do not pass through Produce.
 	Topics []string
 	// ExcludeTopics has patterns of the same form for topics that are not filtered after all.
 	ExcludeTopics []string
 	// Produce is called for each record before it is stored, if the caller may write to
-	// the topic. A rejection fails the record's whole batch with INVALID_RECORD.
+	// the topic. A rejection fails the record's whole batch with INVALID_RECORD, and names the
+	// record's index and the reason. The handler may still refuse a record that passes: limits
+	// such as max.message.bytes apply to the changed batch.
 	Produce func(ctx context.Context, call handler.Call, r *Record) error
 	// Fetch is called for each record before it is sent to a consumer. A rejected record is
 	// left out. The stored record never changes. In a share group, a rejection counts as one

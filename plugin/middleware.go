@@ -14,6 +14,21 @@ import (
 
 // Middleware runs around the handler of one API or of all. [Around] and [AroundAll]
 // create it. The zero value does nothing.
+//
+// Authentication and request validation come before all middleware. The internal topics of
+// streams groups bypass middleware for CreateTopics.
+//
+// Middleware for Fetch turns share groups off, unless its plugin has the part [ShareGroups]. In a
+// fetch session, a request lists only the partitions that changed, and its response can have
+// others. To see every partition in every request, disable sessions:
+//
+//	if req.SessionEpoch == 0 {
+//		req.SessionEpoch = -1
+//	}
+//
+// With several active gateways, middleware sees a forwarded request once, on the controller, with
+// the client's principal and a nil Call.Login. It does not see the group and transaction requests
+// that other gateways refuse.
 type Middleware struct {
 	key int16
 	all bool
@@ -39,10 +54,12 @@ type Next[R kmsg.Response] func(context.Context) (R, error)
 // request then, so fn asks call.Allowed before it reveals or changes anything.
 //
 // Current clients send a topic ID, and leave the name empty. Use [TopicNames] to select by name.
+// A response must identify each topic as the request did.
 //
 // The byte slices of the request and the response are pooled, and are valid only until fn
 // returns. Entries of a response may share a slice or a pointer, as the topics of Metadata
-// share their partitions. To change one entry alone, give it a copy.
+// share their partitions. To change one entry alone, give it a copy. Charge large allocations
+// with call.Reserve.
 func Around[T any, R kmsg.Response, Q handler.Req[T, R]](
 	fn func(ctx context.Context, call handler.Call, req Q, next Next[R]) (R, error),
 ) Middleware {
@@ -59,7 +76,8 @@ func Around[T any, R kmsg.Response, Q handler.Req[T, R]](
 }
 
 // AroundAll is [Around] for every API. That includes ApiVersions and the SASL APIs, which
-// clients use before they have authenticated.
+// clients use before they have authenticated, so fn sees SASL credentials. dispatch.Wrap is the
+// untyped form, and runs inside all middleware.
 func AroundAll(
 	fn func(ctx context.Context, call handler.Call, req kmsg.Request, next Next[kmsg.Response]) (kmsg.Response, error),
 ) Middleware {

@@ -23,6 +23,25 @@ import (
 var validName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 
 // Capability is a part of a plugin that declares what its other parts support.
+//
+// # Features that a plugin turns off
+//
+// The gateway cannot know what your code hides or checks, so it turns off whatever would bypass it. The startup
+// log names each loss. Share groups and imports are then refused; the other losses only cost speed.
+//
+//   - Code around or in place of Fetch turns off Fetch without copying. It cannot be kept.
+//   - Code around or in place of Fetch turns off Fetch sessions. To keep them, use a plugin's middleware, and
+//     leave the request's partitions and offsets unchanged.
+//   - Code around or in place of Fetch turns off share groups. To keep them, give a replacement the method
+//     AllowShareGroups(), or a plugin the part plugin.ShareGroups.
+//   - Code around or in place of Produce turns off overlapping requests. To keep them, return
+//     handler.Overlapping(h) if handler.Overlaps(original), or give a plugin the part plugin.Concurrent.
+//   - Code around or in place of Produce turns off imports, which migrate --offsets same needs. To keep them,
+//     list handler.Replacement, dispatch.Middleware or the plugin's name in mirror.exempt_plugins.
+//
+// A plugin's name and its parts ShareGroups and Concurrent apply to its middleware and filters, but not to a
+// replacement that it provides. Your own Produce handler, added after gateway.Without, counts as a
+// handler.Replacement here. Your own Fetch handler, added in that way, always turns share groups off.
 type Capability int
 
 // Concurrent declares that a plugin may be called for several requests of one connection at once.
@@ -32,6 +51,14 @@ type Capability int
 // Middleware and filters still see requests in order, and a request begins only after the one
 // before it has reached the store. But the earlier call of next may not have returned by then.
 // A decorator's Append must pass its context and each backend.Append.Follows on, in one call.
+//
+// One call at a time is slow with a remote Iggy or storage.sync. With this part, up to five Produce requests of
+// a connection are in flight, and a backend decorator gets concurrent reads and appends. With storage.sync,
+// those can come from more than five small requests, unless something also wraps Produce.
+//
+// The built-in plugins and backends opt in. A handler or dispatch.Middleware does so with handler.Overlapping,
+// and a backend with backend.Concurrent. A type that embeds one of them does not inherit that. kafka-gateway
+// apis names whatever has not opted in.
 const Concurrent Capability = 1
 
 // ShareGroups declares that a plugin's middleware for Fetch hides or changes nothing, or does the
@@ -61,6 +88,42 @@ const ShareGroups Capability = 2
 //
 // Constructors and decorators also run when a gateway is only inspected, so they may run
 // more than once. They should leave connections and goroutines to the hooks of an fx.Lifecycle.
+// A gateway that steps down to be a standby builds a new fx graph, so every constructor and hook runs again.
+//
+// # Handlers
+//
+// Two handlers for one API, unknown versions or a missing policy for malformed requests prevent startup. An API
+// can have only one replacement, so prefer middleware if you only inspect or change requests and responses. A
+// replacement that needs no original is handler.Replacement{Handler: h}. The handler packages also have
+// constructors, but some build less than the gateway does, as their comments say.
+//
+// With several active gateways, the option handler.RunsOn declares where a request is handled: on AnyGateway,
+// forwarded to the Controller, or only on the Coordinator. handler.FailsWith overrides the response to a
+// request that cannot be handled there. A handler that names brokers, such as your own Metadata, must take
+// them from backend.Gateways.
+//
+// # Components
+//
+// A candidate's Make is called only if the configuration selects it, and should open its store in a lifecycle
+// hook.
+//
+// gateway.Plugins() consists of Admin(), Core(), Handlers(), Coordinator(), Backend(), Registry(),
+// jsonschema.Module and schemaregistry.Module. You can list them yourself, with Admin() first, and substitute
+// your own backend or coordinator. Decorators need the standard Backend() or Coordinator(), so register yours
+// by name to decorate it.
+//
+//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), gateway.Coordinator(), mybackend.Module, gateway.Registry())
+//
+// An admin page is any http.Handler, with a pattern that no other route has. With admin.basic_auth it needs
+// ALTER on the cluster, unless its Audience says otherwise. Provide it as an admin.Out.
+//
+// An authorizer implements security.Authorizer, and for kafka-acls also security.ACLs. A quota manager
+// implements security.Quotas, and for kafka-configs also security.QuotaList; test it with securitytest.Quotas.
+// A users.Out replaces the store of SCRAM credentials. Packages sasl and plain have the rules for mechanisms
+// and password sources.
+//
+// Several active gateways need gateway.Core(), and gateway.Backend() or iggy.Module. A coordinator that loads
+// state or works in the background then needs a coordinator.Promotion.
 func New(name string, parts ...any) fx.Option {
 	if !validName.MatchString(name) {
 		return fx.Error(fmt.Errorf("plugin %q: a name must start with a lowercase letter, followed by lowercase letters, digits or underscores", name))

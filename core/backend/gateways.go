@@ -19,7 +19,9 @@ const NoGateway int32 = -1
 //
 // The backend's methods work on every gateway: it sends a call to the leader or to the
 // controller when it has to. That costs a round trip, so a handler that serves records should
-// send the client to the leader instead.
+// send the client to the leader instead. AlterTopic may call its callback more than once, and Watch of
+// another gateway's partition signals every 250 ms. A plugin that keeps [Entries] in memory is not
+// told of changes through other gateways.
 //
 // The backend signals a partition's watchers after Leader has stopped naming this gateway. The
 // methods do no I/O.

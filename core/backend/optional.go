@@ -7,7 +7,13 @@ import (
 )
 
 // Wrapper is a backend that adds behavior to another one. Embedding Backend hides
-// the optional capabilities of the inner backend; Unwrap lets [As] find them.
+// the optional capabilities of the inner backend; Unwrap lets [As] find them:
+//
+//	func (w myWrapper) Unwrap() backend.Backend { return w.Backend }
+//
+// A plugin.BackendDecorator needs no such method. If another wrapper hides [Transactions] and the store
+// already holds transactions, read_committed consumers get aborted and undecided records, and unfinished
+// transactions never end. If it hides [Gateways], several active gateways do not start.
 type Wrapper interface {
 	Unwrap() Backend
 }
@@ -22,6 +28,20 @@ type Wrapper interface {
 //
 // As with errors.As, a wrapper whose Unwrap method returns a slice of backends is searched
 // depth-first.
+//
+// This is what happens without each capability:
+//
+//   - [Health], health.Checker: /readyz does not check an open backend, or the coordinator.
+//   - [LeaderEpochs]: The leader epoch is always 0.
+//   - [TopicReplication]: Metadata lists one replica.
+//   - [Transactions]: Transactional producers are refused.
+//   - [TopicDefaults]: Topic defaults are read-only.
+//   - [KeptTopics]: An unknown topic counts as deleted.
+//   - [LossRecovery]: topics accept-loss changes nothing.
+//   - [Mirrors]: migrate --offsets same is refused.
+//   - [OffsetLimit]: A refusal by CommitOffsets blocks a decided transaction.
+//   - [WatchCallbacks]: Every fetch checks all partitions of its session.
+//   - [Concurrent]: Calls for one connection are serial.
 func As[T any](b any) (found T, ok bool) {
 	if found, ok = b.(T); ok {
 		return found, true
