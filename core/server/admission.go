@@ -15,7 +15,8 @@ import (
 
 // Where a Produce request waits
 //
-// A request passes three limits, in this order. Each protects one thing, and counts only what uses that thing.
+// A request passes these limits, in this order. Each protects one thing, and counts only what uses that thing.
+// core/guard/README.md has their sizes, and the limits of other requests.
 //
 //  1. The producers' share, for the backend to catch up. A request stays in memory until it is stored, so a slow
 //     backend would let producers fill any budget. While the large requests that are being handled hold a quarter
@@ -24,8 +25,11 @@ import (
 //  2. The memory budget, for other requests to free memory. While a request arrives, it reserves memory in steps,
 //     and leaves precedence and a reserve to all other requests (guard.Lease.BeginUpload). Each step waits as long
 //     as in 1. Once it has arrived, it reserves memory for decoding like any request, for up to budget_wait.
-//  3. The backend. With storage.sync, the embedded store admits only a short window of bytes, so that the queue
-//     forms where its order can be fair (package wal). The request's timeout_ms, at most 30 s, covers that wait,
+//  3. For a filtered or validated topic, the filters' share of that budget. While it holds some of that, a value
+//     waits for the memory of its validation. Each filter has 30 s for a request, including both waits.
+//  4. The backend. With storage.sync, the embedded store admits only a short window of bytes, so that the queue
+//     forms where its order can be fair (package wal). A batch also waits for the store's memory if it has to be
+//     recompressed, and on Iggy for a write queue. The request's timeout_ms, at most 30 s, covers those waits,
 //     any copy of its batches that is still in progress, and the write. The response is then REQUEST_TIMED_OUT.
 //
 // Besides, a request waits for its connection's quota, and for the earlier requests of that connection (overlap.go),
