@@ -2,8 +2,6 @@ package plugin
 
 import (
 	"context"
-	"math/bits"
-	"sync"
 	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -32,40 +30,9 @@ import (
 const (
 	// reserveStep is the unit in which memory is reserved, so that few records need to.
 	reserveStep = 16 << 10
-	// maxPooledRecord is the largest memory for one record that idle buffers keep.
-	maxPooledRecord = 1 << 20
-	// Idle buffers of class n cost at most 2^n bytes, which is from 256 KiB to 16 MiB.
-	minClass, maxClass = 18, 24
 	// smallBatch is the size in bytes up to which a batch does not queue behind the larger ones of its topic.
 	smallBatch = 2 << 10
 )
-
-// buffers are reused from batch to batch, and from request to request.
-type buffers struct {
-	rewriter     record.Rewriter
-	rewriterCost int64 // what it has last reported
-
-	// These hold the copy of one record.
-	copied     []byte
-	headers    []Header
-	encoded    record.Headers
-	recordCost int64 // the most that a record has needed
-}
-
-func (b *buffers) cost() int64 { return b.rewriterCost + b.recordCost }
-
-// idleBuffers has a pool for each class, so that a small batch is not charged for the buffers of a large one.
-var idleBuffers [maxClass + 1]sync.Pool
-
-// classOf returns the class whose buffers are ample for a batch. A wrong guess only prevents their reuse.
-func classOf(b record.Batch) int {
-	const perPlainByte, perCompressedByte, perCompressedRecord = 8, 128, 4 << 10
-	ample := perPlainByte * int64(len(b.Bytes))
-	if b.Codec() != record.None {
-		ample = max(perCompressedByte*int64(len(b.Bytes)), perCompressedRecord*int64(b.Count))
-	}
-	return min(max(bits.Len64(uint64(ample)), minClass), maxClass) // #nosec G115 -- positive
-}
 
 // queueOf names the queue in which a batch waits for memory. A topic's producers do not wait behind its consumers.
 func queueOf(topic string, b record.Batch, produced bool) string {
@@ -114,8 +81,12 @@ func (w *workspace) begin(ctx context.Context, queue string, b record.Batch) err
 // borrow returns idle buffers if their memory can be charged at once, and otherwise empty ones. So a request that
 // waits never holds more than it has reserved.
 func (w *workspace) borrow() *buffers {
-	idle, ok := idleBuffers[w.class].Get().(*buffers)
-	if !ok || !budget.ForFilters(w.call).TryReserve(w.queue, idle.cost()) {
+	idle := idleBuffers[w.class].get()
+	if idle == nil {
+		return new(buffers)
+	}
+	if !budget.ForFilters(w.call).TryReserve(w.queue, idle.cost()) {
+		idleBuffers[w.class].put(idle)
 		return new(buffers)
 	}
 	w.reserved += idle.cost()
@@ -168,7 +139,7 @@ func (w *workspace) close() {
 	if b := w.buffers; b != nil && b.cost() <= 1<<w.class && max(b.recordCost, int64(b.encoded.Bytes())) <= maxPooledRecord {
 		b.rewriter.Reserve = nil
 		clear(b.headers[:cap(b.headers)])
-		idleBuffers[w.class].Put(b)
+		idleBuffers[w.class].put(b)
 	}
 	budget.Return(w.call, w.reserved)
 	*w = workspace{call: w.call}
