@@ -50,8 +50,7 @@ func TestNightlyBackupAndRestore(t *testing.T) {
 	o.follow(`"suspend": false`)
 	o.await(backupPods + " | grep Completed")
 
-	o.fails(o.step(upgrade)+",replicas=0", `conflict.*\.spec\.replicas`)
-	o.run(o.step(upgrade) + ",replicas=0 --force-conflicts")
+	o.run(o.step(upgrade) + ",replicas=0") // kubectl scale has left no conflict
 }
 
 func (o *operator) startArchivesPod() {
