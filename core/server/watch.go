@@ -8,12 +8,19 @@ import (
 // watch detects a slow request. Its timer fires every lookAhead while there are
 // requests. Setting and stopping it for each request would make the runtime scan the
 // timers of all connections every lookAhead.
+//
+// A quiet connection, whose requests are further apart than that, sets the timer for each
+// request anyway. It stops the timer too, which saves the goroutine that the timer would start.
 type watch struct {
 	timer *time.Timer
 	// began is the in-flight request's start time, in nanoseconds since opened plus
 	// one; 0 if there is none.
 	began atomic.Int64
 	armed atomic.Bool // the timer is set
+
+	// Only begins and ends use these.
+	previous time.Duration // the start time of the latest request
+	quiet    bool
 }
 
 // overdue is the value of began once a request is marked as slow.
@@ -21,6 +28,8 @@ const overdue = -1
 
 // begins records the start of a request.
 func (w *watch) begins(now time.Duration) {
+	w.quiet = now-w.previous > lookAhead
+	w.previous = now
 	w.began.Store(int64(now) + 1)
 	if !w.armed.Swap(true) {
 		w.timer.Reset(lookAhead)
@@ -35,7 +44,12 @@ func (w *watch) tells() bool {
 }
 
 // ends records the end of a request, and reports whether it was overdue.
-func (w *watch) ends() bool { return w.began.Swap(0) == overdue }
+func (w *watch) ends() bool {
+	if w.quiet && w.timer.Stop() {
+		w.armed.Store(false)
+	}
+	return w.began.Swap(0) == overdue
+}
 
 // looks is called by the timer. It returns true once for each request that becomes
 // overdue.

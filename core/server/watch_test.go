@@ -51,5 +51,12 @@ func TestWatch(t *testing.T) {
 			require.True(t, w.ends())
 		}
 		require.Equal(t, 4, told)
+
+		time.Sleep(2 * lookAhead)
+		lasts(lookAhead / 2)
+		require.False(t, w.ends())
+		require.False(t, w.timer.Stop(), "a quiet connection leaves no timer running")
+		lasts(lookAhead)
+		require.Equal(t, 5, told)
 	})
 }
