@@ -133,24 +133,32 @@ func (f proxied) requirePartitions(want int) {
 	require.EqualValues(f, want, described.PartitionsCount)
 }
 
-func TestLateSendIsRefused(t *testing.T) {
-	eachProxied(t, func(f proxied) {
-		want := map[uint64]string{}
-		for extraLogins := range 3 { // so that the first revocation does not always reach the same shard
-			lost := f.lose(opSend, func() error {
-				_, err := f.Send(f.Context(), topic, 0, messages("late"))
-				return err
-			})
-			for range extraLogins {
-				require.NoError(f, server09{f.Driver}.metadataBarrier(f.Context()))
-			}
-			require.NoError(f, lost.Settle(f.Context()))
-			want[f.send("retry")] = "retry"
-			f.deliver()
+func retryBeforeLateSends(f proxied) {
+	want := f.read(0)
+	for extraLogins := range 3 { // so that the first revocation does not always reach the same shard
+		lost := f.lose(opSend, func() error {
+			_, err := f.Send(f.Context(), topic, 0, messages("late"))
+			return err
+		})
+		for range extraLogins {
+			require.NoError(f, server09{f.Driver}.metadataBarrier(f.Context()))
 		}
-		require.Equal(f, want, f.read(0))
-		require.Zero(f, f.warnings.FilterMessageSnippet("iggy.standby").Len())
-	})
+		require.NoError(f, lost.Settle(f.Context()))
+		want[f.send("retry")] = "retry"
+		f.deliver()
+	}
+	require.Equal(f, want, f.read(0))
+	require.Zero(f, f.warnings.FilterMessageSnippet("iggy.standby").Len())
+}
+
+func TestLateSendIsRefused(t *testing.T) { eachProxied(t, retryBeforeLateSends) }
+
+// The fake cluster's list of clients does not show revocations.
+func TestLateSendIsRefusedByRealCluster(t *testing.T) {
+	t.Parallel()
+	f := newProxied(t, iggytest.RealCluster(t).Address())
+	f.send("first") // an empty log has no barrier that finds its primary, so only writer epochs protect it
+	retryBeforeLateSends(f)
 }
 
 // The first caller has given up, so nobody settles the deletion.
