@@ -43,7 +43,9 @@ func (x *idIndex) shortenAnchors() {
 	for i, d := range x.declared {
 		anchored := d.id
 		anchored.Fragment = d.anchor
-		if d.anchor != "" && (x.referenced[anchored.String()] || x.referenced[d.id.String()]) {
+		isPointer := strings.HasPrefix(d.anchor, "/") // which finds its target without any ID
+		isNamed := x.referenced[anchored.String()] && !isPointer
+		if d.anchor != "" && (isNamed || x.referenced[d.id.String()]) {
 			d.schema[d.keyword] = "#" + anchored.EscapedFragment()
 			x.declared[i].id = anchored
 		}

@@ -38,6 +38,7 @@ func TestUnambiguousIDsApply(t *testing.T) {
 		draft7 + url + `"properties":{"a":{"$id":"https://example.com/r#s","type":"string"},"b":{"$ref":"#s"}}`,
 		draft7 + url + `"properties":{"a":{"$id":"r#s","type":"string"},"b":{"$ref":"https://example.com/r#s"}}`,
 		draft7 + url + `"properties":{"a":{"$id":"r#/properties/a","allOf":[{"$ref":"#/properties/b"}]},"b":{"type":"string"}}`,
+		url + `"properties":{"a":{"$id":"r#/properties/a","type":"string"},"b":{"$ref":"#/properties/a"}}`,
 		url + `"properties":{"a":{"$id":"r#s","type":"string"},"b":{"type":"string"}}`,
 	} {
 		s := compile(t, "{"+text+"}")
