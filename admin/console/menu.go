@@ -40,6 +40,8 @@ func newActionMenu(reasonsOff func() []string, protected func(backend.Topic) boo
 
 func (m actionMenu) on() bool { return len(m.reasonsOff()) == 0 }
 
+func (m actionMenu) isProtected(t backend.Topic) bool { return m.protected != nil && m.protected(t) }
+
 // only returns a menu with one action.
 func (m actionMenu) only(path string) actionMenu {
 	m.items = slices.DeleteFunc(slices.Clone(m.items), func(item menuItem) bool { return item.Path != path })
@@ -57,7 +59,7 @@ func (m actionMenu) topicLinks(ctx context.Context, t backend.Topic) []actionLin
 	switch {
 	case t.Internal:
 		return nil
-	case m.protected != nil && m.protected(t):
+	case m.isProtected(t):
 		m = m.only("edit-configs")
 	}
 	return m.links(ctx, "topic", t.Name)

@@ -51,13 +51,13 @@ func (mp messagePages) message(ctx context.Context, r *http.Request) (any, error
 	offer("Raw key", "key", e.Kind == browse.Record && e.Key.Data != nil)
 	offer("Raw value", "value", e.Kind == browse.Record && e.Value.Data != nil)
 	if mp.menu.on() && !q.topic.Internal {
-		p.linkActions(ctx, e)
+		p.linkActions(ctx, e, mp.menu.isProtected(q.topic))
 	}
 	return p, nil
 }
 
-// linkActions offers what the user may do with the record.
-func (p *messagePage) linkActions(ctx context.Context, e browse.Entry) {
+// linkActions offers what the user may do with the record. A protected topic accepts no records.
+func (p *messagePage) linkActions(ctx context.Context, e browse.Entry, protected bool) {
 	offer := func(label, page string, changes ...string) {
 		p.Actions = append(p.Actions, actionLink{Label: label, Link: linkWith(page, recordQuery(p.Name, e.Partition, e.Offset), changes...)})
 	}
@@ -70,7 +70,7 @@ func (p *messagePage) linkActions(ctx context.Context, e browse.Entry) {
 	if viewer.MayAny(ctx, write, kmsg.ACLResourceTypeTopic) {
 		offer("Send again", "send-again")
 	}
-	if viewer.May(ctx, write, viewer.Topic(p.Name)) {
+	if !protected && viewer.May(ctx, write, viewer.Topic(p.Name)) {
 		offer("Edit and send", "produce", "source", p.Name)
 	}
 	if o := p.Origin; o != nil && o.Copied && viewer.May(ctx, write, viewer.Topic(o.Topic)) {

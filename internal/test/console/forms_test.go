@@ -59,6 +59,7 @@ func TestRegistrysTopicOffersOnlyItsConfigs(t *testing.T) {
 	_, err = registry.CreateSchema(t.Context(), "orders-value", sr.Schema{Schema: `"string"`})
 	require.NoError(t, err)
 	require.Equal(t, []string{"edit-configs"}, matches(actions, g.page(t, "topic?name=_schemas")))
+	require.Empty(t, matches(actions, g.page(t, "message?name=_schemas&partition=0&offset=0")))
 
 	withoutRegistry := run(t, acting())
 	withoutRegistry.create(t, "_schemas", 1)
