@@ -198,7 +198,8 @@ func describeGroups(ctx context.Context, admin adminClient, names []string) (res
 		failures = errors.Join(failures, fmt.Errorf("%s: %w", name, err))
 	}
 	inParallel(len(details), func(i int) { details[i].markAwaited(ctx, admin) })
-	return details, failures
+	warning, err := hiddenCommitsWarning(ctx, admin, details)
+	return withWarning(details, warning), errors.Join(failures, err)
 }
 
 // groupsAtOnce is how many groups are read concurrently, so that many groups do not cost many round trips each.

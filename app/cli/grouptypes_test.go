@@ -184,6 +184,7 @@ func TestIDWithBothKindsOfOffsets(t *testing.T) {
 	require.NoError(t, kadm.NewClient(f.client).CommitAllOffsets(t.Context(), "both", offsets))
 
 	for _, step := range []struct{ command, result, warning string }{
+		{"describe both", "type share", "also has a consumer group's"},
 		{"reset both --shift-by -1 --execute", "orders 0 4 3 reset", "also has a share group's"},
 		{"reset both --shift-by 1 --execute --share", "orders 0 1 2 reset", "also has a consumer group's"},
 		{"forget both --topic orders", "orders forgotten", "also has a consumer group's"},

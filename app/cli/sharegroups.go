@@ -101,6 +101,29 @@ func (s storedOffsets) warnOfOthers(to io.Writer, share bool) {
 	}
 }
 
+// hiddenCommitsWarning names the share groups whose IDs also have committed offsets, or returns "".
+func hiddenCommitsWarning(ctx context.Context, admin adminClient, groups groupDetailsList) (string, error) {
+	committed, errs := make([]kadm.OffsetResponses, len(groups)), make([]error, len(groups))
+	inParallel(len(groups), func(i int) {
+		if groups[i].Type == "share" {
+			committed[i], errs[i] = admin.FetchOffsets(ctx, groups[i].Group)
+		}
+	})
+	var names []string
+	var failures error
+	for i, g := range groups {
+		if errs[i] != nil {
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", g.Group, simplifyError(errs[i])))
+		} else if len(committed[i]) > 0 {
+			names = append(names, g.Group)
+		}
+	}
+	if len(names) == 0 {
+		return "", failures
+	}
+	return fmt.Sprintf("each of these IDs also has a consumer group's committed offsets, whose lag is not shown: %q", names), failures
+}
+
 // groupOffsets returns a group's committed offsets, and its start offsets if it is a share group.
 func groupOffsets(ctx context.Context, admin adminClient, group string) (stored storedOffsets, err error) {
 	stored.committed, err = admin.FetchOffsets(ctx, group)
