@@ -16,6 +16,9 @@ const (
 	inArchives    = "kubectl exec kafka-archives -- "
 	inMaintenance = "kubectl exec kafka-maintenance -c shell -- "
 
+	// interruptCopy leaves the beginning of the newest archive, as a slow link does.
+	interruptCopy = "backup=$(" + inArchives + "sh -c 'ls kafka-*.tar | tail -n 1'); " + inArchives + "head -c 1000 $backup > $backup.partial"
+
 	damageStore = inMaintenance + `sh -ec 'for f in $(find data/topics -name "*.log" ! -path "*/wal/*"); do echo damage | dd of=$f bs=1 seek=100 conv=notrunc; done'`
 )
 
@@ -39,7 +42,8 @@ func TestNightlyBackupAndRestore(t *testing.T) {
 	o.await("kubectl get cronjob kafka-backup -o jsonpath={.status.lastSuccessfulTime} | grep Z")
 	o.follow(`"suspend": true`) // so that only the test starts jobs
 	o.keepsSevenArchives()
-	require.Contains(t, o.follow("kubectl cp"), "The archive is complete")
+	o.run(interruptCopy)
+	require.Contains(t, o.follow("archives.yaml"), "The archive is complete")
 	o.run("echo later | " + produce)
 
 	o.keepsNoDamagedArchive()
