@@ -176,10 +176,14 @@ type Describer interface {
 }
 
 // DescribeBudget is the size budget of a Describe response, which is checked before the response is built.
+// A handler can take it from its call:
+//
+//	coordinator.DescribeBudget{Limit: int64(call.MaxFrame), Price: sizeOf, Reserve: call.Reserve}
 type DescribeBudget struct {
-	// Limit is the maximum total size in bytes, as computed by Price.
+	// Limit is the maximum total size in bytes, as computed by Price. Zero does not mean unlimited.
 	Limit int64
-	// Price returns the number of bytes that one group adds to the response.
+	// Price returns the number of bytes that one group adds to the response, or an upper estimate.
+	// It is required, and may be called more than once for a group.
 	Price func(Lengths) int64
 	// Reserve is called once with the total size, before anything is copied, so that the
 	// caller can reserve memory. It may be nil.

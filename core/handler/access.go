@@ -61,7 +61,7 @@ type Authenticated struct {
 
 // Check declares an authorization check that a handler makes. Together, the declared checks
 // document the permissions that each API requires. A handler that makes an undeclared check
-// fails its conformance tests.
+// fails handlertest.Scenarios.
 type Check struct {
 	Operation kmsg.ACLOperation
 	Resource  kmsg.ACLResourceType

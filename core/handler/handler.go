@@ -21,11 +21,22 @@
 // fx supplies the constructor's parameters, such as a coordinator.Coordinator, a backend.Backend or a
 // *zap.Logger. To build on the standard handler instead, use [Replace]. The directory examples/listgroups has
 // a whole replacement with its tests, and "kafka-gateway apis" lists each standard handler's versions and policy.
+// With --acl, it lists their checks. Packages such as handlers/describegroups document what each version means.
 //
 // # What a handler must do
 //
 // The gateway checks no ACL for a handler, so it must call [Call.Allowed], and should declare those checks
 // with [Authorizes]. Before it builds a response that grows with stored state, it must call [Call.Reserve].
+//
+// Requests and responses are the types of github.com/twmb/franz-go/pkg/kmsg, and package kerr beside it has the
+// error codes. Create a response and its entries with kmsg's New functions, because some defaults are not zero.
+// Fields that the request's version lacks are not sent. Check req.Version only where the behavior differs.
+//
+// # Testing a handler
+//
+// [github.com/iggykafka/gateway/core/handlertest] checks a handler's schema and declared checks, and has fakes
+// for [Call.Access] and [Call.Memory]. To use a real client, pass the plugin to
+// [github.com/iggykafka/gateway/app/gatewaytest.Start].
 //
 // # Errors
 //
@@ -260,6 +271,9 @@ type Memory interface {
 	// request is charged for no more than the encoded response occupies. If the budget is
 	// exhausted, Reserve waits for a limited time and then returns an error. The handler
 	// must return that error unchanged, which closes the connection.
+	//
+	// Pass an upper estimate of the response's Go values plus its encoded size. Several calls
+	// add up, and the handler releases nothing.
 	Reserve(ctx context.Context, bytes int64) error
 	// Buffer returns a pooled slice of n bytes with arbitrary contents, which is valid
 	// until the response is written. Use it for large parts of a response, to avoid

@@ -31,8 +31,8 @@ func replace(groups coordinator.Coordinator) handler.Replacement {
 	return handler.Replacement{Handler: handler.New(0, 5, schema, malformed, list, checks)}
 }
 
-// checks only declares what respond checks, for "kafka-gateway apis" and handlertest.Conform. The gateway
-// authorizes nothing on a handler's behalf.
+// checks only declares what respond checks, for "kafka-gateway apis --acl" and handlertest.Scenarios. The
+// gateway authorizes nothing on a handler's behalf.
 var checks = handler.Authorizes(handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group"})
 
 // respond fills in the fields of all versions, because kmsg encodes only those of the request's version.
