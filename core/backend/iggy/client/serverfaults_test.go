@@ -305,17 +305,20 @@ func settle(t *testing.T, server iggytest.Server) {
 	// A server with two shards can list a connection forever, and Settle then waits
 	// for two request timeouts.
 	cfg.RequestTimeout, cfg.MaxBackoff = soon/4, 20*time.Millisecond
-	cfg.Connections.Send = 4 // no spare ones: each round waits for all connections
+	cfg.Connections.Send, cfg.Connections.Poll = 4, 4 // no spare ones: each round waits for all connections
 	c := start(t, cfg)
 	topic := topicWith(t, c, 4)
 	executed := 0
 	for round := 0; round < 8; {
 		partition := uint32(round % 4)
 		require.Eventually(t, func() bool { return len(c.Locals()) == 10 }, soon, tick)
+		// A first send moves the connection to its partition's shard. If the lost one did, it would stay listed.
+		require.Eventually(t, func() bool { return c.Send(t.Context(), topic, partition, messages(1)) == nil }, soon, tick)
 		before := all(t, c, topic, partition)
 		server.Pause()
 		sent := make(chan error, 1)
-		go func() { sent <- c.Send(t.Context(), topic, partition, messages(1000)) }()
+		// The whole request must fit into the server's socket, because closing ours discards the rest.
+		go func() { sent <- c.Send(t.Context(), topic, partition, messages(100)) }()
 		require.Eventually(t, func() bool { return c.total(t, "in_flight") > 0 || len(sent) > 0 }, soon, tick)
 		c.Kill()
 		var lost *Lost
