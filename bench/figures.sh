@@ -18,6 +18,7 @@
 #   partitions  memory, open files, CPU time and disk with up to 10,000 partitions
 #   backup      storage backup and storage restore, also on the volume; requires 20 GB in TMPDIR
 #   validated   200 producers of validated topics, and a bystander
+#   filtered    24 readers of a filtered topic's backlog, beside a producer and a consumer of the newest batch
 #
 # Without a PART, all run, which takes over an hour on two cores. ROUNDS is 5 by default. A load whose rounds last
 # under a second gets almost twice as many, and Java's slow producer about half.
@@ -28,7 +29,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production clients rarer growth noise volume network failover footprint codec partitions backup validated)
+all=(defaults production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -294,6 +295,11 @@ backup() {
 
 validated() {
 	"$bench" validated -gateway "$gateway" -baseline "${BASELINE:-}"
+}
+
+filtered() {
+	go build -C examples/recordfilter -o "$work/recordfilter"
+	"$bench" filtered -gateway "$work/recordfilter"
 }
 
 ulimit -n 20000
