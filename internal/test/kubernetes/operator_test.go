@@ -43,6 +43,7 @@ func newOperator(t *testing.T) *operator {
 	for _, page := range []string{"kubernetes", "kubernetes-clients", "kubernetes-data"} {
 		o.manual += pagetest.Read(t, filepath.Join(root, "docs/tasks", page+".md"))
 	}
+	o.manual += pagetest.Read(t, filepath.Join(root, "deploy/helm/kafka-gateway/README.md"))
 	o.environ = []string{ // no inherited variable may name another cluster
 		"PATH=" + root + "/bin:" + os.Getenv("PATH"), "HOME=" + o.dir, "KUBECONFIG=" + o.dir + "/kubeconfig",
 		"root=" + root, "cluster=" + setting(t, "KUBECONFIG"), "image=" + setting(t, "IMAGE"), "class=" + setting(t, "STORAGE_CLASS"),
