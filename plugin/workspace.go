@@ -71,6 +71,7 @@ func (w *workspace) begin(ctx context.Context, queue string, b record.Batch) err
 		}
 		w.buffers = w.borrow()
 	}
+	w.rewriter.SharedBudget = true
 	w.rewriter.Reserve = func(total int64) error {
 		w.rewriterCost = total
 		return w.charge(ctx, w.cost())

@@ -26,9 +26,12 @@ type Rewriter struct {
 	// Limit bounds the decompressed records of a batch, and how much a batch may grow.
 	Limit int
 	// Reserve is told the total memory that the current batch needs, before that memory
-	// is allocated. That includes the buffers that are kept from earlier batches. The total
-	// falls when a decoder or an encoder has ended. Its error ends the rewrite.
+	// is allocated. The total only grows during a batch. Its error ends the rewrite.
 	Reserve func(total int64) error
+	// SharedBudget suits that total to a budget for which many Rewriters wait. It then includes
+	// the buffers that are kept from earlier batches, covers the expected size of a new batch in
+	// one step, and falls when a decoder or an encoder has ended.
+	SharedBudget bool
 	// Shorten makes a new batch end with its last record, instead of spanning the old offsets. A
 	// batch without records still spans them.
 	Shorten bool
@@ -37,7 +40,8 @@ type Rewriter struct {
 	out   []byte
 	build Builder
 
-	bufferCost   int64 // the most that a batch has needed for the fields above
+	bufferCost   int64 // what is reserved for the fields above
+	reported     int64 // the latest total for the current batch
 	readCost     int64 // what the current batch needs for plain
 	reservedSize int   // the size that the new batch may reach without more memory
 }
@@ -54,6 +58,10 @@ type Rewriter struct {
 func (w *Rewriter) Rewrite(ctx context.Context, b Batch, edit func(*Record) (Edit, error)) ([]byte, error) {
 	if !b.ValidCRC() {
 		return nil, fmt.Errorf("%w: CRC %08x in the header, %08x of the bytes", ErrCorrupt, b.CRC, checksum(b.Bytes))
+	}
+	w.reported = 0
+	if !w.SharedBudget {
+		w.bufferCost = 0
 	}
 	plain, err := w.decompress(ctx, b)
 	if err != nil {
@@ -97,19 +105,20 @@ func (w *Rewriter) Rewrite(ctx context.Context, b Batch, edit func(*Record) (Edi
 // reserve asks for buffers of a size, unless it has larger ones, and for the memory of a decoder or an encoder.
 func (w *Rewriter) reserve(buffers, codec int64) error {
 	buffers = max(buffers, w.bufferCost)
-	if err := w.Reserve(buffers + codec); err != nil {
-		return err
+	if total := buffers + codec; total > w.reported || w.SharedBudget {
+		if err := w.Reserve(total); err != nil {
+			return err
+		}
+		w.reported = total
 	}
 	w.bufferCost = buffers
 	return nil
 }
 
 // releaseCodec reports that only the buffers are still in use.
-func (w *Rewriter) releaseCodec() error { return w.Reserve(w.bufferCost) }
+func (w *Rewriter) releaseCodec() error { return w.reserve(0, 0) }
 
 // Trim drops buffers that are too large to keep for the next batch.
-//
-// Deprecated: Use a new Rewriter once Reserve has been told more than you want to keep.
 func (w *Rewriter) Trim() {
 	if max(cap(w.plain), cap(w.out), cap(w.build.out), cap(w.build.plain)) > keptPlain {
 		w.plain, w.out, w.build = nil, nil, Builder{}
@@ -182,7 +191,10 @@ func (w *Rewriter) add(b Batch, r *Record) error {
 		return ErrTooLong
 	}
 	if size > w.reservedSize {
-		w.reservedSize = size + w.expectedRest(b, size, original)
+		w.reservedSize = size
+		if w.SharedBudget {
+			w.reservedSize += w.expectedRest(b, size, original)
+		}
 		if err := w.reserve(w.readCost+2*copies*int64(w.reservedSize), 0); err != nil {
 			return err
 		}

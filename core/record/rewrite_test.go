@@ -116,6 +116,7 @@ func TestRewriteReservesInFewSteps(t *testing.T) {
 	for _, size := range []int{100, 500, 1000} {
 		var totals []int64 // from the first record on
 		w := unlimitedRewriter()
+		w.SharedBudget = true
 		_, err := w.Rewrite(t.Context(), b, func(r *record.Record) (record.Edit, error) {
 			w.Reserve = func(total int64) error {
 				totals = append(totals, total)
@@ -131,6 +132,44 @@ func TestRewriteReservesInFewSteps(t *testing.T) {
 		require.Greater(t, buffers, int64(records*(2*500+4*size)))
 		require.Equal(t, []int64{buffers, buffers + batchformat.EncoderBytes, buffers}, totals[:3], "the encoder counts only while it runs")
 	}
+}
+
+// A caller may reserve the difference between two totals, or refuse a batch whose total is too large.
+func TestRewriteTotalsGrowAndIgnoreEarlierBatches(t *testing.T) {
+	totalsOf := func(w *record.Rewriter, b record.Batch) (totals []int64) {
+		w.Reserve = func(total int64) error {
+			totals = append(totals, total)
+			return nil
+		}
+		_, err := w.Rewrite(t.Context(), b, func(*record.Record) (record.Edit, error) { return record.Changed, nil })
+		require.NoError(t, err)
+		require.NotEmpty(t, totals)
+		require.IsNonDecreasing(t, totals)
+		return totals
+	}
+	for _, codec := range []record.Codec{record.None, record.LZ4} {
+		small := transactionalBatch(t, codec, make([]byte, 500))
+		used := unlimitedRewriter()
+		totalsOf(used, transactionalBatch(t, codec, make([]byte, 500_000)))
+		require.Equal(t, totalsOf(unlimitedRewriter(), small), totalsOf(used, small))
+	}
+}
+
+func TestRewriteReservesNothingForRemovedRecords(t *testing.T) {
+	w := unlimitedRewriter()
+	w.Reserve = func(total int64) error {
+		require.Less(t, total, int64(1000))
+		return nil
+	}
+	b := transactionalBatch(t, record.None, []byte("kept"), make([]byte, 500_000))
+	out, err := w.Rewrite(t.Context(), b, func(r *record.Record) (record.Edit, error) {
+		if string(r.Value) == "kept" {
+			return record.Unchanged, nil
+		}
+		return record.Removed, nil
+	})
+	require.NoError(t, err)
+	require.NotEmpty(t, out)
 }
 
 // A new checksum must not hide that the old one was wrong.
