@@ -37,6 +37,8 @@ type editor struct {
 	fn func(context.Context, handler.Call, *Record) error
 	// produced is set if the batches come from a producer, not from the store.
 	produced bool
+	// responseBytes is otherwise about the size of their response before it is filtered.
+	responseBytes int
 	// marksGaps makes edit end a batch with a gap marker if its last record is rejected.
 	marksGaps bool
 
@@ -67,7 +69,7 @@ func (e filterError) Unwrap() error { return e.error }
 func (e *editor) edit(
 	ctx context.Context, topic string, partition int32, b record.Batch, rejected func(index int32, reason error),
 ) ([]byte, error) {
-	if err := e.begin(ctx, queueOf(topic, b, e.produced), b); err != nil {
+	if err := e.begin(ctx, e.queueOf(topic, b), b); err != nil {
 		return nil, err
 	}
 	e.rewriter.Limit, e.rewriter.Shorten = maxBatchBytes, e.marksGaps

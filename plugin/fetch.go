@@ -120,6 +120,7 @@ func (r *fetchRun) prepare() {
 			overhead += perPartition + perAborted*len(t.Partitions[i].AbortedTransactions)
 		}
 	}
+	r.editor.responseBytes = records
 	frame := math.MaxInt
 	if r.call.MaxFrame > 0 {
 		frame = r.call.MaxFrame - overhead

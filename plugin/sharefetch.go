@@ -29,7 +29,9 @@ func (f *filter) shareFetch(ctx context.Context, call handler.Call, req *kmsg.Sh
 		frame = call.MaxFrame / 2 // the ranges may grow too
 	}
 	limit := min(int(req.MaxBytes), call.MaxBytes(), frame)
-	run.spare = max(0, limit-shareapi.FetchResponseSize(resp))
+	size := shareapi.FetchResponseSize(resp)
+	run.editor.responseBytes = size
+	run.spare = max(0, limit-size)
 	for i := range resp.Topics {
 		if err := run.filterTopic(ctx, &resp.Topics[i]); err != nil {
 			return err

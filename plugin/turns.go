@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/budget"
 )
 
-// Filtering one response from a backlog can take many seconds, and its request holds memory all that time. A consumer
-// that wants only the newest batch would wait for it. So a response ends early when others wait in its queue. It then
+// Filtering one response from a backlog can take many seconds, and its request holds memory all that time. Other
+// consumers of the topic would wait that long for theirs. So a response ends early when others wait in its queue. It then
 // lacks its remaining batches of filtered topics, and the client fetches those again.
 //
 // The last partitions of a response could starve that way. A client need not rotate its partitions, and a fetch session

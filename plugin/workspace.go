@@ -32,13 +32,22 @@ const (
 	reserveStep = 16 << 10
 	// smallBatch is the size in bytes up to which a batch does not queue behind the larger ones of its topic.
 	smallBatch = 2 << 10
+	// shortResponse is the size in bytes up to which a response does not queue behind longer ones. By default, the
+	// reader of a backlog asks for 1 MiB of each partition.
+	shortResponse = 128 << 10
 )
 
-// queueOf names the queue in which a batch waits for memory. A topic's producers do not wait behind its consumers.
-func queueOf(topic string, b record.Batch, produced bool) string {
-	queue := topic
-	if !produced {
-		queue += " (fetch)"
+// queueOf names the queue in which a batch waits for memory. A topic's producers do not wait behind its consumers, and
+// consumers of a few new records do not wait for the turns of all that read a backlog.
+func (e *editor) queueOf(topic string, b record.Batch) string {
+	var queue string
+	switch {
+	case e.produced:
+		queue = topic
+	case e.responseBytes <= shortResponse:
+		queue = topic + " (short fetch)"
+	default:
+		queue = topic + " (fetch)"
 	}
 	if len(b.Bytes) <= smallBatch {
 		queue += " (small)"

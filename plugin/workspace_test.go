@@ -24,11 +24,14 @@ func (m leaseMemory) Buffer(ctx context.Context, n int) ([]byte, error) {
 
 // requests filter batches of one topic within one budget.
 type requests struct {
-	t      *testing.T
-	budget *guard.Budget
+	t             *testing.T
+	budget        *guard.Budget
+	responseBytes int // of each fetch
 }
 
-func newRequests(t *testing.T) requests { return requests{t, guard.NewBudget(64<<20, 0, time.Second)} }
+func newRequests(t *testing.T) requests {
+	return requests{t, guard.NewBudget(64<<20, 0, time.Second), 1 << 20}
+}
 
 // edit changes a batch of records of 500 bytes, and calls atLast for its last. It reports whether the turn continues.
 func (r requests) edit(produced bool, records int32, atLast func()) bool {
@@ -49,7 +52,7 @@ func (r requests) edit(produced bool, records int32, atLast func()) bool {
 		return nil
 	})
 	defer e.close()
-	e.produced = produced
+	e.produced, e.responseBytes = produced, r.responseBytes
 	_, err = e.edit(r.t.Context(), "t", 0, batch, nil)
 	assert.NoError(r.t, err)
 	return new(turn).continues(&e.workspace)
@@ -62,7 +65,7 @@ func TestSmallBatchIsChargedLittle(t *testing.T) {
 	require.Zero(t, r.budget.Stats().Used)
 }
 
-func TestProducerDoesNotWaitBehindConsumers(t *testing.T) {
+func TestNewRecordsDoNotWaitBehindReadersOfBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 10
 		r, proceed := newRequests(t), make(chan struct{})
@@ -79,6 +82,9 @@ func TestProducerDoesNotWaitBehindConsumers(t *testing.T) {
 		}
 		assert.Less(t, running.Load(), int32(count))
 		r.edit(true, 2000, func() {})
+		caughtUp := r
+		caughtUp.responseBytes = shortResponse
+		caughtUp.edit(false, 2000, func() {})
 		assert.Zero(t, r.budget.Stats().Waits)
 		close(proceed)
 		consumers.Wait()

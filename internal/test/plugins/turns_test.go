@@ -41,7 +41,7 @@ func newBacklog(t *testing.T) backlog {
 		waiters.Go(func() {
 			lease := budget.Lease()
 			defer lease.Release()
-			_ = lease.ForFilters().Reserve(t.Context(), "t (fetch) (small)", smallBudget/2) // the test may end first
+			_ = lease.ForFilters().Reserve(t.Context(), "t (short fetch) (small)", smallBudget/2) // the test may end first
 		})
 		time.Sleep(510 * time.Millisecond)
 		return nil
