@@ -89,11 +89,12 @@ shutdown_drain: 25s
 
 # The memory available to all in-flight requests together, for large frames,
 # decoded request bodies and the estimated size of responses (default 512MiB).
-# The default is lowered to half of a cgroup memory limit if that is less. The
-# first 64 KiB of each request are not counted. Up to one eighth of the budget
-# is reserved for reading pipelined requests ahead, as long as the rest still
-# fits the largest request and the largest response. Fetch responses use at most
-# half of the rest, and get smaller when memory is scarce.
+# The default is lowered to half of a cgroup memory limit if that is less. On a
+# machine with under 2.25 GiB, three quarters of its memory count as such a
+# limit. The first 64 KiB of each request are not counted. Up to one eighth of
+# the budget is reserved for reading pipelined requests ahead, as long as the
+# rest still fits the largest request and the largest response. Fetch responses
+# use at most half of the rest, and get smaller when memory is scarce.
 memory_budget: 512MiB
 
 # How long a request waits for memory when memory_budget is exhausted, before
