@@ -71,7 +71,8 @@ func (p migratePromoted) table(t *table) {
 		if len(topic.LeftAlone) > 0 { // groups whose offsets were not copied, because they were active on the target
 			details = append(details, "groups left alone, because they were active here: "+strings.Join(topic.LeftAlone, ", "))
 		}
-		t.row(topic.Name, topic.Action, timeAndAge(topic.Complete), timeAndAge(topic.Commits), strings.Join(details, "; "))
+		complete, commits := timeAndAge(topic.Complete, topic.CompleteInDoubt), timeAndAge(topic.Commits, topic.CommitsInDoubt)
+		t.row(topic.Name, topic.Action, complete, commits, strings.Join(details, "; "))
 	}
 	showFindings(t, p.Findings, p.LeftOut)
 	if p.Quotas > 0 {
@@ -80,10 +81,13 @@ func (p migratePromoted) table(t *table) {
 	}
 }
 
-// timeAndAge formats a time together with how long ago it was, or "unknown" for the zero time.
-func timeAndAge(at time.Time) string {
-	if at.IsZero() {
+// timeAndAge formats a time together with how long ago it was, or "never" for the zero time.
+func timeAndAge(at time.Time, inDoubt bool) string {
+	switch {
+	case inDoubt:
 		return "unknown"
+	case at.IsZero():
+		return "never"
 	}
 	age := time.Since(at).Round(time.Second)
 	if age < 0 {

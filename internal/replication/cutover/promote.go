@@ -40,6 +40,9 @@ type PromotedTopic struct {
 	Complete time.Time `json:"complete_until,omitzero"`
 	// Commits is when the source had the commits that the last run copied. It is zero if that is unknown.
 	Commits time.Time `json:"commits_as_of,omitzero"`
+	// CompleteInDoubt and CommitsInDoubt say that a run has stored that time, but that it cannot be trusted, and so is zero.
+	CompleteInDoubt bool `json:"-"`
+	CommitsInDoubt  bool `json:"-"`
 	// LeftAlone are the groups whose commits were not copied, because they were active on the target.
 	LeftAlone []string `json:"groups_left_alone,omitempty"`
 	// Stale says that the target may have keys that the source had deleted.
@@ -157,6 +160,8 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 		Deleted: slices.Contains(r.snapshot.State.SourceSummary.DeletedTopics, t.Name),
 	}
 	if t.Stored != nil {
+		out.CompleteInDoubt = out.Complete.IsZero() && t.Stored.RecordsAsOfMs > 0
+		out.CommitsInDoubt = out.Commits.IsZero() && t.Stored.CommitStatus.AsOfMs > 0
 		out.LeftAlone = t.Stored.CommitStatus.SwitchedGroups
 	}
 	if t.ActualMirrorSource.Absent() {

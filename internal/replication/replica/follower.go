@@ -95,7 +95,15 @@ func (f *follower) attempt(ctx context.Context) error {
 		return err
 	}
 	defer source.Close()
-	p, err := f.pair(source, f.noteOutage)
+	ctx, endAttempt := context.WithCancel(ctx)
+	defer endAttempt()
+	beganAt := time.Now()
+	p, err := f.pair(source, func(err error) {
+		f.noteOutage(err)
+		if f.hasStoredFutureTimes(beganAt) {
+			endAttempt() // the next one erases them
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -108,7 +116,7 @@ func (f *follower) attempt(ctx context.Context) error {
 	}
 	id, err := checkSource(ctx, p, own)
 	if err != nil {
-		return err
+		return errors.Join(err, eraseFutureTimes(ctx, p))
 	}
 	f.phase.Store(&phase{state: replicastatus.Following, sourceID: id})
 	f.log.Debug("starting to copy", zap.String("source", f.Source), zap.String("cluster", id))

@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/pair"
+	"github.com/iggykafka/gateway/internal/replication/engine/state"
+)
+
+// This file erases stored times that come from a clock that was ahead, because they would look true once the clock has
+// passed them. A run overwrites them in its next review, but makes none while the source is unreachable.
+
+// isDueForErasure reports whether a time is between five minutes and a day ahead of the wall clock.
+//
+// Without the source, an erased time cannot be replaced, and promote is about to need it. The clock may also be the one
+// that is wrong. So a time stays if commands would tolerate it, or if it is far from looking true, as after a boot in 1970.
+func isDueForErasure(unixMs int64) bool {
+	ahead := time.Until(time.UnixMilli(unixMs))
+	return 5*time.Minute < ahead && ahead < 24*time.Hour
+}
+
+// eraseFutureTimes needs only the target. It does nothing unless the last claim is a gateway's.
+func eraseFutureTimes(ctx context.Context, p *pair.Pair) error {
+	s := p.State()
+	var entries []state.Entry
+	for _, name := range slices.Sorted(maps.Keys(s.Topics)) {
+		topic := s.Topics[name]
+		if isDueForErasure(topic.RecordsAsOfMs) {
+			entries = append(entries, &state.RecordsAsOf{Topic: name})
+		}
+		if isDueForErasure(topic.CommitStatus.AsOfMs) {
+			entries = append(entries, &state.CommitStatus{Topic: name, SwitchedGroups: topic.CommitStatus.SwitchedGroups})
+		}
+	}
+	if len(entries) == 0 || !s.Claim.ByGateway() {
+		return nil
+	}
+	if err := p.StateLog.ClaimForGateway(ctx, s.Claim, s.Generation()); err != nil {
+		return err
+	}
+	return p.StateLog.Append(ctx, entries...)
+}
+
+// hasStoredFutureTimes reports whether the clock has been set back since the last review of the present attempt.
+func (f *follower) hasStoredFutureTimes(attemptBeganAt time.Time) bool {
+	last := f.progress.Verdict.Load()
+	return last != nil && last.ObservedAt.After(attemptBeganAt) && isDueForErasure(last.ObservedAt.UnixMilli())
+}
