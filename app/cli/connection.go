@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/container"
 	"github.com/iggykafka/gateway/app/internal/keystore"
+	"github.com/iggykafka/gateway/app/internal/slowlink"
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
@@ -118,7 +119,7 @@ func (a *connectionAttempt) dial(ctx context.Context, protocol, address string) 
 	if err != nil {
 		return nil, err
 	}
-	return newSlowLinkConn(conn), nil
+	return slowlink.Wrap(conn), nil
 }
 
 func (a *connectionAttempt) dialOnce(ctx context.Context, protocol, address string) (net.Conn, error) {

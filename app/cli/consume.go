@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/slowlink"
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/internal/util/oserr"
 )
@@ -28,7 +29,7 @@ type consumer struct {
 	limit         int64 // --num; 0 means no limit
 	readCommitted bool
 	outages       outageTracker
-	downloads     downloadTracker
+	downloads     slowlink.DownloadTracker
 	registry      registryFlags
 }
 
@@ -133,7 +134,7 @@ func (cons *consumer) start(ctx context.Context, topics []string) (adminClient, 
 		opts = append(opts, kgo.ConsumerGroup(cons.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
 	}
 	opts = append(opts, kgo.FetchMaxBytes(fetchBytesFor(cons.limit)))
-	cons.wrapConn = cons.downloads.watch
+	cons.wrapConn = cons.downloads.Watch
 	admin, err := cons.connect(ctx, opts...)
 	if err != nil {
 		return admin, nil, err
@@ -234,7 +235,7 @@ func (cons *consumer) poll(ctx context.Context, admin adminClient, unread unread
 		}
 		// The last offsets of a range may hold no records, for example after compaction. Looking
 		// for such a gap during a download would only fetch the same records twice.
-		if len(consumed) == 0 && unread != nil && cons.downloads.idleTime() > 2*pollTimeout {
+		if len(consumed) == 0 && unread != nil && cons.downloads.IdleTime() > 2*pollTimeout {
 			if err := cons.skipGaps(ctx, admin, unread); err != nil {
 				return err
 			}

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app/internal/slowlink"
 )
 
 // rejection is a broker's explanation of a failed batch.
@@ -65,13 +67,13 @@ func (r *rejections) watch(conn net.Conn) net.Conn {
 	var versions sync.Map // the API version of each Produce request in flight, by correlation ID
 	return &watchedConn{
 		Conn: conn,
-		written: frameSplitter{keep: requestHeader, handle: func(frame []byte) {
+		written: slowlink.FrameSplitter{Keep: requestHeader, Handle: func(frame []byte) {
 			header := kbin.Reader{Src: frame}
 			if key, version, id := header.Int16(), header.Int16(), header.Int32(); header.Ok() && key == kmsg.Produce.Int16() {
 				versions.Store(id, version)
 			}
 		}},
-		read: frameSplitter{keep: maxResponse, handle: func(frame []byte) {
+		read: slowlink.FrameSplitter{Keep: maxResponse, Handle: func(frame []byte) {
 			body := kbin.Reader{Src: frame}
 			if version, ok := versions.LoadAndDelete(body.Int32()); ok {
 				r.addResponse(version.(int16), &body)
@@ -99,21 +101,21 @@ func (r *rejections) addResponse(version int16, body *kbin.Reader) {
 	}
 }
 
-// watchedConn passes all bytes that are written or read to a frameSplitter. It does so before the
+// watchedConn passes all bytes that are written or read to a FrameSplitter. It does so before the
 // broker or the client sees them, so a rejection is recorded before franz-go calls back for the
 // rejected records.
 type watchedConn struct {
 	net.Conn
-	written, read frameSplitter
+	written, read slowlink.FrameSplitter
 }
 
 func (c *watchedConn) Write(p []byte) (int, error) {
-	c.written.feed(p)
+	c.written.Feed(p)
 	return c.Conn.Write(p)
 }
 
 func (c *watchedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.read.feed(p[:n])
+	c.read.Feed(p[:n])
 	return n, err
 }

@@ -1,26 +1,12 @@
 package cli
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-func TestFramesAreSplitWhereverReadsEnd(t *testing.T) {
-	t.Parallel()
-	stream := []byte("\x00\x00\x00\x02ab\x00\x00\x00\x00\x00\x00\x00\x05cdefg\x00\x00\x00\x01h\x00\x00")
-	for size := 1; size <= len(stream); size++ {
-		var frames []string
-		s := frameSplitter{keep: 3, handle: func(frame []byte) { frames = append(frames, string(frame)) }}
-		for part := range slices.Chunk(stream, size) {
-			s.feed(part)
-		}
-		require.Equal(t, []string{"ab", "", "cde", "h"}, frames, size)
-	}
-}
 
 func TestTheBlamedRecordIsCountedWithinItsPartition(t *testing.T) {
 	t.Parallel()

@@ -250,7 +250,7 @@ func (cons *consumer) resolveRanges(ctx context.Context, admin adminClient, foun
 // not report its position, so skipGaps finds the next record with its own Fetch requests.
 func (cons *consumer) skipGaps(ctx context.Context, admin adminClient, unread unreadRanges) error {
 	for tp, u := range unread {
-		limited, cancel := cons.downloads.withTimeout(ctx, cons.timeout)
+		limited, cancel := cons.downloads.WithTimeout(ctx, cons.timeout)
 		next, err := cons.nextRecord(limited, admin, tp, u)
 		whyEnded := context.Cause(limited)
 		cancel()

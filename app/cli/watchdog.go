@@ -3,6 +3,8 @@ package cli
 import (
 	"sync"
 	"time"
+
+	"github.com/iggykafka/gateway/app/internal/slowlink"
 )
 
 // slowLinkRate is the payload that a link of 1 Mbit/s can be relied on to carry, in bytes per second.
@@ -73,7 +75,7 @@ func (w *watchdog) check() {
 	if w.waitingSince.IsZero() {
 		return
 	}
-	uploadTime := transferTime(min(w.bytesInFlight, w.maxUpload), slowLinkRate)
+	uploadTime := slowlink.TransferTime(min(w.bytesInFlight, w.maxUpload), slowLinkRate)
 	if left := w.timeout + uploadTime - time.Since(w.waitingSince); left > 0 {
 		w.timer.Reset(left)
 		return

@@ -14,6 +14,10 @@ import (
 // maxLine is the size of the largest record, as max.request.size of Kafka's producer.
 const maxLine = 1 << 20
 
+// maxBuffered limits the records that await their acknowledgement. A record's timeout includes its time in that queue,
+// so a link of 1 Mbit/s must be able to empty the queue well within the timeout.
+const maxBuffered = 4 << 20
+
 func produce(ctx context.Context, c *call) error {
 	c.alias(map[string]string{"property": "reader-property", "broker-list": "bootstrap-server"})
 	topic := c.flags.String("topic", "", "the topic to write to")
@@ -31,7 +35,8 @@ func produce(ctx context.Context, c *call) error {
 	}
 	c.warnOfProperty("Warning:", "reader-property")
 	client, err := c.newClient(kgo.DefaultProduceTopic(*topic), kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(timeout),
-		kgo.UnknownTopicRetries(-1), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(maxLine))
+		kgo.UnknownTopicRetries(-1), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(maxLine),
+		kgo.MaxBufferedBytes(maxBuffered))
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app/internal/container"
+	"github.com/iggykafka/gateway/app/internal/slowlink"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
@@ -79,6 +80,7 @@ func Find(name string) container.Tool {
 	}
 	return func(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
 		c := &call{args: args, in: in, out: out, errs: errs, flags: pflag.NewFlagSet(name, pflag.ContinueOnError)}
+		c.dialOnce = (&net.Dialer{Timeout: dialTimeout}).DialContext
 		c.flags.SetOutput(io.Discard)
 		err := usage("this image does not have that tool")
 		if t.run != nil {
@@ -111,6 +113,7 @@ type call struct {
 	out, errs io.Writer
 	flags     *pflag.FlagSet
 	seeds     []string
+	dialOnce  func(ctx context.Context, protocol, address string) (net.Conn, error)
 }
 
 // alias lets flags have other names too. names maps those to their own.
@@ -162,9 +165,16 @@ const (
 )
 
 func (c *call) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	opts = append(opts, kgo.Dialer(network.RedialIfRefused(dialer.DialContext)))
+	opts = append(opts, kgo.Dialer(c.dial))
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.seeds...), kgo.ClientID(c.flags.Name()), kgo.MetadataMinAge(retryDelay))...)
+}
+
+func (c *call) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
+	conn, err := network.RedialIfRefused(c.dialOnce)(ctx, protocol, address)
+	if err != nil {
+		return nil, err
+	}
+	return slowlink.Wrap(conn), nil
 }
 
 // withClient waits for the broker, and then calls work. The limit is for both.

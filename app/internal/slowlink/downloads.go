@@ -1,4 +1,4 @@
-package cli
+package slowlink
 
 import (
 	"context"
@@ -9,41 +9,41 @@ import (
 
 // slowDownload is how long a response must have been arriving to count as a download. Quicker responses show no
 // progress, because a client that is stuck gets those too, such as metadata and empty fetches.
-const slowDownload = pollTimeout / 4
+const slowDownload = 125 * time.Millisecond
 
-// downloadTracker tells the "consume" command whether its client is busy with a large response on a slow link. The
+// DownloadTracker tells the "consume" command whether its client is busy with a large response on a slow link. The
 // client returns no record until the whole response has arrived, which would otherwise look like a gap or an outage.
-type downloadTracker struct {
+type DownloadTracker struct {
 	mu         sync.Mutex
 	progressAt time.Time // when a download last received bytes
 }
 
-// watch wraps a connection so that its downloads are tracked.
-func (d *downloadTracker) watch(conn net.Conn) net.Conn {
+// Watch wraps a connection so that its downloads are tracked.
+func (d *DownloadTracker) Watch(conn net.Conn) net.Conn {
 	c := &downloadingConn{Conn: conn, tracker: d}
-	c.responses.handle = func([]byte) { c.responseBeganAt = time.Time{} }
+	c.responses.Handle = func([]byte) { c.responseBeganAt = time.Time{} }
 	return c
 }
 
-func (d *downloadTracker) noteProgress() {
+func (d *DownloadTracker) noteProgress() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.progressAt = time.Now()
 }
 
-// idleTime returns how long ago a download last received bytes.
-func (d *downloadTracker) idleTime() time.Duration {
+// IdleTime returns how long ago a download last received bytes.
+func (d *DownloadTracker) IdleTime() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return time.Since(d.progressAt)
 }
 
-// withTimeout returns a context that ends once a whole timeout has passed without progress of a download. Its cause is
+// WithTimeout returns a context that ends once a whole timeout has passed without progress of a download. Its cause is
 // then context.DeadlineExceeded.
-func (d *downloadTracker) withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+func (d *DownloadTracker) WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for left := timeout; left > 0; left = timeout - d.idleTime() {
+		for left := timeout; left > 0; left = timeout - d.IdleTime() {
 			select {
 			case <-time.After(left):
 			case <-ctx.Done():
@@ -57,8 +57,8 @@ func (d *downloadTracker) withTimeout(ctx context.Context, timeout time.Duration
 
 type downloadingConn struct {
 	net.Conn
-	tracker         *downloadTracker
-	responses       frameSplitter
+	tracker         *DownloadTracker
+	responses       FrameSplitter
 	responseBeganAt time.Time // zero between responses
 }
 
@@ -72,6 +72,6 @@ func (c *downloadingConn) Read(p []byte) (int, error) {
 	} else if time.Since(c.responseBeganAt) >= slowDownload {
 		c.tracker.noteProgress()
 	}
-	c.responses.feed(p[:n])
+	c.responses.Feed(p[:n])
 	return n, err
 }

@@ -1,16 +1,6 @@
-package cli
-
-import (
-	"crypto/tls"
-	"errors"
-	"net"
-	"sync"
-	"time"
-)
-
-// This file lets the Kafka client work over a slow link. franz-go allows a fixed time for writing a whole request, and
+// Package slowlink lets a Kafka client work over a slow link. franz-go allows a fixed time for writing a whole request, and
 // another for reading a whole response. If the link needs longer, it reconnects and transfers the same bytes again, for
-// ever. A slowLinkConn applies those times to the broker's silence instead.
+// ever. [Wrap] applies those times to the broker's silence instead.
 //
 // For a response that is easy, because each byte that arrives shows progress. An upload shows none: the kernel or a
 // proxy may still hold megabytes when Write returns, and the broker says nothing until it has them all. So the silence
@@ -19,6 +9,15 @@ import (
 // retry gets a new connection, which assumes the lowest rate.
 //
 // A deadline is always moved before it expires, because TLS cannot resume a write that has timed out.
+package slowlink
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"time"
+)
 
 const (
 	// minUploadRate is the lowest rate that a connection is assumed to have, in bytes per second. It is a share of
@@ -38,12 +37,13 @@ type slowLinkConn struct {
 	mu                        sync.Mutex
 	readTimeout, writeTimeout time.Duration // not positive without a deadline, or after an interruption
 	uploads                   uploads
-	responses                 frameSplitter
+	responses                 FrameSplitter
 }
 
-func newSlowLinkConn(conn net.Conn) *slowLinkConn {
+// Wrap makes the deadlines of a connection to a broker limit each silence. The client must not produce with acks=0.
+func Wrap(conn net.Conn) net.Conn {
 	c := &slowLinkConn{Conn: conn}
-	c.responses.handle = func([]byte) { c.uploads.answered() }
+	c.responses.Handle = func([]byte) { c.uploads.answered() }
 	return c
 }
 
@@ -83,7 +83,7 @@ func (c *slowLinkConn) Read(p []byte) (int, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.responses.feed(p[:n])
+	c.responses.Feed(p[:n])
 	c.renew(c.Conn.SetReadDeadline, c.readTimeout)
 	c.renew(c.Conn.SetWriteDeadline, c.writeTimeout) // a write may be waiting behind earlier requests
 	return n, err
@@ -148,9 +148,10 @@ func (u *uploads) timeLeft() time.Duration {
 		return 0
 	}
 	rate := max(u.measuredRate/maxSlowdown, minUploadRate)
-	return max(0, transferTime(u.unanswered[0].bytes, rate)-time.Since(u.oldestSince))
+	return max(0, TransferTime(u.unanswered[0].bytes, rate)-time.Since(u.oldestSince))
 }
 
-func transferTime(bytes int, bytesPerSecond float64) time.Duration {
+// TransferTime returns how long a link needs for some bytes.
+func TransferTime(bytes int, bytesPerSecond float64) time.Duration {
 	return time.Duration(float64(bytes) / bytesPerSecond * float64(time.Second))
 }
