@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
 	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/replication/migrate/salvage"
 )
 
 // This file checks that partitions share their requests, so that a distant source costs few round trips.
@@ -44,6 +46,47 @@ func TestCommandsDoNotFetchForEachPartition(t *testing.T) {
 	_, err := p.finish()
 	require.NoError(t, err)
 	require.Less(t, fetches.Load(), int64(topics*partitions/2), "finish")
+}
+
+func TestTargetChecksAndSaveDoNotFetchForEachPartition(t *testing.T) {
+	t.Parallel()
+	const partitions = 100
+	var fetches atomic.Int64
+	counting := editing("count", func(*kmsg.FetchRequest, *kmsg.FetchResponse) { fetches.Add(1) })
+	source := start(t, counting)
+	source.Create(t, "orders", partitions)
+	produceToEach := func(first int) {
+		var records []*kgo.Record
+		for partition := range int32(partitions) {
+			records = append(records, migratetest.Numbered("orders", partition, first, 2)...)
+		}
+		source.Produce(t, records...)
+	}
+	produceToEach(0)
+	translated, mirror := newPair(t, source, start(t, counting)), newPair(t, source, startTarget(t, counting)).same()
+	translated.run()
+	mirror.run()
+	mirror.mustPromote()
+
+	fetches.Store(0)
+	require.True(t, translated.status().Safe)
+	require.Less(t, fetches.Swap(0), int64(partitions/2), "status")
+	translated.mustFinish()
+	require.Less(t, fetches.Swap(0), int64(partitions/2), "finish")
+
+	produceToEach(2)
+	saved := map[int32][]int64{}
+	_, err := with(mirror, mirror.target.Client, func(m *migrate.Migration) (*salvage.Result, error) {
+		return m.Save(t.Context(), func(p cluster.Partition, r *cluster.Record) error {
+			saved[p.Index] = append(saved[p.Index], r.Offset)
+			return nil
+		})
+	})
+	require.NoError(t, err)
+	require.Less(t, fetches.Load(), int64(partitions/2), "save")
+	for partition := range int32(partitions) {
+		require.Equal(t, []int64{2, 3}, saved[partition])
+	}
 }
 
 func clusterOf(t *testing.T, side *migratetest.Side) *cluster.Cluster {

@@ -192,12 +192,11 @@ func (p *preparer) jobsOf(ctx context.Context, snapshot *observe.Snapshot, topic
 		if partition.Stored() == nil || !existsOnBothSides(partition) {
 			continue
 		}
-		job := p.jobs.jobFor(snapshot, partition)
-		target := p.env.pair.Target.WithRetryLimit(briefRetryLimit)
-		if err := job.ReconcileTarget(ctx, target, p.env.pair.StateLog, partition.TargetBounds.Value); err != nil {
-			return nil, err
-		}
-		jobs = append(jobs, job)
+		jobs = append(jobs, p.jobs.jobFor(snapshot, partition))
+	}
+	target := p.env.pair.Target.WithRetryLimit(briefRetryLimit)
+	if err := copier.ReconcileTargets(ctx, target, p.env.pair.StateLog, snapshot, jobs); err != nil {
+		return nil, err
 	}
 	if len(jobs) > 0 && topic.Finished() {
 		return p.undoFinish(ctx, topic, jobs)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
@@ -26,8 +27,12 @@ func (o *Observer) CheckCopies(ctx context.Context, snapshot *Snapshot) error {
 	if err != nil {
 		return err
 	}
+	targetTails, err := o.readTargetTails(ctx, partitions)
+	if err != nil {
+		return err
+	}
 	for _, partition := range partitions {
-		stopCause, err := o.stopCauseOf(ctx, partition, tails[partition])
+		stopCause, err := o.stopCauseOf(ctx, partition, tails[partition], targetTails[partition])
 		switch {
 		case cluster.IsFatal(ctx, err):
 			return err
@@ -48,12 +53,11 @@ func (o *Observer) checkTails(ctx context.Context, partitions []*Partition) (map
 	var inOrder []*Tail
 	tails := map[*Partition]*Tail{}
 	for _, partition := range partitions {
-		stored := partition.Stored()
-		if stored == nil || stored.StopReason != "" || partition.Topic.Promoted() {
+		if !isBeingCopied(partition) {
 			continue
 		}
 		copied := CopiedPartition{
-			Source: partition.SourceRef(), Target: partition.TargetRef(), Stored: stored,
+			Source: partition.SourceRef(), Target: partition.TargetRef(), Stored: partition.Stored(),
 			IsMirror: partition.Topic.SameOffsets(), CompactedBelow: partition.CompactedBelow(),
 		}
 		tails[partition] = &Tail{CopiedPartition: copied, SourceBounds: partition.SourceBounds.Value}
@@ -62,7 +66,12 @@ func (o *Observer) checkTails(ctx context.Context, partitions []*Partition) (map
 	return tails, Comparer{o.source, o.target}.CompareAllLastRecords(ctx, inOrder)
 }
 
-func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition, tail *Tail) (stopCause, err error) {
+func isBeingCopied(partition *Partition) bool {
+	stored := partition.Stored()
+	return stored != nil && stored.StopReason == "" && !partition.Topic.Promoted()
+}
+
+func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition, tail *Tail, targetTail *TargetTailRead) (stopCause, err error) {
 	stored := partition.Stored()
 	switch {
 	case stored == nil:
@@ -79,7 +88,10 @@ func (o *Observer) stopCauseOf(ctx context.Context, partition *Partition, tail *
 	if partition.Topic.SameOffsets() { // nothing but a run can write to a mirror
 		return nil, nil
 	}
-	return o.targetStopCause(ctx, partition)
+	if stopCause := CheckFirstRecordKept(stored, partition.TargetBounds.Value); stopCause != nil {
+		return stopCause, nil
+	}
+	return targetTail.Tail.StopCause, targetTail.Err
 }
 
 // sourceStopCause returns a stop cause if the source has lost records that were copied. The check of the tail usually
@@ -109,25 +121,47 @@ func (o *Observer) sourceStopCause(ctx context.Context, partition *Partition, ta
 	return nil, err
 }
 
-// targetStopCause checks a copy with translated offsets. It returns a stop cause if the target has lost copied records,
-// or has records that no run has written.
-func (o *Observer) targetStopCause(ctx context.Context, partition *Partition) (stopCause, err error) {
-	stored := partition.Stored()
-	if stopCause := CheckFirstRecordKept(stored, partition.TargetBounds.Value); stopCause != nil {
-		return stopCause, nil
-	}
-	end := partition.TargetBounds.Value.End
-	// Say that the snapshot saw the target end at 10, and a run then copied up to 15 before the state was read. That looks
-	// like a loss, so the end is read again. If it is now 20, the check stops at 15, where the state that was read ends.
-	if end < stored.TargetEnd {
-		bounds, err := o.target.Bounds(ctx, []cluster.Partition{partition.Name})
-		if err != nil {
-			return nil, err
+// readTargetTails checks the copies with translated offsets. A tail has a stop cause if the target has lost copied
+// records, or has records that no run has written.
+func (o *Observer) readTargetTails(ctx context.Context, partitions []*Partition) (map[*Partition]*TargetTailRead, error) {
+	var inOrder []*TargetTailRead
+	reads := map[*Partition]*TargetTailRead{}
+	for _, partition := range partitions {
+		if isBeingCopied(partition) && !partition.Topic.SameOffsets() {
+			reads[partition] = &TargetTailRead{Ref: partition.TargetRef(), Stored: partition.Stored(), End: partition.TargetBounds.Value.End}
+			inOrder = append(inOrder, reads[partition])
 		}
-		end = min(bounds[partition.Name].End, stored.TargetEnd)
 	}
-	tail, err := ReadTargetTail(ctx, o.target, partition.TargetRef(), stored, end)
-	return tail.StopCause, err
+	if err := o.refreshEarlyEnds(ctx, inOrder); err != nil {
+		return nil, err
+	}
+	listed := slices.DeleteFunc(inOrder, func(read *TargetTailRead) bool { return read.Err != nil })
+	ReadTargetTails(ctx, o.target, listed)
+	return reads, nil
+}
+
+// refreshEarlyEnds lists those log end offsets again that are below the state's.
+//
+// Say that the snapshot saw the target end at 10, and a run then copied up to 15 before the state was read. That looks
+// like a loss, so the end is read again. If it is now 20, the check stops at 15, where the state that was read ends.
+func (o *Observer) refreshEarlyEnds(ctx context.Context, reads []*TargetTailRead) error {
+	var early []*TargetTailRead
+	var names []cluster.Partition
+	for _, read := range reads {
+		if read.End < read.Stored.TargetEnd {
+			early = append(early, read)
+			names = append(names, read.Ref.Partition)
+		}
+	}
+	if len(early) == 0 {
+		return nil
+	}
+	bounds, listErrs, err := o.target.BoundsOrErrors(ctx, names)
+	for i, read := range early {
+		read.End = min(bounds[names[i]].End, read.Stored.TargetEnd)
+		read.Err = listErrs[names[i]]
+	}
+	return err
 }
 
 // findTargetDeletions sets TargetDeletedBelow if the target has deleted copied records that the source still has.

@@ -24,7 +24,7 @@ type CopiedPartition struct {
 	CompactedBelow int64
 }
 
-// TailCheck is the outcome of [Comparer.CompareLastRecords].
+// TailCheck is the outcome of [Comparer.CompareAllLastRecords].
 type TailCheck struct {
 	StopCause error
 	// Inconclusive is true if compaction has removed the records that would show a loss.
@@ -48,23 +48,15 @@ type Tail struct {
 
 func (t *Tail) settled() bool { return t.StopCause != nil || t.Err != nil }
 
-// lastRecords is the number of a mirror's records that CompareLastRecords compares. The last record alone is not enough. If
+// lastRecords is the number of a mirror's records that CompareAllLastRecords compares. The last record alone is not enough. If
 // the source loses only a commit marker, it can abort that transaction, whose records need not be the last ones.
 const lastRecords = 16
 
-// CompareLastRecords checks that the source still has the last records that were copied, and no others between them and
+// CompareAllLastRecords checks that the source still has the last records that were copied, and no others between them and
 // the copy's position. Only committed records are copied, but the source can have their transaction open again if it has
 // lost the commit marker. The check is then incomplete until that transaction ends, and the error is temporary.
-func (c Comparer) CompareLastRecords(ctx context.Context, partition CopiedPartition, source cluster.Bounds) (TailCheck, error) {
-	tail := &Tail{CopiedPartition: partition, SourceBounds: source}
-	if err := c.CompareAllLastRecords(ctx, []*Tail{tail}); err != nil {
-		return TailCheck{}, err
-	}
-	return tail.TailCheck, tail.Err
-}
-
-// CompareAllLastRecords is CompareLastRecords for many partitions, and sets the outcome of each tail. Its own error is
-// fatal, and the outcomes must then be ignored.
+//
+// It sets the outcome of each tail. Its own error is fatal, and the outcomes must then be ignored.
 func (c Comparer) CompareAllLastRecords(ctx context.Context, tails []*Tail) error {
 	for some := range slices.Chunk(tails, cluster.RangesPerFetch) { // this limits the fingerprints in memory
 		if err := c.compareStableRecords(ctx, some); err != nil {

@@ -35,42 +35,83 @@ var ErrForeignRecords = errors.New("something else has written to the target")
 func ReadTargetTail(
 	ctx context.Context, target LogReader, ref cluster.Ref, stored *state.Partition, end int64,
 ) (TargetTail, error) {
-	if end < stored.TargetEnd {
-		return stoppedTail("the target has lost records: its log ends at offset %d, not %d", end, stored.TargetEnd), nil
+	read := &TargetTailRead{Ref: ref, Stored: stored, End: end}
+	ReadTargetTails(ctx, target, []*TargetTailRead{read})
+	return read.Tail, read.Err
+}
+
+// TargetTailRead is the arguments and the results of one ReadTargetTail.
+type TargetTailRead struct {
+	Ref    cluster.Ref
+	Stored *state.Partition
+	End    int64
+
+	Tail TargetTail
+	Err  error
+
+	lacksLast bool // the last copied record must be there, and has not been seen
+	matcher   *tailMatcher
+}
+
+// ReadTargetTails is ReadTargetTail for many partitions, which share their fetches.
+func ReadTargetTails(ctx context.Context, target LogReader, reads []*TargetTailRead) {
+	var scanned []*TargetTailRead
+	var ranges []cluster.Range
+	for _, read := range reads {
+		if read.End < read.Stored.TargetEnd {
+			read.Tail = stoppedTail("the target has lost records: its log ends at offset %d, not %d", read.End, read.Stored.TargetEnd)
+			continue
+		}
+		scanned = append(scanned, read)
+		ranges = append(ranges, read.begin())
 	}
+	for i, err := range target.ScanEach(ctx, ranges, cluster.Uncommitted) {
+		scanned[i].Err = err
+		if err == nil {
+			scanned[i].Tail = scanned[i].outcome()
+		}
+	}
+}
+
+// begin returns the range to scan.
+func (t *TargetTailRead) begin() cluster.Range {
 	// A target can lose records and then skip their offsets. So the scan begins one record earlier, to check that the
 	// last copied record is still there. Once a topic was finished, retention may have deleted that record.
-	mustHaveLast := stored.RecordCount > 0 && !stored.EverFinished
-	from := cluster.Read{Ref: ref, Offset: stored.TargetEnd}
-	if mustHaveLast {
+	t.lacksLast = t.Stored.RecordCount > 0 && !t.Stored.EverFinished
+	from := cluster.Read{Ref: t.Ref, Offset: t.Stored.TargetEnd}
+	if t.lacksLast {
 		from.Offset--
 	}
-	hasLast := false
-	matcher := newTailMatcher(stored.PendingBatches)
-	err := target.Scan(ctx, from, end, cluster.Uncommitted, func(r *cluster.Record) bool {
-		if r.Offset < stored.TargetEnd {
-			hasLast = true
-			return true
-		}
-		return matcher.add(r)
-	})
+	t.matcher = newTailMatcher(t.Stored.PendingBatches)
+	return cluster.Range{From: from, End: t.End, Visit: t.visit}
+}
+
+func (t *TargetTailRead) visit(r *cluster.Record) (more bool) {
+	if r.Offset < t.Stored.TargetEnd {
+		t.lacksLast = false
+		return true
+	}
+	return t.matcher.add(r)
+}
+
+// outcome judges a complete scan.
+func (t *TargetTailRead) outcome() TargetTail {
+	matcher := t.matcher
 	switch {
-	case err != nil:
-		return TargetTail{}, err
-	case mustHaveLast && !hasLast:
-		return stoppedTail("the target has lost records: it has none at offset %d", stored.TargetEnd-1), nil
+	case t.lacksLast:
+		return stoppedTail("the target has lost records: it has none at offset %d", t.Stored.TargetEnd-1)
 	case matcher.ambiguous():
-		return stoppedTail("the records at target offset %d match several batches of the source", matcher.baseOffset), nil
+		return stoppedTail("the records at target offset %d match several batches of the source", matcher.baseOffset)
 	}
 	var tail TargetTail
 	if len(matcher.matches) > 0 { // all have the same records and timestamps
 		lastAnnounced := matcher.matches[len(matcher.matches)-1]
-		tail.FoundBatch = &state.Copied{Partition: ref.Partition, Batch: lastAnnounced, BaseOffset: matcher.baseOffset}
+		tail.FoundBatch = &state.Copied{Partition: t.Ref.Partition, Batch: lastAnnounced, BaseOffset: matcher.baseOffset}
 	}
 	if matcher.firstUnexplained != noOffset {
 		tail.StopCause = fmt.Errorf("%w, at offset %d", ErrForeignRecords, matcher.firstUnexplained)
 	}
-	return tail, nil
+	return tail
 }
 
 // stoppedTail returns a tail whose stop cause ends with the advice to copy the topic again.

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -69,7 +70,7 @@ func TestEnds(t *testing.T) {
 			comparer, source, target := sidesOf(c.source, c.target)
 			var got string
 			requireNoDroppedError(t, source, target, func() error {
-				m, err := comparer.CompareLastRecords(t.Context(), mirrorOf(target, c.compactedBelow), cluster.Bounds{LastStable: source.bounds().End, End: source.bounds().End})
+				m, err := comparer.compareOne(t.Context(), mirrorOf(target, c.compactedBelow), cluster.Bounds{LastStable: source.bounds().End, End: source.bounds().End})
 				got = describeMatch(m, err)
 				require.True(t, name == "damaged" || !strings.Contains(fmt.Sprint(err), RecopyAdvice))
 				return err
@@ -82,7 +83,7 @@ func TestEnds(t *testing.T) {
 func TestEndsOfAChangingSource(t *testing.T) {
 	c, source, target := sidesOf("a=1 _", "a=1 a=2")
 	ends := func(stable int64) string {
-		return describeMatch(c.CompareLastRecords(t.Context(), mirrorOf(target, 0), cluster.Bounds{LastStable: stable, End: 2}))
+		return describeMatch(c.compareOne(t.Context(), mirrorOf(target, 0), cluster.Bounds{LastStable: stable, End: 2}))
 	}
 	require.Contains(t, ends(1), "a transaction open at offset 1")
 	source.policy = "compact"
@@ -95,10 +96,10 @@ func TestEndsWithTranslatedOffsets(t *testing.T) {
 	p := CopiedPartition{Stored: &state.Partition{SourcePosition: 3, TargetEnd: 1, RecordCount: 1, LastSourceOffset: 1, LastRecordHash: state.Fingerprint(recordOf(1, "a=1"))}, CompactedBelow: allCompacted}
 	for log, want := range map[string]string{"b=1 a=1 _": "whole", "_ a=2 _": "offset 1", "_ a=1 b=1": "offset 2", "_ _ _": "unsure"} {
 		c, source, _ := sidesOf(log, "")
-		require.Contains(t, describeMatch(c.CompareLastRecords(t.Context(), p, source.bounds())), want, log)
+		require.Contains(t, describeMatch(c.compareOne(t.Context(), p, source.bounds())), want, log)
 	}
 	c, source, _ := sidesOf("_", "")
-	require.Equal(t, "whole", describeMatch(c.CompareLastRecords(t.Context(), CopiedPartition{Stored: &state.Partition{SourcePosition: 1}}, source.bounds())), "no record was copied")
+	require.Equal(t, "whole", describeMatch(c.compareOne(t.Context(), CopiedPartition{Stored: &state.Partition{SourcePosition: 1}}, source.bounds())), "no record was copied")
 }
 
 func TestEpochs(t *testing.T) {
@@ -114,4 +115,12 @@ func TestEpochs(t *testing.T) {
 	require.False(t, lost(-1, 7) || lost(2, 7))
 	source.before = func() error { return errRead }
 	require.False(t, lost(1, 7))
+}
+
+func (c Comparer) compareOne(ctx context.Context, partition CopiedPartition, source cluster.Bounds) (TailCheck, error) {
+	tail := &Tail{CopiedPartition: partition, SourceBounds: source}
+	if err := c.CompareAllLastRecords(ctx, []*Tail{tail}); err != nil {
+		return TailCheck{}, err
+	}
+	return tail.TailCheck, tail.Err
 }

@@ -39,7 +39,8 @@ type Topic struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-// Writer stores a record, whose bytes are valid only during the call. The topics come one after another.
+// Writer stores a record, whose bytes are valid only during the call. The topics come one after another, and the
+// records of each partition in order.
 type Writer func(cluster.Partition, *cluster.Record) error
 
 // ErrIncomplete says that the findings of a Result include errors.
@@ -49,6 +50,7 @@ var ErrIncomplete = errors.New("not everything was saved, so do not empty the so
 type saver struct {
 	observe.Comparer
 	write    Writer
+	tails    map[*observe.Partition]*observe.Tail
 	findings assess.Findings
 	profile  *provision.Profile // nil until a topic is created
 	records  int64              // of the current topic
@@ -74,6 +76,9 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	}
 	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.WithRetryLimit(observe.CommandRetries), Target: p.Target.WithRetryLimit(observe.CommandRetries)}}
 	result := &Result{Topics: []Topic{}, LeftOut: before.Scope.Exclusions(before.SourceMetadata, p.Options)}
+	if err := s.compareTails(ctx, before); err != nil {
+		return nil, err
+	}
 	for _, t := range before.Topics {
 		if err := s.topic(ctx, t); err != nil {
 			return nil, err
@@ -91,6 +96,28 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	return result, err
 }
 
+// compareTails checks whether the copies end as the source's logs do. It leaves out those for which that proves nothing.
+func (s *saver) compareTails(ctx context.Context, snapshot *observe.Snapshot) error {
+	s.tails = map[*observe.Partition]*observe.Tail{}
+	var inOrder []*observe.Tail
+	for _, t := range snapshot.Topics {
+		for _, p := range t.Partitions {
+			copied, bounds := p.Stored(), p.SourceBounds.Value
+			if copied == nil || !t.KnownOnBothSides() || !isListed(p) {
+				continue
+			}
+			if bounds.LastStable >= min(copied.TargetEnd, bounds.End) && p.Topic.Stored.Notes[state.MismatchNote(p.Name.Index)] == "" {
+				partition := observe.CopiedPartition{Source: p.SourceRef(), Target: p.TargetRef(), Stored: copied, IsMirror: true, CompactedBelow: p.CompactedBelow()}
+				s.tails[p] = &observe.Tail{CopiedPartition: partition, SourceBounds: bounds}
+				inOrder = append(inOrder, s.tails[p])
+			}
+		}
+	}
+	return s.CompareAllLastRecords(ctx, inOrder)
+}
+
+func isListed(p *observe.Partition) bool { return p.SourceBounds.Present() && p.TargetBounds.Known() }
+
 // topic returns only an error that ends the operation.
 func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 	s.records = 0
@@ -98,20 +125,41 @@ func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Err, t.Target.Err, t.ActualMirrorSource.Err))
 		return nil
 	}
+	var shared []cluster.Range // these share their fetches
 	for _, p := range t.Partitions {
-		switch err := s.partition(ctx, p); {
-		case s.failed != nil, cluster.IsFatal(ctx, err):
-			return cmp.Or(s.failed, err)
-		case err != nil:
-			s.findings.Add(assess.Error, p.Name.String(), "%v", err)
+		rest, err := s.saveUpToCopyEnd(ctx, p)
+		if bounds := p.SourceBounds.Value; err == nil && bounds.LastStable < bounds.End {
+			err = s.Source.ScanCommitted(ctx, rest.From, rest.End, bounds, rest.Visit)
+		} else if err == nil {
+			shared = append(shared, rest)
+		}
+		if err := s.reportUnlessFatal(ctx, p.Name, err); err != nil {
+			return err
+		}
+	}
+	for i, err := range s.Source.ScanEach(ctx, shared, cluster.Committed) {
+		if err := s.reportUnlessFatal(ctx, shared[i].From.Partition, err); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
-	if !p.SourceBounds.Present() || !p.TargetBounds.Known() {
-		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
+// reportUnlessFatal makes the error of a partition a finding. It returns an error that ends the operation.
+func (s *saver) reportUnlessFatal(ctx context.Context, name cluster.Partition, err error) error {
+	switch {
+	case s.failed != nil, cluster.IsFatal(ctx, err):
+		return cmp.Or(s.failed, err)
+	case err != nil:
+		s.findings.Add(assess.Error, name.String(), "%v", err)
+	}
+	return nil
+}
+
+// saveUpToCopyEnd saves the records that the copy lacks below its end, and returns the range that follows.
+func (s *saver) saveUpToCopyEnd(ctx context.Context, p *observe.Partition) (rest cluster.Range, _ error) {
+	if !isListed(p) {
+		return rest, fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
 	}
 	bounds, from := p.SourceBounds.Value, p.SourceBounds.Value.Start
 	if p.HasOpenTransaction() {
@@ -124,27 +172,22 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 		return s.failed == nil
 	}
 	if copied := p.Stored(); copied != nil {
-		var err error
-		match := observe.TailCheck{Inconclusive: true}
-		if bounds.LastStable >= min(copied.TargetEnd, bounds.End) && p.Topic.Stored.Notes[state.MismatchNote(p.Name.Index)] == "" {
-			partition := observe.CopiedPartition{Source: p.SourceRef(), Target: p.TargetRef(), Stored: copied, IsMirror: true, CompactedBelow: p.CompactedBelow()}
-			match, err = s.CompareLastRecords(ctx, partition, bounds)
-		}
+		match, compared := s.tails[p]
 		switch {
-		case err != nil:
-			return err
-		case match.StopCause != nil || match.Inconclusive || copied.StopReason != "":
+		case compared && match.Err != nil:
+			return rest, match.Err
+		case !compared || match.StopCause != nil || match.Inconclusive || copied.StopReason != "":
 			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
 			both := observe.CopiedRange{Source: p.SourceRef(), Target: p.TargetRef(), TargetEnd: min(copied.TargetEnd, bounds.End)}
 			if err := s.VisitMissingRecords(ctx, both, from, bounds, save); err != nil {
-				return err
+				return rest, err
 			}
 		case from > copied.TargetEnd:
 			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.TargetEnd, from-1)
 		}
 		from = max(from, copied.TargetEnd)
 	}
-	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
+	return cluster.Range{From: cluster.Read{Ref: p.SourceRef(), Offset: from}, End: bounds.End, Visit: save}, nil
 }
 
 // makeAppendable creates a topic with saved records that a promoted target lacks, because its partitions and configs

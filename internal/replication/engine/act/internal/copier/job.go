@@ -27,19 +27,33 @@ func (j *Job) Handle(event partition.Event) partition.Actions {
 	return actions
 }
 
-// ReconcileTarget makes sure that the stored progress agrees with the target's log. Each review calls it. An earlier
-// run may have been killed after it had sent a batch, but before it had stored the outcome. If the machine cannot rule
-// that out, ReconcileTarget reads what follows the last copied record on the target, and stores what it finds there.
-func (j *Job) ReconcileTarget(
-	ctx context.Context, target observe.LogReader, stateLog *state.Log, targetBounds cluster.Bounds,
-) error {
-	actions := j.Handle(partition.TargetListed{Target: targetBounds})
-	if actions.NextStep != partition.ReadTargetTail {
-		return nil
+// ReconcileTargets makes sure that the stored progress of each job agrees with the target's log. Each review calls it. An
+// earlier run may have been killed after it had sent a batch, but before it had stored the outcome. If a machine cannot rule
+// that out, ReconcileTargets reads what follows the last copied record on the target, and stores what it finds there.
+func ReconcileTargets(ctx context.Context, target observe.LogReader, stateLog *state.Log, snapshot *observe.Snapshot, jobs []*Job) error {
+	var due []*Job
+	var reads []*observe.TargetTailRead
+	for _, job := range jobs {
+		bounds := snapshot.Partition(job.Name()).TargetBounds.Value
+		actions := job.Handle(partition.TargetListed{Target: bounds})
+		if actions.NextStep == partition.ReadTargetTail {
+			due = append(due, job)
+			reads = append(reads, &observe.TargetTailRead{Ref: job.Target, Stored: job.Stored, End: bounds.End})
+		}
 	}
-	tail, err := observe.ReadTargetTail(ctx, target, j.Target, j.Stored, targetBounds.End)
+	observe.ReadTargetTails(ctx, target, reads)
+	for i, job := range due {
+		if err := job.reconcile(ctx, stateLog, reads[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (j *Job) reconcile(ctx context.Context, stateLog *state.Log, read *observe.TargetTailRead) error {
+	err := read.Err
 	if err == nil {
-		actions = j.Handle(partition.TailRead{Tail: tail, End: targetBounds.End})
+		actions := j.Handle(partition.TailRead{Tail: read.Tail, End: read.End})
 		err = stateLog.Append(ctx, actions.Entries...)
 	}
 	if cluster.IsTemporary(err) {
