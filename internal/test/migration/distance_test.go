@@ -148,3 +148,17 @@ func TestEpochEndsShareARequest(t *testing.T) {
 		require.EqualValues(t, l.Index, l.End)
 	}
 }
+
+func TestBoundsEndAtTheFirstFailedRequest(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	side := start(t, editing("deny", func(_ *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
+		requests.Add(1)
+		resp.Topics[0].Partitions[0].ErrorCode = kerr.TopicAuthorizationFailed.Code
+	}))
+	_, err := side.Admin.CreateTopic(t.Context(), 1, 1, nil, "orders")
+	require.NoError(t, err)
+	_, err = clusterOf(t, side).Bounds(t.Context(), []cluster.Partition{{Topic: "orders"}})
+	require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
+	require.EqualValues(t, 1, requests.Load())
+}

@@ -41,8 +41,13 @@ func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (b
 			}
 			return c.ListOffsets(ctx, lookups, isolation)
 		}
-		// The end comes before the stable offset, so that new records do not look like an open transaction.
-		starts, ends, stables := list(earliest, Uncommitted), list(latest, Uncommitted), list(latest, Committed)
+		starts := list(earliest, Uncommitted)
+		ends, stables := starts, starts
+		// If all have failed, further requests would only wait for their own timeouts, and delay the report of an outage.
+		if slices.ContainsFunc(starts, func(l Listed) bool { return l.Err == nil }) {
+			// The end comes before the stable offset, so that new records do not look like an open transaction.
+			ends, stables = list(latest, Uncommitted), list(latest, Committed)
+		}
 		var temporary []Partition
 		for i, p := range left {
 			err := cmp.Or(starts[i].Err, ends[i].Err, stables[i].Err)
