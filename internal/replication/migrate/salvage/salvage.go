@@ -39,8 +39,7 @@ type Topic struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-// Writer stores a record, whose bytes are valid only during the call. The topics come one after another, and the
-// records of each partition in order.
+// Writer stores a record, whose bytes are valid only during the call. The topics come one after another.
 type Writer func(cluster.Partition, *cluster.Record) error
 
 // ErrIncomplete says that the findings of a Result include errors.
@@ -125,41 +124,20 @@ func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Err, t.Target.Err, t.ActualMirrorSource.Err))
 		return nil
 	}
-	var shared []cluster.Range // these share their fetches
 	for _, p := range t.Partitions {
-		rest, err := s.saveUpToCopyEnd(ctx, p)
-		if bounds := p.SourceBounds.Value; err == nil && bounds.LastStable < bounds.End {
-			err = s.Source.ScanCommitted(ctx, rest.From, rest.End, bounds, rest.Visit)
-		} else if err == nil {
-			shared = append(shared, rest)
-		}
-		if err := s.reportUnlessFatal(ctx, p.Name, err); err != nil {
-			return err
-		}
-	}
-	for i, err := range s.Source.ScanEach(ctx, shared, cluster.Committed) {
-		if err := s.reportUnlessFatal(ctx, shared[i].From.Partition, err); err != nil {
-			return err
+		switch err := s.partition(ctx, p); {
+		case s.failed != nil, cluster.IsFatal(ctx, err):
+			return cmp.Or(s.failed, err)
+		case err != nil:
+			s.findings.Add(assess.Error, p.Name.String(), "%v", err)
 		}
 	}
 	return nil
 }
 
-// reportUnlessFatal makes the error of a partition a finding. It returns an error that ends the operation.
-func (s *saver) reportUnlessFatal(ctx context.Context, name cluster.Partition, err error) error {
-	switch {
-	case s.failed != nil, cluster.IsFatal(ctx, err):
-		return cmp.Or(s.failed, err)
-	case err != nil:
-		s.findings.Add(assess.Error, name.String(), "%v", err)
-	}
-	return nil
-}
-
-// saveUpToCopyEnd saves the records that the copy lacks below its end, and returns the range that follows.
-func (s *saver) saveUpToCopyEnd(ctx context.Context, p *observe.Partition) (rest cluster.Range, _ error) {
+func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 	if !isListed(p) {
-		return rest, fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
+		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
 	}
 	bounds, from := p.SourceBounds.Value, p.SourceBounds.Value.Start
 	if p.HasOpenTransaction() {
@@ -175,19 +153,19 @@ func (s *saver) saveUpToCopyEnd(ctx context.Context, p *observe.Partition) (rest
 		match, compared := s.tails[p]
 		switch {
 		case compared && match.Err != nil:
-			return rest, match.Err
+			return match.Err
 		case !compared || match.StopCause != nil || match.Inconclusive || copied.StopReason != "":
 			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
 			both := observe.CopiedRange{Source: p.SourceRef(), Target: p.TargetRef(), TargetEnd: min(copied.TargetEnd, bounds.End)}
 			if err := s.VisitMissingRecords(ctx, both, from, bounds, save); err != nil {
-				return rest, err
+				return err
 			}
 		case from > copied.TargetEnd:
 			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.TargetEnd, from-1)
 		}
 		from = max(from, copied.TargetEnd)
 	}
-	return cluster.Range{From: cluster.Read{Ref: p.SourceRef(), Offset: from}, End: bounds.End, Visit: save}, nil
+	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
 }
 
 // makeAppendable creates a topic with saved records that a promoted target lacks, because its partitions and configs
