@@ -12,7 +12,8 @@ import (
 // Epochs never fall while a store lives. So after one start with a clock that was a year ahead, they only count up by one
 // for a year. A restored backup then repeats epochs that clients have seen, or stays below them.
 func CheckClock(epoch int32, now time.Time) error {
-	if epoch <= Next(0, now.Add(time.Hour)) {
+	ahead := time.Duration(int64(epoch)-int64(Next(0, now))) * time.Second
+	if ahead <= time.Hour {
 		return nil
 	}
 	reachedAt := time.Unix(origin+int64(epoch), 0).UTC().Format(time.RFC3339)
