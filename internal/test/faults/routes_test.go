@@ -88,7 +88,7 @@ func TestTheConsoleIsExempt(t *testing.T) {
 	g := start(t, gatewaytest.Dev(), gatewaytest.Admin(&url))
 	orders := g.create(t, "orders")
 	produce, fetch := g.Add(t, fault{API: "Produce", Close: true}), g.Add(t, fault{API: "Fetch", Close: true})
-	send(t, http.StatusOK, "POST", url+"/console/produce?name=orders", "value=hello", "Content-Type", "application/x-www-form-urlencoded")
+	send(t, http.StatusSeeOther, "POST", url+"/console/produce?name=orders", "value=hello", "Content-Type", "application/x-www-form-urlencoded")
 	require.Contains(t, send(t, http.StatusOK, "GET", url+"/console/messages?name=orders", ""), "hello")
 	require.Zero(t, produce.Fired()+fetch.Fired())
 	fetch.Clear()
