@@ -18,14 +18,18 @@ func (s *FrameSplitter) Feed(data []byte) {
 	const prefixSize = 4
 	for len(data) > 0 {
 		if len(s.prefix) < prefixSize {
-			if s.prefix, data = append(s.prefix, data[0]), data[1:]; len(s.prefix) < prefixSize {
+			s.prefix = append(s.prefix, data[0])
+			data = data[1:]
+			if len(s.prefix) < prefixSize {
 				continue
 			}
 			s.remaining = int64(binary.BigEndian.Uint32(s.prefix))
 		}
 		n := int(min(s.remaining, int64(len(data))))
 		s.frame = append(s.frame, data[:min(n, s.Keep-len(s.frame))]...)
-		if s.remaining, data = s.remaining-int64(n), data[n:]; s.remaining == 0 {
+		s.remaining -= int64(n)
+		data = data[n:]
+		if s.remaining == 0 {
 			s.Handle(s.frame)
 			s.prefix, s.frame = s.prefix[:0], s.frame[:0]
 		}
