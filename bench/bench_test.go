@@ -125,3 +125,13 @@ func TestPercentile(t *testing.T) {
 func TestAskingForHelpIsNoFault(t *testing.T) {
 	require.NoError(t, run(t.Context(), []string{"--help"}))
 }
+
+func TestHeadingAdmitsMissingRounds(t *testing.T) {
+	rep := newReport(nil, 2)
+	put := rep.sink(&target{name: "A"})
+	put("produce", "MB/s", 1)
+	put("polls", requestsUnit, 1)
+	require.Equal(t, "medians of as few as 1 of the 2 planned rounds", rep.heading())
+	put("produce", "MB/s", 1)
+	require.Equal(t, "medians of 2 round(s)", rep.heading())
+}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -24,6 +25,14 @@ type clientLoad struct {
 	// The larger comes first, because it warms a JVM up sooner.
 	sizes   []int
 	prepare func(s *site, size int) ([]operation, error)
+}
+
+// scaledSizes omits a size that a small factor makes equal to the one before it, because both would have one row.
+func (l clientLoad) scaledSizes(factor float64) (sizes []int) {
+	for _, size := range l.sizes {
+		sizes = append(sizes, max(1, int(float64(size)*factor)))
+	}
+	return slices.Compact(sizes)
 }
 
 var clientLoads = []clientLoad{
@@ -109,7 +118,7 @@ func runClients(ctx context.Context, args []string, out io.Writer) error {
 		return errors.New("clients requires -gateway, and takes no addresses")
 	case *iggy == "" && slices.ContainsFunc(d.servers, usesIggy):
 		return errors.New("these servers require -iggy")
-	case d.rounds < 1 || d.duration <= 0 || d.scale <= 0:
+	case d.rounds < 1 || d.duration <= 0 || d.scale <= 0 || math.IsNaN(d.scale):
 		return errors.New("-rounds, -duration and -scale must be positive")
 	}
 	login, err := d.production.login()
@@ -144,8 +153,8 @@ func (d clientsRun) measureAll(ctx context.Context, targets []*target, rep *repo
 			continue
 		}
 		begin := time.Now()
-		for _, size := range load.sizes {
-			if err := d.measureLoad(ctx, load, max(1, int(float64(size)*d.scale)), targets, rep); err != nil {
+		for _, size := range load.scaledSizes(d.scale) {
+			if err := d.measureLoad(ctx, load, size, targets, rep); err != nil {
 				return fmt.Errorf("%s: %w", load.name, err)
 			}
 		}

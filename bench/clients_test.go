@@ -53,8 +53,15 @@ func TestClientsArguments(t *testing.T) {
 		"require -iggy":     {"-gateway", "g", "-servers", "record"},
 		"require -baseline": {"-gateway", "g", "-servers", "baseline-embedded"},
 		"be positive":       {"-gateway", "g", "-scale", "0"},
+		"-scale must be":    {"-gateway", "g", "-scale", "NaN"},
 		"is not one of":     {"-only", "nonsense"},
 	} {
 		require.ErrorContains(t, run(t.Context(), append([]string{clientsCommand}, args...)), want)
 	}
+}
+
+func TestSmallScaleRunsEachSizeOnce(t *testing.T) {
+	load := clientLoad{sizes: []int{50, 5}}
+	require.Equal(t, []int{100, 10}, load.scaledSizes(2))
+	require.Equal(t, []int{1}, load.scaledSizes(0.02))
 }

@@ -298,7 +298,7 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 	if d.iggy != nil {
 		fmt.Fprintf(out, "%s, ", d.iggy.shown)
 	}
-	fmt.Fprintf(out, "medians of %d round(s)\n\n", d.rounds)
+	fmt.Fprintf(out, "%s\n\n", rep.heading())
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer tab.Flush()
 	absent := func(name string) bool {

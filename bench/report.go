@@ -88,11 +88,28 @@ var tableLabels = strings.NewReplacer(
 	"each idle connection", "RSS per idle connection",
 )
 
+// heading says how many rounds the medians have. After an error or an interrupt, that is fewer than planned.
+func (r *report) heading() string {
+	fewest := r.rounds
+	for k, byTarget := range r.values {
+		if k.unit == requestsUnit { // a round without such requests reports none
+			continue
+		}
+		for _, values := range byTarget {
+			fewest = min(fewest, len(values))
+		}
+	}
+	if fewest < r.rounds {
+		return fmt.Sprintf("medians of as few as %d of the %d planned rounds", fewest, r.rounds)
+	}
+	return fmt.Sprintf("medians of %d round(s)", r.rounds)
+}
+
 func (r *report) print(w io.Writer) {
 	for _, t := range r.targets {
 		fmt.Fprintf(w, "%s = %s\n", t.name, t.shown)
 	}
-	fmt.Fprintf(w, "medians of %d round(s)\n\n", r.rounds)
+	fmt.Fprintf(w, "%s\n\n", r.heading())
 	tab := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(tab, "figure\tunit\t")
 	for _, t := range r.targets {
