@@ -43,7 +43,11 @@ func (s *site) shareQueue(members, producers, records int) ([]step, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.background.Go(func() { s.stop(acceptAll(c, topic, assigned, records, delivered)) })
+		m := newShareMember(c, topic, assigned, records, delivered)
+		if err := m.poll(0); err != nil { // opens its session, before any record is sent
+			return nil, err
+		}
+		s.background.Go(func() { s.stop(m.acceptAll()) })
 	}
 	for i, produce := range steps {
 		steps[i] = func() error {
@@ -85,6 +89,9 @@ func (s *site) createShareGroup(topic string) (assigned shareAssignment, _ error
 	heartbeat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: topic, MemberID: newMemberID(), SubscribedTopicNames: []string{topic}}
 	s.onClose(configure(kmsg.IncrementalAlterConfigOpDelete))
 	s.onClose(&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{topic}})
+	// The server may read a member's last ShareFetch after its connection has been closed, and even after the group
+	// has been deleted. That request would create the group's state again, unless the topic is deleted first.
+	s.onClose(deleteTopicsRequest(topic))
 	s.onClose(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: topic, MemberID: heartbeat.MemberID, MemberEpoch: -1})
 	if err := s.admin.do(configure(kmsg.IncrementalAlterConfigOpSet)); err != nil {
 		return assigned, err
@@ -104,43 +111,63 @@ func (s *site) createShareGroup(topic string) (assigned shareAssignment, _ error
 	return assigned, err
 }
 
-// acceptAll polls as Java's share consumer does: each request accepts the records of the previous response.
-// It runs until an error.
-func acceptAll(c *conn, group string, assigned shareAssignment, maxRecords int, delivered chan<- struct{}) error {
-	const accept = 1
-	req := &kmsg.ShareFetchRequest{
-		Version: 1, GroupID: &group, MemberID: new(newMemberID()), MaxWaitMillis: 20_000, MinBytes: 1, MaxBytes: maxFetchBytes,
-		MaxRecords: int32(maxRecords), BatchSize: int32(maxRecords), Topics: []kmsg.ShareFetchRequestTopic{{TopicID: assigned.TopicID}},
-	}
-	named := &req.Topics[0].Partitions
+// shareMember polls as Java's share consumer does: each request accepts the records of the previous response.
+type shareMember struct {
+	conn      *conn
+	next      *kmsg.ShareFetchRequest
+	delivered chan<- struct{}
+}
+
+func newShareMember(c *conn, group string, assigned shareAssignment, maxRecords int, delivered chan<- struct{}) shareMember {
+	topic := kmsg.ShareFetchRequestTopic{TopicID: assigned.TopicID}
 	for _, p := range assigned.Partitions {
-		*named = append(*named, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
 	}
-	for ; ; req.ShareSessionEpoch++ {
-		resp, err := c.Conn.Call(req) // a retry would need the next epoch
-		if err != nil {
+	first := &kmsg.ShareFetchRequest{
+		Version: 1, GroupID: &group, MemberID: new(newMemberID()), MinBytes: 1, MaxBytes: maxFetchBytes,
+		MaxRecords: int32(maxRecords), BatchSize: int32(maxRecords), Topics: []kmsg.ShareFetchRequestTopic{topic},
+	}
+	return shareMember{conn: c, next: first, delivered: delivered}
+}
+
+// acceptAll runs until an error.
+func (m shareMember) acceptAll() error {
+	for {
+		if err := m.poll(20 * time.Second); err != nil {
 			return err
 		}
-		if err := responseError(resp); err != nil {
-			return err
-		}
-		*named = nil
-		for _, p := range partitionsWithRecords(resp.(*kmsg.ShareFetchResponse)) {
-			acks := kmsg.ShareFetchRequestTopicPartition{Partition: p.Partition}
-			for _, r := range p.AcquiredRecords {
-				acks.AcknowledgementBatches = append(acks.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
-					FirstOffset: r.FirstOffset, LastOffset: r.LastOffset, AcknowledgeTypes: []int8{accept},
-				})
-				if r.DeliveryCount > 1 {
-					return fmt.Errorf("offset %d was delivered again", r.FirstOffset)
-				}
-				for range r.LastOffset - r.FirstOffset + 1 {
-					delivered <- struct{}{} // it has capacity for all records in flight
-				}
+	}
+}
+
+func (m shareMember) poll(maxWait time.Duration) error {
+	const accept = 1
+	m.next.MaxWaitMillis = int32(maxWait.Milliseconds())
+	resp, err := m.conn.Conn.Call(m.next) // a retry would need the next epoch
+	if err != nil {
+		return err
+	}
+	if err := responseError(resp); err != nil {
+		return err
+	}
+	m.next.ShareSessionEpoch++
+	named := &m.next.Topics[0].Partitions
+	*named = nil
+	for _, p := range partitionsWithRecords(resp.(*kmsg.ShareFetchResponse)) {
+		acks := kmsg.ShareFetchRequestTopicPartition{Partition: p.Partition}
+		for _, r := range p.AcquiredRecords {
+			acks.AcknowledgementBatches = append(acks.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+				FirstOffset: r.FirstOffset, LastOffset: r.LastOffset, AcknowledgeTypes: []int8{accept},
+			})
+			if r.DeliveryCount > 1 {
+				return fmt.Errorf("offset %d was delivered again", r.FirstOffset)
 			}
-			*named = append(*named, acks)
+			for range r.LastOffset - r.FirstOffset + 1 {
+				m.delivered <- struct{}{} // it has capacity for all records in flight
+			}
 		}
+		*named = append(*named, acks)
 	}
+	return nil
 }
 
 func partitionsWithRecords(resp *kmsg.ShareFetchResponse) []kmsg.ShareFetchResponseTopicPartition {
