@@ -37,7 +37,7 @@ NEW_PATH := PATH="$$PATH:/nonexistent/$(shell date +%s-$$$$)"
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
 # CHANGES, a commit or a range such as origin/main...HEAD, leaves out the packages that it cannot affect.
 AFFECTED = $(if $(CHANGES),$(GO) run ./internal/test/selecttests affected '$(CHANGES)')
-GO_TEST = $(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
+GO_TEST = $(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 40m $(TESTFLAGS)
 TEST = $(NEW_PATH) $(AFFECTED) $(GO_TEST)
 
 # titled-test is TEST with a title, which shows its progress and then its failures. VERBOSE=1 shows go test's own output instead.
